@@ -23,6 +23,7 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     const flags = [...only('sigterm,kill'), '--strict'];
     const { output, errors } = await sweep({ bug: 'drops-requests', flags, stopAt: /Repeat it/ });
     expect(output).toMatch(/sigterm +failed.*GET \/sell: cut off.*--reset .*--strict/s);
+    expect(output).toMatch(/Not tried: all further trials.*\n.*passed, 1 failed, 0 skipped. The sweep is incomplete./);
     expect(errors).toContain('The sweep was interrupted.');
   });
 

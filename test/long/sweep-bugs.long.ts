@@ -190,6 +190,21 @@ describe.concurrent('muster chaos', () => {
     },
   );
 
+  it.for([
+    ['only adds queued jobs', `cluster.queue('billing').jobs.charge.add({ order: crypto.randomUUID() })`, 'charge'],
+    ['only calls an actor', `cluster.actors.till('a').sell()`, 'till.sell'],
+  ])('kills a service that %s while its job runs', async ([, call, job], { expect }) => {
+    const files = {
+      'jobs.mjs': `import { actor } from 'muster/jobs';
+        export * from './correct/jobs.mjs';
+        export const till = actor({ init: () => ({}), handlers: { sell: () => 'sold' } });`,
+      'sell.mjs': `export const sell = async (cluster) => void (await ${call});`,
+    };
+    const { code, cwd } = await sweep({ files, flags: ['--strict', '--only', 'after-start/kill'] });
+    expect(readFileSync(join(cwd, '.muster/chaos.html'), 'utf8')).toContain(`is killed. The job was ${job} `);
+    expect(code).toBe(0);
+  });
+
   it('fails with --strict if no kill of the service has landed', async ({ expect }) => {
     const { code, errors } = await sweep({ flags: ['--strict', '--only', 'sigterm,after-init'] });
     expect([code, errors]).toEqual([1, expect.stringContaining('kill,kill-both were skipped')]);

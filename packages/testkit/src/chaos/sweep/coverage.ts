@@ -14,8 +14,11 @@ export function coverageOf(trials: readonly TrialReport[], untried: readonly str
   return [`Faults that landed: ${faults.join(', ') || 'none'}.`, ...gaps.map((gap) => `Not tried: ${gap}.`)];
 }
 
-export function totalsOf(trials: readonly TrialReport[]): string {
+export function totalsOf(reports: readonly TrialReport[]): string {
+  // This report is no trial, but says why the sweep has stopped.
+  const trials = reports.filter(({ scenario }) => scenario !== 'sweep');
+  const end = trials.length < reports.length ? ' The sweep is incomplete.' : '';
   const count = (wanted: string): number => trials.filter(({ verdict }) => verdict === wanted).length;
   const failed = count('failed') > 0 ? ` ${count('failed')} failed,` : '';
-  return `${many(count('passed'), 'trial')} passed,${failed} ${count('skipped')} skipped.`;
+  return `${many(count('passed'), 'trial')} passed,${failed} ${count('skipped')} skipped.${end}`;
 }

@@ -31,7 +31,7 @@ export function runsSince(deployment: Deployment, since: number): JobRun[] {
     const ends = new Map(node.lines('gone').map(({ ref, at }) => [ref, at]));
     return node.lines('start').flatMap(({ at: from, ...facts }) => {
       const [ref, job, pid] = [String(facts['ref']), String(facts['job']), Number(facts['pid'])];
-      if (from < since || job.includes('.$') || deployment.traffic.queues.has(job.split('.')[0] ?? '')) return [];
+      if (from < since || job.includes('.$') || deployment.traffic.isForQueue(job)) return [];
       const isQueued = runners.has(callerOf(ref)) && !isMessage({ job });
       return { ref, job, pid, node: node.id, from, to: ends.get(ref) ?? endOf(node) ?? Infinity, isQueued };
     });

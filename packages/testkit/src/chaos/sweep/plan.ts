@@ -140,9 +140,10 @@ function timedPlan({ jobs, queued, lengths, span, own, crash, seed }: Scope, cho
   const spread = (job: string | undefined, length: number, usual: readonly string[]): Trial[] =>
     (chosen ?? [...usual, ...own]).flatMap((fault) => {
       const random = new Random(`${seed}/${fault}@${job}`);
-      const moments = crashes.includes(fault)
-        ? [...momentsOf(length, 5, random), ...edgesOf(length, random)]
-        : momentsOf(length, 100, random);
+      const isCrash = crashes.includes(fault);
+      const moments = momentsOf(length, isCrash ? 5 : 100, random);
+      for (const edge of isCrash ? edgesOf(length, random) : [])
+        if (moments.every((ms) => Math.abs(ms - edge) > 2)) moments.push(edge);
       return moments.sort((a, b) => a - b).map((ms) => ({ step: 'mid-job', fault, job, ms }));
     });
   const lengthOf = (job: string): number => lengths.get(job) ?? 0;

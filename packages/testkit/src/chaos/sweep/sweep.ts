@@ -25,7 +25,6 @@ import { unusedJobs } from './job-runs.ts';
 import { checkSweep, repetitionOf, type ScriptOptions } from './options.ts';
 import {
   crashes,
-  isReachable,
   kills,
   matches,
   nameOf,
@@ -38,7 +37,7 @@ import {
 } from './plan.ts';
 import { lastWordsOf } from './task.ts';
 import { isMessage } from './traffic.ts';
-import { tooLate, TrialRun, type Baseline } from './trial-run.ts';
+import { needsRunningJob, tooLate, TrialRun, type Baseline } from './trial-run.ts';
 
 /** The trials of a sweep that has passed, by name. */
 export interface SweepResult {
@@ -98,6 +97,7 @@ class Sweep {
   #unused: readonly string[] = [];
   /** By trial: why its check has failed before the next load, and not after it. */
   readonly #repaired: Map<string, string> = new Map();
+  #isComplete = false;
   #mustReset = false;
   /** The trials that have left it to the next one to show that the service recovers. */
   #unproven: string[] = [];
@@ -145,6 +145,7 @@ class Sweep {
       for (const trial of more) if (now() < end) await this.#run(trial, '+');
     }
     for (const trial of last) await this.#run(trial, `${count}/${count}`);
+    this.#isComplete = true;
     // A fault just after the end of a short job has still met its request.
     const missed = this.#with('skipped').filter(
       ({ scenario, note }) => note !== tooLate || scenario.startsWith('mid-job'),
@@ -180,6 +181,7 @@ class Sweep {
 
   #untried(): string[] {
     const { check, only = [], skip = [] } = this.#options;
+    if (!this.#isComplete) return ['all further trials, since the sweep has stopped early'];
     const untried = [...this.#deployment.untried];
     if (this.#unused.length > 0) untried.push(`${this.#unused.join(', ')}, which the load does not run`);
     if (check === undefined) untried.push('a check of your data (--check)');
@@ -241,7 +243,8 @@ class Sweep {
     this.reports.push(report);
     const { verdict, took, note } = report;
     const { job = '', fault = '' } = isPlain || obstacle ? {} : trial;
-    const kind = kills.includes(fault) ? kills.join() : this.#own.includes(fault) && fault;
+    const isKill = kills.includes(fault) || (fault === 'kill-node' && this.#deployment.isInside);
+    const kind = isKill ? kills.join() : this.#own.includes(fault) && fault;
     for (const name of [job && !isMessage({ job }) && `@${job}`, kind])
       if (name) this.#wasTested.set(name, verdict !== 'skipped' || this.#wasTested.get(name) === true);
     const outcome = verdict === 'skipped' ? `: ${note}` : ` (${duration(took)})${note && `; ${note}`}`;
@@ -325,7 +328,7 @@ class Sweep {
       took: now() - began,
       note: skipped ?? (this.#repaired.has(name) ? repaired : `${isWarning ? 'warning: ' : ''}${lost}`),
       fault: isPlain || skipped !== undefined || met === undefined ? undefined : trial.fault,
-      cannotApply: verdict === 'skipped' && !isPlain && met === undefined && !isReachable(trial, run.baseline),
+      cannotApply: verdict === 'skipped' && !isPlain && !run.hasMissed && (met === undefined || skipped === tooLate),
       story: storySince(lab, began, run.blow),
     };
   }
@@ -358,7 +361,9 @@ class Sweep {
     const mayLeak = !growsAnyway && ['client-leaves', ...ofJob, ...this.#own].includes(trial.fault);
     const needsLongJob = trial.job === undefined && ['after-start', 'during-kill'].includes(trial.step);
     const { jobs, queued } = this.#baseline;
-    const candidates = jobs.length > 0 ? jobs : [queued[0]];
+    // Adding a job takes no time, and a service that only fills an inbox casts nothing.
+    const direct = jobs.filter((job) => !needsRunningJob(trial) || !this.#deployment.traffic.isForQueue(job));
+    const candidates = direct.length > 0 ? direct : [queued[0] ?? jobs[0]];
     for (const job of needsLongJob ? candidates : [trial.job]) {
       await (mayLeak ? run.watchGrowth({ ...trial, job }) : run.run({ ...trial, job }, isFollowed));
       if (run.met !== undefined) return;
@@ -377,6 +382,7 @@ class Sweep {
     if (isScript && (fault === 'client-leaves' || step === 'during-kill')) return 'a script has no client';
     if (fault === 'cut-off' && hasDatabase)
       return database?.proxies.length ? undefined : 'a database with TLS or a unix socket cannot be cut off';
+    if (fault === 'cut-off' && isInside) return 'the service has no database in this sweep (--database URL)';
     if (fault === 'rolling-restart' && isInside && !isScript) return undefined;
     if (isEmbedded && ['cut-off', 'rolling-restart', 'add-node', 'remove-node'].includes(fault))
       return 'Cluster.start has its one node inside the service';

@@ -76,6 +76,11 @@ export class Traffic {
     this.#awaited = step && { step, job };
   }
 
+  /** Whether this is a message to a queue, such as `billing.add`. */
+  isForQueue(job: string): boolean {
+    return this.queues.has(job.split('.')[0] ?? '');
+  }
+
   halt(): void {
     this.#starting = undefined;
     this.hold((wire) => isOfService(wire) && wire.role === 'coordinator');

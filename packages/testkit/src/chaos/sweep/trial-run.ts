@@ -120,13 +120,13 @@ export class TrialRun {
     if (await this.#judge()) await this.#check();
   }
 
-  /** Repeats the load until each job has had two warm runs, and measures them. Some jobs always get a new process. */
+  /** Repeats the load until each job has had a warm run, or two if it is short, and measures them. Some jobs always get a new process. */
   async measureWarm(): Promise<void> {
     const deployment = this.#deployment;
     const { queued, endless, lengths: first } = this.baseline;
     const isWarm = (name: string): boolean => {
       const pids = runsSince(deployment, 0).flatMap(({ job, pid }) => (job === name ? pid : []));
-      return pids.length >= new Set(pids).size + 2;
+      return pids.length >= new Set(pids).size + (Number(this.baseline.lengths.get(name)) < times.short ? 2 : 1);
     };
     const end = now() + deployment.timeout;
     for (let left = deployment.isScript ? 1 : 5; left > 0 && now() < end; left -= 1) {
@@ -210,6 +210,7 @@ export class TrialRun {
       traffic.release();
       await deployment.finish('load', this.#load);
       if (step !== 'mid-job') return;
+      this.skipped = tooLate;
       this.#measure();
       return this.#check();
     }
@@ -218,8 +219,7 @@ export class TrialRun {
     await this.#cause(fault, met);
     if (needsRunningJob(trial) && (hadAnswered || (this.#runOf(met)?.to ?? Infinity) < this.blow)) {
       this.skipped = tooLate;
-      // Only a job of its own is halted at its start.
-      this.hasMissed = step === 'mid-job' || !isMessage(met);
+      this.hasMissed = !traffic.isForQueue(met.job);
     }
     if (!(await this.#judge())) return;
     traffic.release();
@@ -242,7 +242,7 @@ export class TrialRun {
   /** Halts the job at its moment, since the sweep would be too late for a short one. The job must run during a fault of the user. */
   async #reachHalted(trial: Trial): Promise<CastJob | undefined> {
     const { step, fault, job = '', ms = this.#headStartOf(job) } = trial;
-    const hasMoment = step === 'mid-job' || (step === 'after-start' && !isMessage({ job }));
+    const hasMoment = step === 'mid-job' || (step === 'after-start' && !this.#deployment.traffic.isForQueue(job));
     const nodes = hasMoment && needsRunningJob(trial) && isTaken(fault) ? [...this.#deployment.lab.nodes.values()] : [];
     for (const node of nodes) node.setTrap({ job, ms });
     const met = await this.#reach(trial);
@@ -259,8 +259,7 @@ export class TrialRun {
       return killWithResult(deployment, { job, length: lengths.get(job) ?? 0 }, () =>
         this.#serveUntilRun(job, (runs) => runs.find((run) => run.job === job && run.isQueued)),
       );
-    // A service that only fills an inbox casts nothing.
-    if (step === 'after-start' && this.baseline.jobs.length === 0)
+    if (step === 'after-start' && isQueued && !this.baseline.jobs.includes(job))
       return this.#serveUntilRun(job, (runs) => runs.find((run) => run.job === job));
     if (step === 'mid-job') {
       const isDue = (run: JobRun | undefined): boolean => run !== undefined && now() >= run.from + ms;
@@ -592,7 +591,7 @@ export class TrialRun {
 }
 
 /** Orderly faults and clients meet the job's request instead, which is held open. */
-function needsRunningJob({ step, fault, job }: Trial): boolean {
+export function needsRunningJob({ step, fault, job }: Trial): boolean {
   const isDuringJob = step === 'after-start' || (step === 'mid-job' && job !== undefined) || fault === 'kill-job';
   return isDuringJob && fault !== 'client-leaves' && !orderly.includes(fault);
 }
