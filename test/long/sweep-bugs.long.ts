@@ -196,7 +196,11 @@ describe.concurrent('muster chaos', () => {
   ])('kills a service that %s while its job runs', async ([, call, job], { expect }) => {
     const files = {
       'jobs.mjs': `import { actor } from 'muster/jobs';
+        import { setTimeout as sleep } from 'node:timers/promises';
+        import { read, write } from './books.mjs';
         export * from './correct/jobs.mjs';
+        // Only its first run takes any time.
+        export const charge = ({ order }) => (read('charges').length > 0 ? null : sleep(200).then(() => write('charges', order)));
         export const till = actor({ init: () => ({}), handlers: { sell: () => 'sold' } });`,
       'sell.mjs': `export const sell = async (cluster) => void (await ${call});`,
     };

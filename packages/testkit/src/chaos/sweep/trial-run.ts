@@ -561,10 +561,10 @@ export class TrialRun {
     return runsSince(this.#deployment, this.#load.begun).some((run) => run.job === job);
   }
 
-  /** How long a job runs before a fault at `after-start`. */
+  /** How long a job runs before a fault at `after-start`. The last attempt halts it at once, and so cannot miss. */
   #headStartOf(job: string): number {
     const length = Math.min(this.#durationOf(job), this.baseline.lengths.get(job) ?? Infinity);
-    return length < times.tiny ? 0 : Math.min(times.headStart, length / 2);
+    return this.isLast || length < times.tiny ? 0 : Math.min(times.headStart, length / 2);
   }
 
   /** The shortest whole run of a job so far, since a busy machine only makes runs longer. Infinity: there was none. */
