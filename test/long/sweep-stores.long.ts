@@ -159,8 +159,13 @@ describe.skipIf(!server)('With --database, muster chaos', { concurrent: true }, 
       const { rowCount } = await client.query("select from pg_tables where schemaname like 'muster_chaos_%'");
       process.exit(rowCount > 0 ? 0 : 1);`;
     const { files, ...till } = tillWith(withDatabase, '--database', url);
-    const { errors } = await sweep({ ...till, files: { ...files, 'check.mjs': check }, stopAt: /leaks +passed/ });
+    const { output, errors } = await sweep({
+      ...till,
+      files: { ...files, 'check.mjs': check },
+      stopAt: /leaks +passed/,
+    });
     expect(errors).toContain('The sweep was interrupted.');
+    expect(output).toMatch(/Please wait .* the schemas muster_chaos_/);
     expect(await schemasIn(url)).toEqual([]);
   });
 });

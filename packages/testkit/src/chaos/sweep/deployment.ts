@@ -81,6 +81,7 @@ export class Deployment {
     this.timeout = options.timeout ?? 30_000;
     mkdirSync(this.#temporary);
     this.probe = new Probe(join(this.#dir, 'probe.cjs'));
+    options.signal?.addEventListener('abort', this.#tellOfCleanUp);
   }
 
   get isLocal(): boolean {
@@ -337,10 +338,17 @@ export class Deployment {
       await this.stop();
       await this.database?.empty();
     } finally {
+      this.#options.signal?.removeEventListener('abort', this.#tellOfCleanUp);
       await this.database?.close();
       rmSync(this.#dir, { recursive: true, force: true });
     }
   }
+
+  /** That takes seconds, and a second Ctrl-C would end it. */
+  readonly #tellOfCleanUp = (): void => {
+    const schemas = this.database ? ` and the schemas ${this.database.prefix}*` : '';
+    this.#options.onProgress?.(`Please wait while the sweep removes ${this.#dir}${schemas}.`);
+  };
 
   get #namesDatabase(): boolean {
     return this.#local?.servers?.includes('postgres') === true;

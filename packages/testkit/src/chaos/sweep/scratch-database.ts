@@ -19,8 +19,8 @@ interface Client {
 export class ScratchDatabase {
   /** None with TLS, whose certificate names the server, or with a unix socket. */
   readonly proxies: Proxy[] = [];
+  readonly prefix: string = `muster_chaos_${randomBytes(6).toString('hex')}_`;
   readonly #url: string;
-  readonly #prefix: string = `muster_chaos_${randomBytes(6).toString('hex')}_`;
 
   private constructor(url: string) {
     this.#url = url;
@@ -40,7 +40,7 @@ export class ScratchDatabase {
   variableOf(copy: number): string {
     const proxy = this.proxies[copy];
     const url = proxy ? Object.assign(new URL(this.#url), { host: proxy.authority }) : this.#url;
-    return JSON.stringify({ url, prefix: this.#prefix });
+    return JSON.stringify({ url, prefix: this.prefix });
   }
 
   /** Holds all that this copy and the server tell each other, until `end` has settled. */
@@ -62,13 +62,11 @@ export class ScratchDatabase {
     client.on('error', () => undefined);
     try {
       await client.connect();
-      const { rows } = await client.query(
-        `select nspname as name from pg_namespace where nspname ~ '^${this.#prefix}'`,
-      );
+      const { rows } = await client.query(`select nspname as name from pg_namespace where nspname ~ '^${this.prefix}'`);
       for (const { name } of rows) await client.query(`drop schema ${name} cascade`);
       return client;
     } catch (error) {
-      const schemas = `its schemas ${this.#prefix}* at ${client.host}:${client.port}`;
+      const schemas = `its schemas ${this.prefix}* at ${client.host}:${client.port}`;
       throw new ChaosError(`The sweep cannot reach ${schemas} (--database): ${messageOf(error)}`, error);
     } finally {
       await client.end();

@@ -9,6 +9,7 @@
 //   probe.ts         the requests that the service has failed
 //   deployment.ts    the lab, with the user's service in it
 //   inside-nodes.ts  the real node of `Cluster.start`, as a node of that lab
+//   balancer.ts      one port for two copies; scratch-database.ts has their schemas
 //   traffic.ts       reads the messages at the proxies, and halts them at a step
 import { messageOf } from '@muster/base';
 import { duration, many } from '@muster/base/text';
