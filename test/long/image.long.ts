@@ -7,6 +7,7 @@ import { cpSync, mkdirSync, readdirSync, realpathSync, symlinkSync, writeFileSyn
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
+// @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { assemble, copyPackage } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
 import { blocksOf, readPage, root } from '../harness/pages.ts';
