@@ -64,6 +64,7 @@ describe('An exchange among three nodes', () => {
     ['n,s', 'SELECT count(*) FROM (SELECT DISTINCT n, s FROM a)'],
     ['s,n', 'SELECT s, count(DISTINCT n) FROM a GROUP BY s'],
     ['s', 'SELECT s, d, rank() OVER (PARTITION BY s ORDER BY d) AS place FROM a QUALIFY place < 3'],
+    ['s', 'SELECT n, s, sum(count(*)) OVER (PARTITION BY s) FROM a GROUP BY n, s'],
   ])('divides the rows by %s for %s', async (columns, text) => {
     expect((await planOf(shop, text, always)).exchanges?.[0]?.columns.join()).toBe(columns);
   });
@@ -146,6 +147,22 @@ describe('An exchange among three nodes', () => {
       const rows = shop.ask({ text }, { ...always, ...onPair, explain: true });
       expect(await rows.toArray()).toEqual(await shop.rows(text, onPair));
       expect(rows.plan?.exchanges).toHaveLength(1);
+    });
+
+    it.each([
+      ['one of its columns has few values', 'x JOIN x AS z ON x.tenant = z.tenant AND x.n = z.n'],
+      [
+        'most keys are null',
+        '(SELECT nullif(tenant, 7) AS id, n FROM x) AS x LEFT JOIN (SELECT nullif(tenant, 7) AS id, n FROM x) AS z USING (id)',
+      ],
+    ])('shares a join evenly although %s', async (_, from) => {
+      const { exchanges } = await planOf(shop, `SELECT count(*), sum(x.n), sum(z.n) FROM ${from}`, {
+        ...always,
+        ...onPair,
+      });
+      const shares = exchanges?.[0]?.received.map(({ bytes }) => bytes) ?? [];
+      expect(shares).toHaveLength(3);
+      expect(Math.max(...shares)).toBeLessThan(1.5 * Math.min(...shares));
     });
 
     it('refuses a key that is too frequent, with its column', async () => {

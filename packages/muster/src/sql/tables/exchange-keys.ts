@@ -69,10 +69,11 @@ function listsIn(query: Select, scope: Scope, names: Names, functions: Functions
     .map(({ partitions = [] }) => columnsOf(partitions));
   const results = tree.modifierOf(query, 'DISTINCT') && names.resultsOf(query);
   return [
+    // Windows come after groups, so their columns serve both.
+    first.filter((column) => others.every((other) => other.includes(column))),
     // Few groups may have many distinct values.
     distinct.length === 1 ? [...groups, ...distinct] : [],
     groups,
-    first.filter((column) => others.every((other) => other.includes(column))),
     results?.map(({ column }) => column) ?? [],
   ];
 }

@@ -35,6 +35,8 @@ export interface Key {
   readonly type: string | undefined;
   /** Equal for inputs that meet. */
   readonly domain: string;
+  /** It serves only a join, in which a null has no partner. */
+  readonly spreadsNulls: boolean;
 }
 
 /** Each costs as much as planning a statement. */
@@ -55,14 +57,18 @@ export async function* stepsFor(
   const { inputs, last } = renamed(plan, round) ?? {};
   if (inputs === undefined || last === undefined) return;
   const bytes = new Map(inputs.map(({ view }, at) => [view, sizes[at] ?? 0]));
-  const choices = choicesOf(await proposalsIn(last.text, inputs, session), bytes);
+  const proposals = await proposalsIn(last.text, inputs, session);
+  let hasStep = false;
   // A join alone leaves the rest to a further exchange, so it is the last resort.
-  for (const splitsJoins of [false, true])
-    for (const choice of choices) {
-      const keys = await keysOf(inputs, choice, session);
+  for (const splitsJoins of [false, true]) {
+    for (const choice of choicesOf(proposals, bytes)) {
+      const keys = await keysOf(inputs, choice, proposals, session);
       const next = await replan(inputs, keys, last, { ...replanning, splitsJoins });
+      hasStep ||= next !== undefined;
       if (next !== undefined) yield { inputs, keys, plan: next };
     }
+    if (hasStep) return;
+  }
 }
 
 /** Each choice has proposals without a common table. One that divides only small tables is not worth trying. */
@@ -103,7 +109,14 @@ function tablesOf(inputs: readonly Fetch[], keys: Step['keys']): Map<string, Tab
       together?.length === 1
         ? { column: together[0] as string, domain, hasNulls: true, followsRing: false }
         : undefined;
-    return { name, columns, isSharded: together !== undefined, isUniform: true, key, together };
+    return {
+      name,
+      columns,
+      isSharded: together !== undefined,
+      isUniform: true,
+      key,
+      together: keys[at]?.spreadsNulls ? undefined : together,
+    };
   });
   return new Map(tables.map((table) => [table.name, table]));
 }
@@ -114,13 +127,23 @@ async function proposalsIn(text: string, inputs: readonly Fetch[], session: Sess
   return keysFor(tree, new Names(tables, ctes), await session.functions());
 }
 
-async function keysOf(inputs: readonly Fetch[], choice: readonly Keys[], session: Session): Promise<Step['keys']> {
+async function keysOf(
+  inputs: readonly Fetch[],
+  choice: readonly Keys[],
+  proposals: readonly Keys[],
+  session: Session,
+): Promise<Step['keys']> {
   const found = new Map<string, Key>();
   for (const [at, keys] of choice.entries()) {
     const all = [...keys.values()].flat();
     const [common] =
       keys.size > 1 ? await session.describe(all.map((column) => noRows([column])).join(' UNION ALL ')) : [];
-    for (const [view, columns] of keys) found.set(view, { columns, type: common?.type, domain: `exchange ${at}` });
+    for (const [view, columns] of keys) {
+      const isGrouped = proposals.some(
+        (other) => other.size === 1 && columns.every((column) => other.get(view)?.includes(column)),
+      );
+      found.set(view, { columns, type: common?.type, domain: `exchange ${at}`, spreadsNulls: !isGrouped });
+    }
   }
   return inputs.map(({ view }) => found.get(view));
 }
@@ -154,8 +177,10 @@ async function replan(
 }
 
 /** The query that gives each row of an input its bucket. DuckDB's tables use the plain hash, whose last bits must not all be alike. */
-export function splitOf({ sent }: Fetch, { columns, type }: Key, buckets: number): string {
+export function splitOf({ sent }: Fetch, { columns, type, spreadsNulls }: Key, buckets: number): string {
   const values = columns.map((column) => cast(gathered(sent.indexOf(column.name)), column));
   const met = values.map((value) => (type === undefined ? value : cast(value, { type })));
-  return `SELECT *, (hash(hash(${met.join(', ')})) % ${buckets})::USMALLINT AS ${bucketColumn} FROM ${inputName(0)}`;
+  const hash = `hash(hash(${met.join(', ')}))`;
+  const place = spreadsNulls ? `if(${met[0]} IS NULL, (row_number() OVER ())::UBIGINT, ${hash})` : hash;
+  return `SELECT *, (${place} % ${buckets})::USMALLINT AS ${bucketColumn} FROM ${inputName(0)}`;
 }

@@ -22,6 +22,8 @@ const paysFrom = 2 ** 24;
 const bucketBytes = 2 ** 23;
 /** DuckDB writes to no more files at once. */
 const maxBuckets = 100;
+/** A node with so few bytes is not overworked, however few the others have. */
+const smallShare = 2 ** 20;
 const maxRounds = 3;
 
 /** A plan whose fetches have been written. */
@@ -40,6 +42,15 @@ interface Situation extends Replanning {
   readonly shards: Shards;
   /** It does not change when a node is lost, so that another run gives the rows in the same order. */
   readonly nodeCount: number;
+}
+
+/** A step whose inputs are divided into buckets. */
+interface Split {
+  readonly step: Step;
+  readonly columns: readonly string[];
+  readonly inputs: readonly Kept[][][];
+  /** The bytes for the busiest node. */
+  readonly most: number;
 }
 
 interface Outcome {
@@ -85,6 +96,8 @@ class Exchange {
   readonly #holders: readonly string[];
   readonly #nodes: readonly string[];
   readonly #first: Stage;
+  /** What the user calls the columns that plans have named. */
+  readonly #labels = new Map<string, string>();
 
   constructor(first: Stage, situation: Situation) {
     const parts = first.fetched.flatMap((each) => each.parts);
@@ -121,26 +134,35 @@ class Exchange {
     const { nodeCount } = this.#situation;
     const each = Math.max(2, Math.ceil(sizeOf(stage) / bucketBytes / nodeCount));
     const buckets = Math.min(nodeCount * each, nodeCount * Math.floor(maxBuckets / nodeCount) || maxBuckets);
-    let failure: unknown;
+    let best: Split | undefined;
     for await (const step of stepsFor(stage.plan, sizesOf(stage), round, this.#situation)) {
-      const inputs = await this.#split(stage, step, buckets);
       const columns = await this.#columnsOf(step);
-      for (const nodes of this.#nodes.length > this.#holders.length ? [this.#nodes, this.#holders] : [this.#holders]) {
-        const shares = this.#share(inputs, nodes);
-        const received = receivedBy(shares, inputs);
-        if (received.some(({ bytes }) => bytes > this.#maxBytes)) {
-          failure ??= this.#refusal(columns, inputs);
-          break;
-        }
-        try {
-          return stageOf(step.plan, await this.#combine(step, inputs, shares), stage, { columns, buckets, received });
-        } catch (error) {
-          if (nodes === this.#holders) throw error;
-          failure = error;
-        }
-      }
+      // The buckets would only group their groups again.
+      if (step.keys.filter(Boolean).length === 1 && String(columns) === String(stage.exchanges.at(-1)?.columns))
+        continue;
+      const inputs = await this.#split(stage, step, buckets);
+      const shares = receivedBy(this.#share(inputs, this.#nodes), inputs).map(({ bytes }) => bytes);
+      const most = Math.max(...shares);
+      if (best === undefined || most < best.most) best = { step, columns, inputs, most };
+      // Another column may have more values, as in a join on tenant and id.
+      const isEven = most <= Math.max(smallShare, (1.5 * shares.reduce((sum, share) => sum + share)) / shares.length);
+      if (isEven && most <= this.#maxBytes) break;
     }
-    throw failure ?? new Error('no step that is left can be done in buckets');
+    if (best === undefined) throw new Error('no step that is left can be done in buckets');
+    if (best.most > this.#maxBytes) throw this.#refusal(best.columns, best.inputs);
+    const split = best;
+    return this.#runOn(this.#nodes, split, stage).catch((error: unknown) => {
+      const shares = receivedBy(this.#share(split.inputs, this.#holders), split.inputs);
+      if (this.#holders.length === this.#nodes.length || shares.some(({ bytes }) => bytes > this.#maxBytes))
+        throw error;
+      return this.#runOn(this.#holders, split, stage);
+    });
+  }
+
+  async #runOn(nodes: readonly string[], { step, columns, inputs }: Split, stage: Stage): Promise<Stage> {
+    const shares = this.#share(inputs, nodes);
+    const exchanged = { columns, buckets: inputs.length, received: receivedBy(shares, inputs) };
+    return stageOf(step.plan, await this.#combine(step, inputs, shares), stage, exchanged);
   }
 
   /** Returns the parts of each bucket, for each input. */
@@ -247,9 +269,11 @@ class Exchange {
     for (const [at, { sql, sent }] of inputs.entries()) {
       const query = await this.#situation.session.parse(sql);
       const list = isSelect(query) && query.select_list.length === sent.length ? query.select_list : [];
-      for (const { name } of keys[at]?.columns ?? []) {
-        const item = list[sent.indexOf(name)];
-        names.add(item?.alias || (item?.column_names?.at(-1) ?? `column ${sent.indexOf(name) + 1} of ${sql}`));
+      for (const [place, name] of sent.entries()) {
+        const own = list[place]?.alias || (list[place]?.column_names?.at(-1) ?? `column ${place + 1} of ${sql}`);
+        const label = this.#labels.get(own) ?? own;
+        if (name !== own) this.#labels.set(name, label);
+        if (keys[at]?.columns.some((column) => column.name === name)) names.add(label);
       }
     }
     return [...names];
