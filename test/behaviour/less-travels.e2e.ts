@@ -78,6 +78,22 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
     expect(tiny.text).toMatch(/declined small table: no table is known to be small beside a large one/);
   });
 
+  it('asks the shard of a key at once', async () => {
+    const { text } = await planOf(shop, 'SELECT count(*) FROM a JOIN c USING (n) WHERE a.k = 3', { small: ['c'] });
+    expect(text).toContain('declined small table: only some keys of the large table are read');
+  });
+
+  it('learns that a table has become large', async () => {
+    const text = 'SELECT count(DISTINCT region), sum(x % 7) FROM none JOIN shops USING (shop)';
+    const grow = (count: number) =>
+      fill(shop, 'none', `SELECT i, i % 9 AS shop, hash(i) AS x FROM range(${count}) AS t(i)`);
+    await grow(10);
+    await planOf(shop, text);
+    await grow(200_000);
+    await planOf(shop, text);
+    expect((await planOf(shop, text)).rows).toBeLessThan(120);
+  });
+
   it('gathers the tables after all if their joined rows are more than maxBytes', async () => {
     const { text } = await planOf(
       shop,
@@ -267,6 +283,27 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
     expect(await shop.rows('SELECT sum(cents) AS cents FROM sales')).toEqual([{ cents: 18_000_000_000_000_000_001n }]);
     for (const text of ['SELECT sum(price) FROM sales', 'SELECT min(price) FROM sales'])
       await expect(shop.rows(text)).rejects.toThrow(/"price" of "sales" counts as/);
+  });
+
+  it.runIf(kind === 'postgres')('does so with enums, times, decimals, booleans and UUIDs', async () => {
+    const rows = Array.from(
+      { length: 12 },
+      (_, id) =>
+        `('${['sad', 'ok', 'glad'][id % 3]}', '2024-01-${10 + id} 23:30', '2024-02-${21 - id}', ${id}.25, ${id % 2 === 0}, '${(id + 4).toString(16).repeat(32)}')`,
+    );
+    const table = `CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad');
+      CREATE TABLE shops (mood mood, made timestamp, day date, price numeric(9, 2), paid boolean, id uuid); INSERT INTO shops VALUES`;
+    await shop.one.run(`${table} ${rows.join()}`);
+    await shop.write((at) => `${table} ${rows.filter((_, id) => id % 4 === at).join()}`);
+    for (const text of [
+      "SELECT paid, sum(price), avg(price), max(day), min(made)::VARCHAR FROM shops WHERE mood IN ('ok', 'glad') GROUP BY paid",
+      "SELECT mood, count(*) FROM shops WHERE paid AND made >= '2024-01-12' AND day < DATE '2024-02-18' GROUP BY mood",
+      'SELECT price FROM shops WHERE price > 1.25 ORDER BY mood DESC, id LIMIT 2',
+      'SELECT price FROM shops ORDER BY paid, id DESC LIMIT 2',
+    ])
+      expect((await planOf(shop, text)).text).not.toMatch(/in the database|a first plan/);
+    for (const filter of ["mood > 'ok'", "mood::VARCHAR = 'none'", "made < TIMESTAMPTZ '2024-01-15 00:00+02'"])
+      expect((await planOf(shop, `SELECT count(*) FROM shops WHERE ${filter}`)).text).toContain('in the database');
   });
 
   it.runIf(kind === 'postgres')('warns once if groups are ordered by code point against their collation', async () => {

@@ -183,7 +183,14 @@ export const postgresDialect: Dialect = async (connection, table) => {
 };
 
 /** What PostgreSQL does with a column as DuckDB would. */
-function postgresOperations(type: string, { name, base, list, utf8 }: PostgresColumn): Partial<ForeignColumn> {
+function postgresOperations(type: string, { name, base, list, labels, utf8 }: PostgresColumn): Partial<ForeignColumn> {
+  // It would refuse a text that is no label.
+  if (labels && !list)
+    return {
+      compared: identifier(name),
+      operandOf: (operand, operator) =>
+        (JSON.parse(labels) as string[]).includes(operand.text) ? textOperand(operand, operator) : undefined,
+    };
   const isText = /^(text|varchar)$/.test(base) && utf8;
   if (list || !(isText || /^(int[248]|float8|numeric|date|timestamp(tz)?|uuid|bool)$/.test(base))) return {};
   const value = isText ? sql`${identifier(name)} COLLATE "C"` : identifier(name);

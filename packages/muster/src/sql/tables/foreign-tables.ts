@@ -180,6 +180,7 @@ function comparedOf({ name, compared }: ForeignColumn): Sql {
 /** It passes no more rows than DuckDB would. An operand of IN has no margin. */
 function exactFilterOf(column: ForeignColumn, { operator, operands }: Condition): Sql {
   if (operator.startsWith('IS')) return sql`(${column.selected}) ${sql.raw(operator)}`;
+  need(operator === 'IN' || !column.type.startsWith('ENUM'), `DuckDB may compare "${column.name}" as text`);
   const values = operands.map((operand) => column.operandOf(operand, 'IN'));
   need(
     !values.includes(undefined) && values.length <= maxOperands,
