@@ -78,6 +78,16 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
     expect(tiny.text).toMatch(/declined small table: no table is known to be small beside a large one/);
   });
 
+  it('sends the tables in place of a join that multiplies their rows', async () => {
+    const multiplied =
+      'SELECT median(x) FROM (SELECT hash(sales.i, shops.i) AS x FROM sales JOIN shops ON shops.i < 20)';
+    const { rows, text } = await planOf(shop, multiplied, { tables: 'files' });
+    expect(text).toContain('declined a first plan: The join with a small table gives more rows');
+    expect(rows).toBe(60_020);
+    const selective = 'SELECT sales.i, region FROM sales JOIN shops USING (shop) WHERE sales.i < 2 * shops.i';
+    expect((await planOf(shop, selective)).rows).toBeLessThan(300);
+  });
+
   it('asks the shard of a key at once', async () => {
     const { text } = await planOf(shop, 'SELECT count(*) FROM a JOIN c USING (n) WHERE a.k = 3', { small: ['c'] });
     expect(text).toContain('declined small table: only some keys of the large table are read');

@@ -30,7 +30,7 @@ import { bytesOf, readParts, rowsOf } from './parts.ts';
 import { isTrusted, type Plan, Planner, tentative } from './plan.ts';
 import { batchesOf } from './results.ts';
 import { digestOf } from './schema.ts';
-import { largeBytes, planWithSmall, smallAmong, withSent } from './small-tables.ts';
+import { joinedBytes, largeBytes, planWithSmall, smallAmong, withSent } from './small-tables.ts';
 import { maxSentBytes } from './storage.ts';
 import { quoted } from './tree.ts';
 
@@ -179,7 +179,10 @@ async function bringRows(plan: Planned, situation: Situation, shards: Shards, is
   if (small.some(({ parts }) => bytesOf(parts) > 2 * maxSentBytes))
     throw new ClusterError('limit', 'A table that seemed small is too large to be sent to the shards.');
   const smallFiles = await shards.fetch(small);
-  const fragments = plan.fetches.map((fetch) => withSent(fetch, sent, smallFiles));
+  const fragments = plan.fetches.map((fetch) => ({
+    ...withSent(fetch, sent, smallFiles),
+    paysUpTo: plan.joins?.includes(fetch.view) ? joinedBytes(parsed.tables, described, declaration) : undefined,
+  }));
   const first = stageOf(
     plan,
     await shards.gather(parsed.tables, described, isFresh, fragments, plan.mayExchange ? nodeCount : 1),

@@ -169,6 +169,8 @@ export interface Fragment extends Bound {
   readonly reads: readonly Read[];
   /** The Parquet files of small tables. Version 0.5 refuses a text that reads them. */
   readonly inputs?: readonly (readonly Uint8Array[])[];
+  /** With more bytes from one shard, its join with a small table has not paid. */
+  readonly paysUpTo?: number | undefined;
   /** Another way to the same rows, which version 0.5 ignores. */
   readonly delegation?: Delegation;
 }

@@ -32,6 +32,8 @@ export interface Fetch extends View {
   /** The query without the casts for its way. */
   readonly sql: string;
   readonly fragment: Fragment;
+  /** If it has a join, it may send more rows than its tables have. */
+  readonly mayMultiply?: boolean;
 }
 
 export interface Plan {
@@ -41,6 +43,8 @@ export interface Plan {
   readonly declined: NonNullable<Explanation['declined']>;
   /** The small tables that are gathered first, and sent with the fragments. */
   readonly sent?: readonly Fetch[];
+  /** The views of the fetches in which a small table may multiply the rows of a large one. */
+  readonly joins?: readonly string[];
   /** It may fail where a plan without the `tentative` rewrites does not. */
   readonly isTentative?: boolean;
 }
@@ -209,7 +213,9 @@ export class Planner {
         const { view, columns, last } = await this.#halves(split, results);
         const fetch = await this.#fetch(view, columns, columns, split.shards, split.only);
         const delegation = await this.#delegationOf(split.shards, fetch);
-        this.#fetches.push(delegation ? { ...fetch, fragment: { ...fetch.fragment, delegation } } : fetch);
+        const reduces = rewrite === 'partial aggregates' || split.shards.modifiers.length > 0;
+        const fragment = delegation ? { ...fetch.fragment, delegation } : fetch.fragment;
+        this.#fetches.push({ ...fetch, fragment, mayMultiply: !reduces });
         this.#isTentative ||= split.isTentative === true || delegation !== undefined;
         return last;
       });

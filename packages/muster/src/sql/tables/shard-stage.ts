@@ -2,7 +2,7 @@
 import { createReadStream, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { badOptions, LruCache, messageOf } from '@muster/base';
+import { badOptions, ClusterError, LruCache, messageOf } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
 import { reasonOf } from './declined.ts';
@@ -124,9 +124,10 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     const began = performance.now();
     await checkQuery(declaration, fragment.text, fragment.inputs?.length ?? 0, ctx);
     if (fragment.delegation) await checkQuery(declaration, fragment.delegation.text, 1, ctx);
+    const most = Math.min(budget, fragment.paysUpTo ?? Infinity);
     const write = async () => {
       const { text, values, ...remarks } = await queryOf(data, fragment, [index, known.length], ctx);
-      const size = await copy(data, { text, values }, fileOf(ctx, at), budget);
+      const size = await copy(data, { text, values }, fileOf(ctx, at), most);
       return size && { ...size, ...remarks };
     };
     let size = await write();
@@ -134,6 +135,8 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
       data.files.takeSnapshot();
       size = await write();
     }
+    if (size === undefined && most < budget)
+      throw new ClusterError('limit', 'The join with a small table gives more rows than the large table has.');
     if (size === undefined) throw overBudget(fragment, maxBytes);
     budget -= size.bytes;
     files[at] = { shard: id, node: ctx.node, ...size, ms: performance.now() - began };

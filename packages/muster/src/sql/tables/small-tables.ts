@@ -16,6 +16,18 @@ export const largeBytes = 2 ** 20;
 
 const maxSharedBytes = 2 ** 25;
 
+const tableSizes = (names: readonly string[], shards: readonly Description[], declaration: Declaration): number[] =>
+  names.map((name, at) =>
+    sum(shards.slice(0, isShared(declaration, name) ? 1 : undefined).map((shard) => shard.sizes?.[at] ?? NaN)),
+  );
+
+/** How many bytes of joined rows a shard may send: about twice its share of the largest table. */
+export const joinedBytes = (
+  names: readonly string[],
+  shards: readonly Description[],
+  declaration: Declaration,
+): number => (2 * Math.max(largeBytes, ...tableSizes(names, shards, declaration))) / shards.length;
+
 /** The tables whose copies for all shards are less than the largest table. None, if a node does not tell sizes. */
 export function smallAmong(
   names: readonly string[],
@@ -23,9 +35,7 @@ export function smallAmong(
   declaration: Declaration,
   maxBytes: number,
 ): string[] {
-  const sizes = names.map((name, at) =>
-    sum(shards.slice(0, isShared(declaration, name) ? 1 : undefined).map((shard) => shard.sizes?.[at] ?? NaN)),
-  );
+  const sizes = tableSizes(names, shards, declaration);
   const largest = Math.max(...sizes);
   const isLarge = largest >= Math.min(largeBytes, maxBytes);
   return names.filter((name, at) => {
@@ -69,7 +79,12 @@ export async function planWithSmall(
   );
   const { fetches } = await new Planner(planning).plain();
   const sent = fetches.filter(({ view }) => apart.includes(view) && !isShared(declaration, view));
-  return { ...plan, sent, isTentative: true };
+  return {
+    ...plan,
+    sent,
+    joins: joins.flatMap(({ view, mayMultiply }) => (mayMultiply ? view : [])),
+    isTentative: true,
+  };
 }
 
 /** Gives a fragment the rows of the small tables that it reads. `files`: those of each of `sent`. */

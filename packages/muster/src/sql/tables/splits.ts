@@ -156,7 +156,8 @@ export function splitGroups(query: Select, results: readonly Typed[], knowledge:
   );
   need(groups.every(isPlain), 'a term of GROUP BY names no column');
   shardedSpreadOf(rows, knowledge);
-  const [spelled, isKey] = [spelling(scope), keyTest(rows, knowledge, query.group_sets.length > 1 ? [] : groups)];
+  const spelled = spelling(scope);
+  const isKey = keyTest(rows, knowledge, query.group_sets.length > 1 ? [] : groups);
   // Distinct values of the shard column add up, unless the last stage also combines several groups of one shard.
   const distincts = ownNodesIn(clausesOf(query)).filter((node) => node.distinct && functions.isAggregate(node));
   const addsUp =
