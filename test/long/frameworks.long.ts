@@ -53,7 +53,6 @@ const svelteKit: Framework = {
       import adapter from '@sveltejs/adapter-node';
       export default { kit: { adapter: adapter() } };`,
     'tsconfig.json': '{ "extends": "./.svelte-kit/tsconfig.json" }',
-    'src/hooks.server.ts': "import '$lib/server/cluster';",
     'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
     'src/routes/api/thumbnail/+server.ts': "export { thumbnail as GET } from '$lib/server/cluster';",
     'src/routes/api/built/+server.ts': `
@@ -78,9 +77,6 @@ const nuxt: Framework = {
         devtools: { enabled: false },
         nitro: { modules: ['muster/nitro'], prerender: { routes: ['/api/built'] } },
       });`,
-    'server/plugins/cluster.ts': `
-      import { cluster } from '../cluster';
-      export default defineNitroPlugin((app) => app.hooks.hook('close', () => cluster.shutdown()));`,
     'app/app.vue': '<template><p>Thumbnails</p></template>',
     'server/api/thumbnail.ts': "import { thumbnail } from '../cluster'; export default defineEventHandler(thumbnail);",
     'server/api/built.ts': "import { built } from '../cluster'; export default defineEventHandler(built);",

@@ -125,6 +125,19 @@ describe('A build', () => {
     const prerender = { name: 'prerender', async writeBundle() { const service = await import('./dist/service.js'); ${during} } };
     await build({ build: { ssr: 'service.ts' }, plugins: [prerender] }).catch(({ message }) => console.log(message));`;
 
+  const withQueue = {
+    'jobs.ts': `
+      import { existsSync, writeFileSync } from 'node:fs';
+      import { setTimeout as sleep } from 'node:timers/promises';
+      import { queue } from 'muster/queue';
+      export const work = queue();
+      export const greet = async () => 'Hello';
+      export async function finish() {
+        while (!existsSync('deployed')) await sleep(50);
+        writeFileSync('finished', '');
+      }`,
+  };
+
   it('ships two jobs modules with their packages and files, so that only its output is needed', async () => {
     const app = appWith({
       'build.js': building(),
@@ -187,6 +200,83 @@ describe('A build', () => {
     });
     expect(await run('build.js', app)).toMatch(/^0\n"row" 1\nHello 1\n.*actors and queues are empty.*\n$/);
     expect(existsSync(join(app, '.muster'))).toBe(false);
+  });
+
+  it('refuses to wait for a queued job, and ends', async () => {
+    const during = `
+      const work = service.cluster.queue('work');
+      const job = await work.jobs.greet.add();
+      await job.result().catch(({ message }) => console.log(message));
+      try { for await (const _ of work.watch(job.id)); } catch ({ code }) { console.log(code); }`;
+    const app = appWith({ ...withQueue, 'build.js': building(during), 'service.ts': "export * from './cluster';" });
+    expect(await run('build.js', app)).toMatch(
+      /^A build runs no queued job.*do not prerender this page.\nunavailable\n/,
+    );
+  });
+
+  it('makes a server that runs the jobs queued before that build without a request, and exits if its cluster cannot start', async () => {
+    // As much of SvelteKit as the plugin sees: an adapter that clears its folder, and entries that load a route on demand.
+    const app = appWith({
+      ...withQueue,
+      'package.json': '{ "name": "app", "type": "module", "dependencies": { "muster": "*" } }',
+      'index.ts': "export const route = () => import('./cluster');",
+      'handler.ts': 'export const handler = () => {};',
+      'build.js': `
+        import { build } from 'vite';
+        const adapter = { name: '@sveltejs/adapter-node', adapt: async (builder) => builder.rimraf('build') };
+        const plugins = [{ name: 'kit', api: { options: { kit: { adapter } } } }];
+        await build({ plugins, build: { ssr: true, outDir: 'build', rollupOptions: { input: ['index.ts', 'handler.ts'] } } });
+        await adapter.adapt({ rimraf() {} });`,
+      'add.js': `
+        globalThis.options = { dataDir: 'state' };
+        const { cluster } = await (await import('./build/index.js')).route();
+        await cluster.queue('work').jobs.finish.add();
+        await cluster.close();`,
+      'serve.js': `
+        import { existsSync, writeFileSync } from 'node:fs';
+        import { setTimeout as sleep } from 'node:timers/promises';
+        globalThis.options = { dataDir: 'state' };
+        writeFileSync('deployed', '');
+        await import('./build/index.js');
+        for (let looks = 0; looks < 600 && !existsSync('finished'); looks++) await sleep(50);
+        console.log(existsSync('finished'));`,
+      'fail.js': `
+        globalThis.options = { dataDir: 1 };
+        process.on('unhandledRejection', () => {}).on('exit', (code) => console.log('exit', code));
+        await import('./build/handler.js');`,
+    });
+    mkdirSync(join(app, 'node_modules'));
+    symlinkSync(join(root, 'node_modules/lmdb'), join(app, 'node_modules/lmdb'));
+    expect(await run('build.js', app)).toBe('');
+    expect(await run('add.js', app)).toBe('');
+    expect(await run('build.js', app)).toBe('');
+    expect(await run('serve.js', app)).toBe('true\n');
+    expect(await run('fail.js', app)).toMatch(/^exit 1\n.*dataDir/);
+  });
+
+  it('of Next.js says what to put into instrumentation.ts, if queued jobs would wait for a request', async () => {
+    const app = appWith({
+      'src/app/page.tsx': '',
+      'src/instrumentation.ts': "import './tracing';",
+      'src/lib/jobs.ts': 'export const greet = async () => 1;',
+      'build.js': `
+        import { mkdirSync, writeFileSync } from 'node:fs';
+        import { withMuster } from 'muster/next';
+        const { turbopack, compiler } = withMuster({});
+        const [{ loader, options }] = Object.values(turbopack.rules)[0].loaders;
+        const projectDir = import.meta.dirname;
+        const context = { resourcePath: projectDir + '/src/lib/cluster.ts', rootContext: projectDir, getOptions: () => options };
+        mkdirSync('.next/server', { recursive: true });
+        writeFileSync('.next/server/route.js', (await import(loader)).default.call(context, ${JSON.stringify(common['cluster.ts'])}));
+        await compiler.runAfterProductionCompile({ projectDir, distDir: projectDir + '/.next' });`,
+    });
+    expect(await run('build.js', app)).toBe('');
+    writeFileSync(join(app, 'src/lib/jobs.ts'), withQueue['jobs.ts']);
+    const [, file = '', line = ''] = /Add this to (.*):\n(.*)/.exec(await run('build.js', app)) ?? [];
+    expect(file).toBe(join(app, 'src/instrumentation.ts'));
+    expect(line).toContain("import('./lib/cluster')");
+    writeFileSync(file, line);
+    expect(await run('build.js', app)).toBe('');
   });
 
   it('answers a statement as its first call', async () => {

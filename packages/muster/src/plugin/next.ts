@@ -1,8 +1,10 @@
 /* oxlint-disable no-restricted-globals -- this shell tells the processes of a build that they are such, and acts at its end */
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
+import { orUndefined, warn } from '@muster/base';
+import { cpSync, existsSync, readFileSync } from 'node:fs';
+import { basename, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildVariable, jobsFolder } from './plan.ts';
+import type { Plan } from './plan.ts';
+import { buildVariable, jobsFolder, nameOf } from './plan.ts';
 import { shipJobs, shipMuster } from './ship.ts';
 
 interface Build {
@@ -49,14 +51,31 @@ export function withMuster<Config extends object>(config: Config): Config {
       async runAfterProductionCompile(build) {
         await compiler?.runAfterProductionCompile?.(build);
         process.env[buildVariable] = '1';
-        const hasJobs = await shipJobs(join(build.distDir, 'server'), build.distDir);
+        const starts = await shipJobs(join(build.distDir, 'server'), build.distDir);
+        for (const advice of new Set(starts.flatMap(({ plan }) => startAdvice(build, plan) ?? []))) warn(advice);
         // Next.js writes that folder last, and has no hook after it.
-        if (hasJobs && output === 'standalone')
+        if (starts.length > 0 && output === 'standalone')
           process.once('exit', (code) => code || completeStandalone(build, folder));
       },
     },
   };
   return { ...config, ...added };
+}
+
+/** Next.js loads only `instrumentation.ts` at its start. Undefined: that names the module which starts the cluster, or no job runs by itself. */
+function startAdvice({ projectDir, distDir }: Build, plan: Plan): string | undefined {
+  const jobs = readFileSync(join(distDir, jobsFolder, `${nameOf(plan)}.mjs`), 'utf8');
+  if (!/"muster\/queue"|\.remind\b/.test(jobs)) return undefined;
+  const isInSrc = ['src/app', 'src/pages'].some((routes) => existsSync(join(projectDir, routes)));
+  const folder = join(projectDir, isInSrc ? 'src' : '');
+  const file = join(folder, 'instrumentation');
+  const code = ['ts', 'js'].map((ending) => orUndefined(() => readFileSync(`${file}.${ending}`, 'utf8'))).join('');
+  const module = relative(folder, plan.call)
+    .replaceAll(sep, '/')
+    .replace(/(\/index)?\.\w+ \d+$/, '');
+  if (code.includes(`/${basename(module)}`)) return undefined;
+  return `No queued job, schedule or reminder will run until a request starts the cluster. Add this to ${file}.ts:
+export async function register() { if (process.env.NEXT_RUNTIME === 'nodejs') await import('./${module}'); }`;
 }
 
 function completeStandalone({ projectDir, distDir }: Build, folder: string): void {

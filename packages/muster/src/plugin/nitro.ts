@@ -43,7 +43,11 @@ function setup({ options, hooks }: Nitro): void {
     options.inlineDynamicImports = false;
     options.virtual['#muster-close'] = closesClusters;
     options.plugins.push('#muster-close');
-  } else if (options.preset !== 'nitro-prerender') hooks.hook('compiled', () => ship(root, options.output.serverDir));
+  } else if (options.preset !== 'nitro-prerender') {
+    // The entry of `node-cluster` also runs in the primary process, which would take the state from its worker.
+    const entries = ['node-server', 'node-listener'].includes(options.preset) ? ['index.mjs'] : [];
+    hooks.hook('compiled', () => ship(root, options.output.serverDir, entries));
+  }
 }
 
 /**

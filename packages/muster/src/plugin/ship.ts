@@ -1,33 +1,52 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join, relative, sep } from 'node:path';
 import { bundle } from './bundle.ts';
 import type { Packages } from './packages.ts';
 import { copyPackages, findPackage } from './packages.ts';
+import type { Plan } from './plan.ts';
 import { digest, jobsFolder, nameOf, plansIn } from './plan.ts';
 
-/** Completes the output of a project, so that its jobs run wherever it is copied. */
-export async function ship(root: string, output: string): Promise<void> {
-  if (await shipJobs(output, output)) shipMuster(root, output);
+/** A call of `Cluster.start` in a built file. */
+interface Start {
+  readonly chunk: string;
+  readonly plan: Plan;
 }
 
-/** Puts the jobs modules that the code in `server` starts into `output`, with their packages. Resolves with whether there are any. */
-export async function shipJobs(server: string, output: string): Promise<boolean> {
-  const plans = readdirSync(server, { recursive: true, withFileTypes: true })
+/**
+ * Completes the output of a project, so that its jobs run wherever it is copied. `entries`: the server's main files, at the top of the output.
+ * They get to load each file that starts a cluster, since queues and schedules must not wait for the first request of a route.
+ */
+export async function ship(root: string, output: string, entries: readonly string[] = []): Promise<void> {
+  const starts = await shipJobs(output, output);
+  if (starts.length === 0) return;
+  shipMuster(root, output);
+  for (const { chunk } of starts) {
+    const path = JSON.stringify(`./${relative(output, chunk).replaceAll(sep, '/')}`);
+    // No `await`, since the chunk may import the entry. After a failed start, the routes would fail for as long as the process lives.
+    const line = `\nimport(${path}).catch((error) => { console.error(error); process.exit(1); });\n`;
+    for (const entry of entries) appendFileSync(join(output, entry), line);
+  }
+}
+
+/** Puts the jobs modules that the code in `server` starts into `output`, with their packages. */
+export async function shipJobs(server: string, output: string): Promise<Start[]> {
+  const starts = readdirSync(server, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.[cm]?js$/.test(entry.name))
-    .flatMap(({ parentPath, name }) => plansIn(readFileSync(join(parentPath, name), 'utf8')));
+    .map(({ parentPath, name }) => join(parentPath, name))
+    .flatMap((chunk) => plansIn(readFileSync(chunk, 'utf8')).map((plan) => ({ chunk, plan })));
   const folder = join(output, jobsFolder);
   const packages: Packages = new Map();
   const urlOf = (asset: string): string => {
     cpSync(asset, join(folder, digest(asset), basename(asset)), { recursive: true, dereference: true });
     return `./${digest(asset)}/${encodeURIComponent(basename(asset))}`;
   };
-  for (const [file, plan] of new Map(plans.map((one) => [join(folder, `${nameOf(one)}.mjs`), one]))) {
+  for (const [file, plan] of new Map(starts.map((one) => [join(folder, `${nameOf(one.plan)}.mjs`), one.plan]))) {
     const { code } = await bundle(plan, { outfile: file, packages, urlOf });
     mkdirSync(folder, { recursive: true });
     writeFileSync(file, code);
   }
   copyPackages(packages, folder);
-  return plans.length > 0;
+  return starts;
 }
 
 /** Jobs use parts of Muster that the service does not. Its dependencies go inside it, where they hide no other version from the service. */

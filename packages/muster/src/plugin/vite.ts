@@ -86,6 +86,6 @@ function shipAfter(adapter: NonNullable<Kit['adapter']>, root: string): void {
       builder.rimraf(folder);
     };
     await adapt({ ...builder, rimraf });
-    await ship(root, output ?? resolve('build'));
+    await ship(root, output ?? resolve('build'), ['index.js', 'handler.js']);
   };
 }

@@ -1,4 +1,5 @@
 // A framework loads the service's modules while it builds. Most of them only make a cluster and some handles, and call nothing.
+import { ClusterError } from '@muster/base';
 import { Cluster } from '@muster/coordinator';
 import type { StartOptions } from './options.ts';
 
@@ -11,7 +12,7 @@ export function deferredCluster({ shards = [] }: StartOptions, start: () => Prom
   let starting: Promise<Cluster> | undefined;
   let started: Members | undefined;
   const later = deferred(async () => {
-    started = (await (starting ??= start())) as unknown as Members;
+    started = (await (starting ??= start().then(refuseWaits))) as unknown as Members;
     return { value: started };
   });
   const close = async (): Promise<void> => (await starting)?.close();
@@ -33,6 +34,20 @@ export function deferredCluster({ shards = [] }: StartOptions, start: () => Prom
       return started && typeof member === 'function' ? (member as () => unknown).bind(started) : member;
     },
   });
+}
+
+/** A build runs no queued job, so a wait for one would never end. */
+function refuseWaits(cluster: Cluster): Cluster {
+  const queueOf = cluster.queue.bind(cluster);
+  const refuse = (id: string): never => {
+    throw new ClusterError(
+      'unavailable',
+      `A build runs no queued job, so it cannot wait for job ${id}. Call the job by cluster.jobs, or do not prerender this page.`,
+    );
+  };
+  const waits = { result: async (id: string) => refuse(id), watch: refuse };
+  cluster.queue = (...given) => Object.assign(queueOf(...given), waits);
+  return cluster;
 }
 
 /** Records members and calls, and replays them on the real value once somebody waits for the result. */
