@@ -137,10 +137,9 @@ describe('the release of a node', () => {
       [`node_modules/${name}/lib/package.json`]: '{ "type": "module" }',
       [`node_modules/${name}/lib/index.js`]: '',
     });
-    const jobs = `import 'early';
+    const jobs = `import 'early'; // was: await import('types')
       /** @type {import('types').Rate} */
-      // await import('types')
-      export const job = () => Promise.all([import('rates'), import('early'), import('missing'), import('node:fs')]);`;
+      export const job = () => Promise.all([import(/* @vite-ignore */ 'rates'), import('early'), import('missing'), import('node:fs')]);`;
     const all = (version: string) => ({ ...packageAt('types', version), ...packageAt('early', version) });
     const first = await digestAt('a', { 'jobs.mjs': jobs, ...packageAt('rates', '1.0.0'), ...all('1.0.0') });
     expect(await digestAt('a', all('2.0.0'))).toBe(first);

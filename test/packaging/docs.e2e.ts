@@ -273,6 +273,7 @@ describe('The pages', () => {
     // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs, npm run docs and npm run streams.
     const others = ['--watch', '--conditions', '--check', '--omit', '--init', '--build', '--from-file', '--test'];
     others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary', '--serve');
+    others.push('--ignore-not-found');
     const known = [...optionsIn(help.join(' ')), ...others];
     const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
     expect(named.filter((one) => !known.includes(one.split(' ')[1] ?? ''))).toEqual([]);

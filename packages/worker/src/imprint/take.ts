@@ -30,9 +30,12 @@ const importPattern = new RegExp(
   'g',
 );
 
-/** `import('name')` of a package, but not in a line of a comment, and not as a type. */
-const lazyPattern =
-  /\bimport(?<!typeof import|^[ \t]*(?:\/\/|\/?\*).*)\s*\(\s*(["'`])([^./"'`][^"'`]*)\1(?!\s*\)\.(?!then\b|catch\b))/gm;
+/** `import('name')` of a package, but not in a comment, and not as a type. */
+const lazyPattern = new RegExp(
+  String.raw`\bimport(?<!typeof import|(?:^|\s)//.*|^[ \t]*/?\*.*)\s*\(${gap}` +
+    String.raw`(["'\x60])([^./"'\x60][^"'\x60]*)\1(?!\s*\)\.(?!then\b|catch\b))`,
+  'gm',
+);
 
 /** What an ES module in TypeScript is known by. */
 const esmPattern = /(?:^|[;}]|\*\/)\s*(?:import|export)\b/m;

@@ -1,3 +1,6 @@
+import { orUndefined } from '@muster/base';
+import { readlinkSync, realpathSync } from 'node:fs';
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { startDefaults } from '@muster/rexi';
 import { isSharedKind } from '../actor/log-code.ts';
 import type { NodeOptions } from './extensions.ts';
@@ -5,8 +8,22 @@ import type { NodeOptions } from './extensions.ts';
 /** Fills in what the option `defaults` stands for. */
 export function withDefaults(options: NodeOptions): NodeOptions {
   if (options.defaults === undefined) return options;
-  const { directory = startDefaults.directory, leftovers = startDefaults.leftovers } = options.pool ?? {};
+  const { directory = behindLinkOf(options.jobs, startDefaults.directory), leftovers = startDefaults.leftovers } =
+    options.pool ?? {};
   const hasRoom = options.snapshots === undefined && isSharedKind(options.logs?.kind ?? '');
   const { snapshotsInLogs = hasRoom && startDefaults.snapshotsInLogs } = options;
   return { ...options, snapshotsInLogs, pool: { ...options.pool, directory, leftovers } };
+}
+
+/**
+ * A process knows its directory only without symbolic links. If one in the path of the jobs module leads there, that is the link to the
+ * current release, and the directory must follow it as the module does.
+ */
+function behindLinkOf(jobs: string | undefined, directory: string): string {
+  if (typeof jobs !== 'string' || !isAbsolute(jobs)) return directory;
+  for (let link = dirname(jobs); link !== dirname(link); link = dirname(link)) {
+    const rest = orUndefined(() => readlinkSync(link) && relative(realpathSync(link), resolve(directory)));
+    if (rest !== undefined && !rest.startsWith('..') && !isAbsolute(rest)) return join(link, rest);
+  }
+  return directory;
 }
