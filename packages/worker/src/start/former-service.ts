@@ -3,7 +3,6 @@ import type { Clock } from '@muster/base';
 import { orUndefined, pause, retry } from '@muster/base';
 import { defaultFolder, holdsState, nodeId } from '@muster/base/files';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { RollEntry } from '../actor/agent/copies/roll.ts';
 import { rollLog } from '../actor/agent/copies/roll.ts';
 import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
@@ -13,6 +12,7 @@ import { hasSnapshots } from '../actor/define/actor-rules.ts';
 import type { Log } from '../log/log.ts';
 import type { Extension } from '../node/extension.ts';
 import type { NodeTree } from '../node/tree.ts';
+import { absolute } from './check-options.ts';
 import type { NodeOptions } from './extensions.ts';
 
 /** A copy renews its entry in the roll about twice in this time. */
@@ -33,7 +33,7 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
 }
 
 function warnOfFolder({ jobs, dataDir }: NodeOptions, log: Log): void {
-  const folder = orUndefined(() => defaultFolder(jobs.startsWith('file:') ? fileURLToPath(jobs) : jobs));
+  const folder = orUndefined(() => defaultFolder(absolute(jobs)));
   if (folder === undefined || !holdsState(folder) || dataDir === join(folder, nodeId)) return;
   log.write(
     'warn',
