@@ -117,7 +117,13 @@ describe('A node', { timeout: 120_000 }, () => {
     const first = await lab.node('first', { jobs });
     await until('it names the folder', () => first.errors.includes(`muster actors move ${folder}`));
     await stop(first);
+    const refused = lab.launch('refused', { jobs, args: ['--logs', database.url, '--defaults', 'start'] });
+    expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining(`move ${folder}`)]);
     expect((await muster('actors', 'move', folder, database.url)).output).toContain('--defaults start');
+
+    const without = await lab.node('without', { jobs });
+    await until('it names the move', () => without.errors.includes('was moved to a database'));
+    await stop(without);
 
     const second = await lab.node('second', { jobs, args: ['--logs', database.url] });
     await until('it names the flag', () => second.errors.includes('--snapshots-in-logs or --defaults start'));

@@ -1,7 +1,8 @@
 // A node may take over from a service of `Cluster.start`. It warns of what that service has left, and of copies that still run.
 import type { Clock } from '@muster/base';
 import { orUndefined, pause, retry } from '@muster/base';
-import { defaultFolder, holdsState, nodeId } from '@muster/base/files';
+import { defaultFolder, holdsState, movedFile, nodeId } from '@muster/base/files';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RollEntry } from '../actor/agent/copies/roll.ts';
 import { rollLog } from '../actor/agent/copies/roll.ts';
@@ -11,6 +12,7 @@ import { snapshotLog } from '../actor/agent/snapshots/log-snapshots.ts';
 import { hasSnapshots } from '../actor/define/actor-rules.ts';
 import type { Log } from '../log/log.ts';
 import type { Extension } from '../node/extension.ts';
+import { bad } from '../node/options.ts';
 import type { NodeTree } from '../node/tree.ts';
 import { absolute } from './check-options.ts';
 import type { NodeOptions } from './extensions.ts';
@@ -24,7 +26,8 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
   const ending = new AbortController();
   const waits = { clock: tree.agent.jobs.clock, signal: ending.signal };
   void tree.ended.then(() => ending.abort());
-  warnOfFolder(options, log);
+  const folder = unusedFolder(options);
+  if (folder !== undefined) warnOfFolder(folder, logs, log);
   if (logs.isShared && !options.snapshotsInLogs && kinds.some(hasSnapshots)) {
     const patience = { ...waits, backoff: { first: lookMs, max: 60_000 }, isTemporary: () => true };
     retry(() => warnOfSnapshots(logs, log), patience).catch(() => undefined);
@@ -32,13 +35,32 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
   if (options.logs?.kind === 'postgres') void warnOfCopies(logs, log, waits);
 }
 
-function warnOfFolder({ jobs, dataDir }: NodeOptions, log: Log): void {
+/**
+ * A new node would write to its database at once, and then the state could no longer move there.
+ * @throws ClusterError `bad_options`
+ */
+export function expectStateMoved(options: NodeOptions): void {
+  const folder = unusedFolder(options);
+  if (folder === undefined || !holdsState(folder) || existsSync(options.dataDir)) return;
+  const text = `The state of Cluster.start in ${folder} is not in the database. Stop that service and run "muster actors move ${folder} $DATABASE_URL", or remove the folder.`;
+  throw bad('logs', text);
+}
+
+function unusedFolder({ jobs, dataDir }: NodeOptions): string | undefined {
   const folder = orUndefined(() => defaultFolder(absolute(jobs)));
-  if (folder === undefined || !holdsState(folder) || dataDir === join(folder, nodeId)) return;
-  log.write(
-    'warn',
-    `this node does not use the state of Cluster.start in ${folder}; bring it into an empty database with "muster actors move ${folder} $DATABASE_URL" and give that as --logs, or remove it`,
-  );
+  return folder === undefined || dataDir === join(folder, nodeId) ? undefined : folder;
+}
+
+function warnOfFolder(folder: string, logs: ActorLogs, log: Log): void {
+  if (holdsState(folder)) {
+    const remedy = `bring it into a database that no node has used with "muster actors move ${folder} URL" and give that as --logs, or remove it`;
+    log.write('warn', `this node does not use the state of Cluster.start in ${folder}; ${remedy}`);
+  } else if (!logs.isShared && existsSync(join(folder, movedFile))) {
+    log.write(
+      'warn',
+      `the state in ${folder} was moved to a database, which this node does not use; give it as --logs`,
+    );
+  }
 }
 
 async function warnOfSnapshots(logs: ActorLogs, log: Log): Promise<void> {

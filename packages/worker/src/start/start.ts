@@ -4,7 +4,7 @@ import type { MetricsSnapshot } from '@muster/metrics';
 import { checkTls, shownJobs } from '@muster/rexi';
 import type { ChildInfo } from '../supervisor/spec.ts';
 import { checkOptions, listenWarning, prepareFiles, withAbsoluteFiles } from './check-options.ts';
-import { loadLogClient } from '../actor/log-code.ts';
+import { isSharedKind, loadLogClient } from '../actor/log-code.ts';
 import { withDefaults } from './defaults.ts';
 import type { NodeOptions } from './extensions.ts';
 import { executorModule } from '../pool/spawn.ts';
@@ -77,6 +77,8 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
     ownFile(executorModule);
   }
   const options = { ...withAbsoluteFiles(withDefaults(given)), rules: rulesOf(given) };
+  if (options.defaults !== undefined && isSharedKind(options.logs?.kind ?? ''))
+    (await import('./former-service.ts')).expectStateMoved(options);
   const tree = new NodeTree(options, {
     extend: async (node) => (await import('./extensions.ts')).extend(options, node),
     loadModule: async (module) => (await import('./load-module.ts')).loadModule(module),
