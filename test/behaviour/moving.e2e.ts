@@ -77,6 +77,7 @@ describe('With the defaults of Cluster.start on two nodes', { timeout: 120_000 }
   it('a job that crashes runs once, unless it is idempotent or its service lacks the option', async () => {
     expect(await runsOf((file) => cluster.call('crash', file))).toEqual([1, 'executor_lost']);
     expect(await runsOf((file) => cluster.call('repeatable', file))).toEqual([2, 'executor_lost']);
+    expect(await runsOf((file) => cluster.call('repeatable', file, { node: 'a' }))).toEqual([2, 'executor_lost']);
     const released = await lab.cluster(addresses);
     expect(await runsOf((file) => released.call('crash', file))).toEqual([2, 'executor_lost']);
   });
@@ -127,6 +128,8 @@ describe('A node', { timeout: 120_000 }, () => {
 
     const second = await lab.node('second', { jobs, args: ['--logs', database.url] });
     await until('it names the flag', () => second.errors.includes('--snapshots-in-logs or --defaults start'));
+    const refusal = await failureOf(addWith(await lab.cluster([second.address])));
+    expect([refusal.code, refusal.message]).toEqual(['unavailable', expect.stringContaining('--defaults start')]);
     await stop(second);
 
     const third = await lab.node('third', { jobs, args: ['--logs', database.url, '--defaults', 'start'] });

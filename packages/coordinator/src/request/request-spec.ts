@@ -222,9 +222,10 @@ export function specOf<T>(
       : handOver(() => withConversion(true, () => coordinator.codec.large().pack(args, 'args')));
     const escorts = escortsOf(job, packed, overrides.parts);
     const { retriesCrashes, repeatsOnNamedNode } = coordinator.nodeOwner;
-    const runsOnce = repeatsOnNamedNode === false && 'node' in options && options.node !== undefined;
+    const isNamed = 'node' in options && options.node !== undefined;
+    const runsOnce = repeatsOnNamedNode === false && isNamed;
     const isRepeatable = retriesCrashes === true && incarnation.members.jobs.declares(job, 'idempotent');
-    const repeatsCrash = isRepeatable && incarnation.nodes.length === 1;
+    const repeatsCrash = isRepeatable && (isNamed || incarnation.members.up <= 1);
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);

@@ -5,7 +5,7 @@ import { heapFile } from './heap-report.ts';
 export const tmpPrefix = '.muster-tmp-';
 
 export const directoryAdvice =
-  "To work in your project's folder, pass directory: '.' to Cluster.local, or start the node with --directory.";
+  "To work in your project's folder, pass directory: '.' to Cluster.local, or start the node with --defaults start or --directory.";
 
 /** The warning for what is in an executor's temporary working directory. Undefined: no job would miss any of it. */
 export function lostFiles(names: readonly string[]): Warning | undefined {

@@ -4,6 +4,7 @@ import { orUndefined, pause, retry } from '@muster/base';
 import { defaultFolder, holdsState, movedFile, nodeId } from '@muster/base/files';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Actors } from '../actor/agent/actors.ts';
 import type { RollEntry } from '../actor/agent/copies/roll.ts';
 import { rollLog } from '../actor/agent/copies/roll.ts';
 import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
@@ -20,8 +21,9 @@ import type { NodeOptions } from './extensions.ts';
 /** A copy renews its entry in the roll about twice in this time. */
 const lookMs = 2_000;
 
-export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Extension[]>, logs: ActorLogs): void {
+export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Extension[]>, actors: Actors): void {
   const { log } = tree;
+  const { logs } = actors;
   const kinds = [...tree.executors.jobs.values()].flatMap(({ actor }) => actor?.rules ?? []);
   const ending = new AbortController();
   const waits = { clock: tree.agent.jobs.clock, signal: ending.signal };
@@ -29,10 +31,13 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
   const folder = unusedFolder(options);
   if (folder !== undefined) warnOfFolder(folder, logs, log);
   if (logs.isShared && !options.snapshotsInLogs && kinds.some(hasSnapshots)) {
+    const wasMoved = folder !== undefined && existsSync(join(folder, movedFile));
     const patience = { ...waits, backoff: { first: lookMs, max: 60_000 }, isTemporary: () => true };
-    retry(() => warnOfSnapshots(logs, log), patience).catch(() => undefined);
+    retry(() => warnOfSnapshots(logs, log, wasMoved), patience).catch(() => undefined);
   }
-  if (options.logs?.kind === 'postgres') void warnOfCopies(logs, log, waits);
+  // An idle node with the released defaults lets its database sleep.
+  const isAlert = (): boolean => options.defaults !== undefined || actors.all.length > 0;
+  if (options.logs?.kind === 'postgres') void warnOfCopies(logs, log, { ...waits, isAlert });
 }
 
 /**
@@ -63,24 +68,41 @@ function warnOfFolder(folder: string, logs: ActorLogs, log: Log): void {
   }
 }
 
-async function warnOfSnapshots(logs: ActorLogs, log: Log): Promise<void> {
-  const names = (await (await logs.unchecked()).list?.(snapshotLog(''))) ?? [];
+/** `wasMoved`: the state of this project has moved to a database. */
+async function warnOfSnapshots(logs: ActorLogs, log: Log, wasMoved: boolean): Promise<void> {
+  logs.hasServiceSnapshots = wasMoved;
+  const store = await logs.unchecked();
+  const [names = [], rollEnd] = await Promise.all([
+    store.list?.(snapshotLog('')),
+    withLog(store, rollLog, (roll) => roll.end()),
+  ]);
+  logs.hasServiceSnapshots = names.length > 0 && (wasMoved || rollEnd > 0);
   if (names.length === 0) return;
   log.write(
     'warn',
-    'the store of --logs has snapshots of actors, which this node does not use; start it with --snapshots-in-logs or --defaults start, and without --snapshots',
+    'the store of --logs has snapshots of actors, which this node does not use; start it with --snapshots-in-logs or --defaults start, and without --snapshots. Snapshots that it takes until then will replace them',
   );
 }
 
+interface Watch {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Whether it looks although the roll has stood still. */
+  readonly isAlert: () => boolean;
+}
+
 /** Nodes are not on the roll of the copies, so neither side leaves an actor to the other. */
-async function warnOfCopies(logs: ActorLogs, log: Log, waits: { clock: Clock; signal: AbortSignal }): Promise<void> {
+async function warnOfCopies(logs: ActorLogs, log: Log, watch: Watch): Promise<void> {
   const told = new Set<string>();
+  /** The roll's end at the look just before. */
   let seen: number | undefined;
+  let isStill = false;
   const look = async (): Promise<void> => {
     const newest = await withLog(await logs.unchecked(), rollLog, newestOf);
-    const isNew = newest !== undefined && seen !== undefined && newest.position !== seen;
+    const before = seen;
     seen = newest?.position ?? 0;
-    if (!isNew) return;
+    isStill = seen === (before ?? 0);
+    if (newest === undefined || before === undefined || isStill) return;
     const entry = JSON.parse(Buffer.from(newest.value).toString()) as RollEntry;
     if ('gone' in entry || told.has(entry.copy)) return;
     told.add(entry.copy);
@@ -90,9 +112,9 @@ async function warnOfCopies(logs: ActorLogs, log: Log, waits: { clock: Clock; si
       { copyPid: entry.pid },
     );
   };
-  while (!waits.signal.aborted) {
-    // The store reports its own outages.
-    await look().catch(() => undefined);
-    await pause(lookMs, waits);
+  while (!watch.signal.aborted) {
+    if (isStill && !watch.isAlert()) seen = undefined;
+    else await look().catch(() => undefined); // The store reports its own outages.
+    await pause(lookMs, watch);
   }
 }

@@ -95,7 +95,7 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
   const [[actors, queues], warning] = [extensions, listenWarning(options)];
   if (warning !== undefined) tree.log.write('warn', warning);
   if (actors.loaded !== undefined && options.hasService !== true)
-    (await import('./former-service.ts')).warnOfService(options, tree, actors.loaded.logs);
+    (await import('./former-service.ts')).warnOfService(options, tree, actors.loaded);
   (await import('./extensions.ts')).loadLater(options, tree.agent.jobs, extensions);
   return {
     id: identity.id,

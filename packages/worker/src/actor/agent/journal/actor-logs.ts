@@ -52,6 +52,8 @@ export class ActorLogs {
   readonly vanished: VanishedLogs;
   /** Only PostgreSQL has one, since it takes one request at a time on each connection. */
   readonly startLine: StartLine | undefined;
+  /** Whether `Cluster.start` has left snapshots in the store, which this node does not read. */
+  hasServiceSnapshots = false;
   readonly #config: LogStoreConfig | LogStore;
   readonly #memory: StoreMemory | undefined;
   readonly #entropy: Entropy;
@@ -228,7 +230,7 @@ export class ActorLogs {
     return (await this.#check()).store;
   }
 
-  /** For reading only. Nothing is written to it, and it may be the wrong one. */
+  /** For reading only, since it may be the wrong one. */
   unchecked(): Promise<LogStore> {
     return this.#open();
   }

@@ -3,6 +3,7 @@ import { ClusterError } from '@muster/rexi';
 import type { ActorsOptions } from '../actors-options.ts';
 import { entryKinds, readPage, stateKinds } from '../journal/journal-entry.ts';
 import type { SnapshotWriter } from '../snapshots/keeping.ts';
+import { hasSnapshotIn } from '../snapshots/log-snapshots.ts';
 
 export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note' | 'logs'> {
   /** The actor as `index/shard-7`. */
@@ -40,13 +41,23 @@ export class FormerState {
     return page;
   }
 
-  /** An actor with snapshots has none yet. @throws ClusterError `unavailable` if it has a log with state */
+  /** An actor with snapshots has none yet. @throws ClusterError `unavailable` if the logs have its state */
   async expectNoLog(): Promise<void> {
+    // The first snapshot of a new beginning would later replace that one.
+    if (this.#options.logs.hasServiceSnapshots && (await this.#finds(this.#hasSnapshotInLogs(), 'logs')))
+      throw new ClusterError(
+        'unavailable',
+        'Its snapshot is in the store of --logs. Start the node with --snapshots-in-logs or --defaults start, and without --snapshots.',
+      );
     if (await this.#finds(this.#hasLog(), 'logs'))
       throw new ClusterError(
         'unavailable',
         'Its state is in a log, but its kind is not durable any more. Make the kind durable again, or give the kind another name to begin with `init`.',
       );
+  }
+
+  async #hasSnapshotInLogs(): Promise<boolean> {
+    return hasSnapshotIn(await this.#options.logs.unchecked(), this.#options.name);
   }
 
   async #hasLog(): Promise<boolean> {

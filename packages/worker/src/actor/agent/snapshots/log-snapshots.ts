@@ -1,7 +1,7 @@
 import { ClusterError, wallClock } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { SnapshotState } from '@muster/rexi';
-import { withLog } from '../journal/whole-log.ts';
+import { newestOf, withLog } from '../journal/whole-log.ts';
 import { Turns } from '../turns.ts';
 import type { FileCopies } from './copies.ts';
 import type { Copies, Copy, Snapshot, Snapshots } from './snapshots.ts';
@@ -15,6 +15,12 @@ const fieldOf = (entry: Uint8Array, at: number): number => Buffer.from(entry.sub
 export const beginsSnapshot = (entry: Uint8Array): boolean => fieldOf(entry, 11) === 0;
 export const endsSnapshot = (entry: Uint8Array): boolean =>
   fieldOf(entry, 11) + entry.length - headerBytes === fieldOf(entry, 7);
+
+/** Whether the store has a snapshot of the actor. A removal leaves an empty one. */
+export async function hasSnapshotIn(store: LogStore, name: string): Promise<boolean> {
+  const newest = await withLog(store, snapshotLog(digestOf(name)), newestOf);
+  return newest !== undefined && newest.value.length > headerBytes;
+}
 
 /**
  * Snapshots in the log store that all nodes share, so they need no setting and no permission of their own. The node's files stay in
