@@ -237,9 +237,10 @@ describe('A build', () => {
         import { setTimeout as sleep } from 'node:timers/promises';
         globalThis.options = { dataDir: 'state' };
         writeFileSync('deployed', '');
-        await import('./build/index.js');
+        const { route } = await import('./build/index.js');
         for (let looks = 0; looks < 600 && !existsSync('finished'); looks++) await sleep(50);
-        console.log(existsSync('finished'));`,
+        console.log(existsSync('finished'));
+        await (await route()).cluster.shutdown();`,
       'fail.js': `
         globalThis.options = { dataDir: 1 };
         process.on('unhandledRejection', () => {}).on('exit', (code) => console.log('exit', code));

@@ -74,7 +74,7 @@ function startAdvice({ projectDir, distDir }: Build, plan: Plan): string | undef
     .replaceAll(sep, '/')
     .replace(/(\/index)?\.\w+ \d+$/, '');
   if (code.includes(`/${basename(module)}`)) return undefined;
-  return `No queued job, schedule or reminder will run until a request starts the cluster. Add this to ${file}.ts:
+  return `Queued jobs, schedules and reminders may not run until a request starts the cluster. Add this to ${file}.ts:
 export async function register() { if (process.env.NEXT_RUNTIME === 'nodejs') await import('./${module}'); }`;
 }
 
