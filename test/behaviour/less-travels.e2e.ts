@@ -155,22 +155,22 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
 
   it('joins 44 small tables in any order', { timeout: 600_000 }, async () => {
     const all = [...Array(44).keys()];
-    const table = (at: number, where: string): string =>
-      `CREATE TABLE t${at} AS SELECT i AS a${at}, (3 * i + ${at}) % 10 AS b${at} FROM range(10) AS t(i) WHERE ${where}`;
-    await shop.write((shard) =>
-      all.map((at) => table(at, at % 2 ? 'true' : `(i > 4)::INT + (i > 7)::INT = ${shard}`)).join(';'),
-    );
     const dice = new Dice(1);
     const shuffled = <Item>(items: Item[]): Item[] =>
       items
         .map((item) => ({ item, place: dice.below(1e6) }))
         .sort((x, y) => x.place - y.place)
         .map(({ item }) => item);
-    for (let round = 0; round < 4; round += 1) {
+    const rows = all.map(() => shuffled([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]).map((b, at) => `(${at + 1}, ${b})`));
+    // DuckDB estimates a table by its first file, so the shards are uneven.
+    const shardOf = [0, 1, 0, 2, 0, 1, 0, 2, 1, 0];
+    const table = (at: number, shard: number): string =>
+      `CREATE TABLE t${at} AS FROM (VALUES ${rows[at]?.join()}) AS t(a${at}, b${at}) WHERE ${at % 2 === 1} OR [${shardOf.join()}][a${at}] = ${shard}`;
+    await shop.write((shard) => all.map((at) => table(at, shard)).join(';'));
+    for (let round = 0; round < 6; round += 1) {
       const links = shuffled(all).flatMap((at, place, order) => (place > 0 ? `a${at} = b${order[place - 1]}` : []));
-      const text = `SELECT count(*) AS n FROM ${shuffled(all)
-        .map((at) => `t${at}`)
-        .join()} WHERE a2 = 4 AND ${links.join(' AND ')}`;
+      const from = shuffled(all).map((at) => `t${at}`);
+      const text = `SELECT count(*) AS n FROM ${from.join()} WHERE a2 = 4 AND ${shuffled(links).join(' AND ')}`;
       expect(await shop.rows(text, { tables: 'chain', ...onShards })).toEqual([{ n: 1n }]);
     }
   });
