@@ -137,9 +137,12 @@ describe('A node', { timeout: 120_000 }, () => {
     expect(third.errors).not.toMatch(/does not use|a copy of a service/);
 
     const copy = await Cluster.start(jobs, { database: database.url });
-    await until('it names the copy', () => third.errors.includes('a copy of a service runs')).finally(() =>
-      copy.close(),
+    onTestFinished(() => copy.close());
+    const late = await lab.node('late', { jobs, args: ['--logs', database.url] });
+    await until('both name the copy', () =>
+      [third, late].every(({ errors }) => errors.includes('a copy of a service')),
     );
+    await Promise.all([copy.close(), stop(late)]);
     await stop(third);
   });
 });
