@@ -1,5 +1,5 @@
 // Runs fragments on one replica, and sends their rows as the bytes of Parquet files. So no value passes through JavaScript.
-import { createReadStream, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { createReadStream, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { badOptions, ClusterError, LruCache, messageOf } from '@muster/base';
@@ -218,6 +218,8 @@ async function copy(
   budget: number,
 ): Promise<{ rows: number; bytes: number } | undefined> {
   const sizeOf = (): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  // Beside the file of an earlier try, DuckDB would write under another name, whose size nobody watches.
+  rmSync(file, { force: true });
   let isOver = false;
   const watch = setInterval(() => (isOver ||= sizeOf() > budget) && session.handle.interrupt(), 50);
   try {
