@@ -284,6 +284,11 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
       await expectSame(shop, statement, { ...onShards, small: ['b', 'c'] });
   });
 
+  it('leaves a filter to DuckDB if that has a default collation', async () => {
+    const text = "SELECT count(*)::INTEGER AS n FROM people WHERE name = 'ada'";
+    expect(await shop.rows(text, { tables: 'ignoringCase' })).toEqual([{ n: 20 }]);
+  });
+
   it('reads no row beyond the first ones, sums beyond 64 bits, and refuses what does not fit', async () => {
     // The last row's price is refused wherever it is read.
     const [type, misfit] = kind === 'sqlite' ? ['double', "''"] : ['numeric', '1e-12'];

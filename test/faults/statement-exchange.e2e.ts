@@ -94,13 +94,14 @@ describe('An exchange among three nodes', () => {
       doubles: alike('DECIMAL(18, 3)', 'DOUBLE', '0.1, 1.1, 123456789012345.678'),
       rounded: alike('DECIMAL(18, 3)', 'FLOAT', '0.1, 1.1, 1234567.891'),
       huge: alike('HUGEINT', 'UBIGINT', '18446744073709551615, 1, 2'),
-      days: alike('DATE', 'TIMESTAMPTZ', "'2024-01-01', '2024-01-02', '1999-12-31'"),
+      days: alike('DATE', 'TIMESTAMP', "'2024-01-01', '2024-01-02', '1999-12-31'"),
       enums: alike("ENUM('b', 'a', 'c')", 'VARCHAR', "'a', 'b', 'c'"),
       zeros: alike('DOUBLE', 'DOUBLE', "'0.0', '-0.0', 'nan', '-nan', NULL"),
       intervals: alike('INTERVAL', 'INTERVAL', "'1 month', '30 days', '720 hours', '1 day', '24 hours'"),
     };
     const others = {
       cases: ["['a', 'A', 'b'][i % 3 + 1] COLLATE nocase", "['A', 'B'][i % 2 + 1]"],
+      zones: alike('DATE', 'TIMESTAMPTZ', "'2024-01-01', '2024-01-02', '1999-12-31'"),
       digits: ['i % 3', "'0' || i % 3"],
       variants: ['(i % 3)::VARIANT', '(i % 3)::DOUBLE::VARIANT'],
     };

@@ -117,6 +117,7 @@ function areComparable(origins: readonly Origin[]): boolean {
 
 function familyOf(type: string): string {
   if (isInteger(type) || /^(FLOAT|DOUBLE|DECIMAL\([\d, ]+\))$/.test(type)) return 'number';
-  if (/^(DATE|TIMESTAMP[\w ]*)$/.test(type)) return 'time';
+  // Beside a time with a zone, IN reads the others as UTC, and = in the zone of the session.
+  if (/^(DATE|TIMESTAMP(_\w+)?)$/.test(type)) return 'time';
   return /^(VARCHAR|ENUM\(.*\))$/s.test(type) ? 'text' : type;
 }

@@ -260,7 +260,8 @@ export class Planner {
   async #delegationOf(query: Query, { columns: results, fragment }: Fetch): Promise<Delegation | undefined> {
     const { foreign, functions, shards } = this.#planning;
     const reads = fragment.reads.filter(({ table }) => foreign?.includes(table));
-    if (reads.length === 0 || !this.#allows('database') || !tree.isSelect(query)) return undefined;
+    if (reads.length === 0 || this.#hasDefaultCollation || !this.#allows('database') || !tree.isSelect(query))
+      return undefined;
     if (query.modifiers.length === 0 && !isGrouped(query, functions)) return undefined;
     return this.#attempt('in the database', query, async () => {
       const knowledge = asOneShard(query, this.#knowledge);
@@ -365,9 +366,7 @@ export class Planner {
       this.#names.tables.get(from.table_name)?.columns.some((column) => column.collation && reads(column)),
     );
     need(
-      !isCollated &&
-        !this.#planning.shards[0]?.settings['default_collation'] &&
-        nodes.every((node) => node.class !== 'COLLATE'),
+      !isCollated && !this.#hasDefaultCollation && nodes.every((node) => node.class !== 'COLLATE'),
       'computed columns would lose their collation on the way',
     );
     this.#needSameEverywhere(nodes);
@@ -402,8 +401,16 @@ export class Planner {
     const hasStates = tree.nodesIn(query).some((node) => node.export_state);
     const text = `${unify.length > 0 ? `WITH ${unify.join(', ')} ` : ''}SELECT ${casts.join(', ') || '*'} FROM (${sql}) AS fragment${names}${hasStates ? sameBuild(this.#session) : ''}`;
     const shards = tables.some(({ isSharded }) => isSharded) ? this.#shardsOf(only) : [this.#anyShard()];
-    const fragment = { text, values, shards, reads: readsOf(closed, this.#names, all) };
+    // SQLite and PostgreSQL would drop texts that only DuckDB's collation finds equal.
+    const reads = readsOf(closed, this.#names, all).map((read) =>
+      this.#hasDefaultCollation ? { ...read, conditions: [] } : read,
+    );
+    const fragment = { text, values, shards, reads };
     return { view, columns, sent: sent.map(({ name }) => name), sql, fragment };
+  }
+
+  get #hasDefaultCollation(): boolean {
+    return Boolean(this.#planning.shards[0]?.settings['default_collation']);
   }
 
   #shardsOf(keys: readonly string[] | undefined): ShardId[] | undefined {

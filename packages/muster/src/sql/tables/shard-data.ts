@@ -14,7 +14,7 @@ import { FileTables } from './file-tables.ts';
 import { ForeignTables } from './foreign-tables.ts';
 import type { Description, KnownFiles, ShardId, TableFacts, Typed } from './messages.ts';
 import { postgresDialect, sqliteDialect } from './foreign-dialects.ts';
-import { type Found, inspect, maxSentBytes, type Tables } from './storage.ts';
+import { type Found, inspect, maxCountedBytes, type Tables } from './storage.ts';
 import { folded, literal, quoted } from './tree.ts';
 
 export const meaningful = [
@@ -155,7 +155,7 @@ export class ShardData implements AsyncDisposable {
     if (this.#declaration.tables.get(table) === undefined) return 0;
     if (this.#declaration.files.has(table)) return sum(this.files.filesOf(table).map(({ size }) => size));
     const rowBytes = 8 * columns.length;
-    const some = sql`SELECT 1 FROM ${identifier(table)} LIMIT ${Math.ceil((2 * maxSentBytes) / rowBytes)}`;
+    const some = sql`SELECT 1 FROM ${identifier(table)} LIMIT ${Math.ceil(maxCountedBytes / rowBytes)}`;
     // A view may fail for rows that the statement does not need.
     const result = await this.#transaction?.connection
       .run(sql`SELECT count(*) AS n FROM (${some}) AS t`)

@@ -9,7 +9,7 @@ import { isShared } from './file-tables.ts';
 import type { Description, Fragment, Typed } from './messages.ts';
 import { inputName, withRows } from './parts.ts';
 import { type Fetch, type Plan, Planner, type Planning } from './plan.ts';
-import { maxSentBytes } from './storage.ts';
+import { maxCountedBytes, maxSentBytes } from './storage.ts';
 
 /** Fewer bytes reach the last stage sooner than a small table reaches the shards. */
 export const largeBytes = 2 ** 20;
@@ -21,12 +21,17 @@ const tableSizes = (names: readonly string[], shards: readonly Description[], de
     sum(shards.slice(0, isShared(declaration, name) ? 1 : undefined).map((shard) => shard.sizes?.[at] ?? NaN)),
   );
 
-/** How many bytes of joined rows a shard may send: about twice its share of the largest table. */
-export const joinedBytes = (
+/** How many bytes of joined rows a shard may send: about twice its share of the largest table. Undefined: that was too large to count. */
+export function joinedBytes(
   names: readonly string[],
   shards: readonly Description[],
   declaration: Declaration,
-): number => (2 * Math.max(largeBytes, ...tableSizes(names, shards, declaration))) / shards.length;
+): number | undefined {
+  const isUncounted = (name: string, at: number): boolean =>
+    !declaration.files.has(name) && shards.some(({ sizes }) => (sizes?.[at] ?? 0) >= maxCountedBytes);
+  if (names.some(isUncounted)) return undefined;
+  return (2 * Math.max(largeBytes, ...tableSizes(names, shards, declaration))) / shards.length;
+}
 
 /** The tables whose copies for all shards are less than the largest table. None, if a node does not tell sizes. */
 export function smallAmong(

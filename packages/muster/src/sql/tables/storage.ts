@@ -8,6 +8,9 @@ export type Found = Omit<TableFacts, 'followsRing' | 'hashes'> & { readonly samp
 /** No larger table is sent to the shards. */
 export const maxSentBytes = 2 ** 22;
 
+/** The rows of a table in a database are counted only up to this size. */
+export const maxCountedBytes: number = 2 * maxSentBytes;
+
 /** One kind of storage. */
 export interface Tables {
   describe(table: string, key: string | undefined): Promise<Found>;
