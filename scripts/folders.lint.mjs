@@ -18,7 +18,7 @@ const packages = {
   coordinator: ['rexi', 'metrics', 'store', 'queue'],
   engine: ['own-actor', 'rexi', 'metrics', 'worker/jobs', 'coordinator'],
   dashboard: ['rexi', 'store', 'stream', 'queue', 'batch', 'coordinator', 'engine'],
-  testkit: ['rexi', 'store', 'log', 'stream', 'queue', 'worker', 'batch', 'coordinator', 'engine'],
+  testkit: ['backends', 'rexi', 'store', 'log', 'stream', 'queue', 'worker', 'batch', 'coordinator', 'engine'],
   muster: [
     'backends',
     'rexi',

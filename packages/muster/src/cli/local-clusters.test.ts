@@ -6,7 +6,7 @@ import { announcement, announcementFile } from '../managed/announcement.ts';
 import { mark } from '../managed/marks.ts';
 import { localClusters } from './local-clusters.ts';
 
-it.runIf(process.platform === 'linux')('Commands find a local cluster only for the user who has started it', () => {
+it.runIf(process.platform === 'linux')('Commands find a local cluster only for its user, and not in a sweep', () => {
   const parent = mkdtempSync(join(tmpdir(), 'announcement-'));
   const user = vi.spyOn(process as { geteuid(): number }, 'geteuid');
   vi.stubEnv('TMPDIR', parent);
@@ -19,6 +19,9 @@ it.runIf(process.platform === 'linux')('Commands find a local cluster only for t
   writeFileSync(join(dir, announcementFile), announcement(['n1'], 'package.json'));
   mark(dir, 'serving');
   expect(localClusters()).toMatchObject([{ nodes: ['n1'] }]);
+  vi.stubEnv('MUSTER_CHAOS_DATA', parent);
+  expect(localClusters()).toEqual([]);
+  vi.stubEnv('MUSTER_CHAOS_DATA', '');
   user.mockReturnValue(statSync(dir).uid + 1);
   expect(localClusters()).toEqual([]);
 });

@@ -8,8 +8,13 @@ import type { Announcement } from '../managed/announcement.ts';
 import { announcementFile, shardsFile } from '../managed/announcement.ts';
 import { markedIn } from '../managed/marks.ts';
 
+/** A command that `muster chaos` runs must not find the developer's real service. */
+// oxlint-disable-next-line no-restricted-globals -- only the environment tells of a sweep
+export const isInSweep = (): boolean => Boolean(process.env['MUSTER_CHAOS_DATA']);
+
 /** The running clusters of this user that belong to the project of the working directory. `secret`: the path of a file. */
 export function localClusters(): (Announcement & { readonly secret: string })[] {
+  if (isInSweep()) return [];
   const names = orUndefined(() => readdirSync(tmpdir()))?.filter((name) => name.startsWith('muster-local-')) ?? [];
   return names.flatMap((name) => {
     const dir = join(tmpdir(), name);

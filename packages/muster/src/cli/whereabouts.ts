@@ -4,7 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { badUsage } from '@muster/base/cli';
 import { livenessOf } from '@muster/base/os';
-import { localClusters } from './local-clusters.ts';
+import { isInSweep, localClusters } from './local-clusters.ts';
 
 /** What `muster dev` tells other commands in its folder. `secret`: the path of a file. */
 export interface DevNodes {
@@ -25,6 +25,7 @@ export function announceDev(nodes: readonly string[], secret: string | undefined
 
 /** A `muster dev` that was killed has left its file. */
 function runningDev(): DevNodes | undefined {
+  if (isInSweep()) return undefined;
   try {
     const { pid, nodes, secret } = JSON.parse(readFileSync(devFile, 'utf8')) as DevNodes;
     return livenessOf(pid) === 'alive' ? { pid, nodes: [...nodes], secret } : undefined;

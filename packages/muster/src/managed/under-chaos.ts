@@ -42,8 +42,9 @@ export function withScratchStores(settings: Settings): Settings {
     logs: logs && scratchStore(logs, 'lmdb'),
     snapshots: typeof snapshots === 'object' ? scratchStore(snapshots, 'file') : undefined,
   });
-  // No other copy would do the work.
-  return { ...rest, ...stores, work: undefined };
+  // No other copy would do the service's work. A command must leave it to the service, where the faults are.
+  const isCommand = !process.env['MUSTER_CHAOS_TAP'] && !process.env['MUSTER_CHAOS'];
+  return { ...rest, ...stores, work: schema && isCommand ? rest.work : undefined };
 }
 
 /** `kind`: the store in a folder that stands for a server. */

@@ -9,9 +9,10 @@ export const aSchema: Rule = {
   is: "the schema of the queue's option inbox",
 };
 
-/** What the tables call a queue. Under `muster chaos` it has another name, so that it takes no real job, and adds none. */
+/** What the tables call a queue. Each sweep of `muster chaos` has another name, so that it takes no real job and none of another sweep. */
 export function nameInInbox(queue: string): string {
-  return serviceEnvironment()['MUSTER_CHAOS_DATA'] ? `chaos:${queue}` : queue;
+  const scratch = serviceEnvironment()['MUSTER_CHAOS_DATA'];
+  return scratch ? `chaos:${scratch}:${queue}` : queue;
 }
 
 /** The tables are missing, or the queue is not in them. */

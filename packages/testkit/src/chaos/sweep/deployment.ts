@@ -14,7 +14,7 @@ import { InsideNodes } from './inside-nodes.ts';
 import type { ScriptOptions } from './options.ts';
 import { Probe } from './probe.ts';
 import { ScratchDatabase } from './scratch-database.ts';
-import { endOf, Task, type Action } from './task.ts';
+import { endOf, Task, withVariables, type Action } from './task.ts';
 import { Traffic } from './traffic.ts';
 
 /** Short, since many trials wait for them, but long enough for a busy machine. */
@@ -263,8 +263,10 @@ export class Deployment {
   begin(action: Action, mayLeave = false): Task {
     const { nodes, secretFile } = this.entrance;
     const cluster = { ...this.#scratch(0), MUSTER_NODES: nodes.join(), MUSTER_SECRET_FILE: secretFile };
+    const { load, check, reset, faults = {} } = this.#options;
+    const isUsers = [load, check, reset, ...Object.values(faults)].includes(action);
     const task = new Task(
-      action,
+      isUsers ? withVariables(action, this.#scratch(0)) : action,
       { ...this.#compileCache, ...process.env, ...this.#options.env, ...cluster },
       mayLeave,
     );

@@ -28,7 +28,7 @@ export interface SweepOptions {
   /** The number of nodes, which are called `n1`, `n2`, … Default 2. `Cluster.local` has its own number. */
   readonly nodes?: number;
   /**
-   * The URL of a PostgreSQL that stands for the one that the service names, to which a sweep never connects. It makes schemas of its own
+   * The URL of a PostgreSQL that stands for the one that the service names, where only an inbox stays. The sweep makes schemas of its own
    * there, and removes them. Default: none, and that state is in a folder.
    */
   readonly database?: string;

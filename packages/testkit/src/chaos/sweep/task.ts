@@ -34,6 +34,32 @@ export class Task {
   }
 }
 
+/** The variables of the functions that run now. They share the environment of this process, so the newest ones hold. */
+const lent = new Set<NodeJS.ProcessEnv>();
+
+/** Lets a function of the user see these variables, as a command would. */
+export function withVariables(action: Action, variables: NodeJS.ProcessEnv): Action {
+  if (typeof action === 'string') return action;
+  const apply = (): void => {
+    const newest = [...lent].at(-1);
+    for (const name of Object.keys(variables)) {
+      if (newest?.[name] === undefined) Reflect.deleteProperty(process.env, name);
+      else process.env[name] = newest[name];
+    }
+  };
+  return async (context) => {
+    const own = { ...variables };
+    lent.add(own);
+    apply();
+    try {
+      return await untilAborted(Promise.resolve(action(context)), context.signal);
+    } finally {
+      lent.delete(own);
+      apply();
+    }
+  };
+}
+
 async function runCommand(
   command: string,
   env: NodeJS.ProcessEnv,
