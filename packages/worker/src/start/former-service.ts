@@ -33,7 +33,13 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
   if (logs.isShared && !options.snapshotsInLogs && kinds.some(hasSnapshots)) {
     const wasMoved = folder !== undefined && existsSync(join(folder, movedFile));
     const patience = { ...waits, backoff: { first: lookMs, max: 60_000 }, isTemporary: () => true };
-    retry(() => warnOfSnapshots(logs, log, wasMoved), patience).catch(() => undefined);
+    const look = (): Promise<boolean> => {
+      const found = warnOfSnapshots(logs, log, wasMoved);
+      // A store that was chosen for snapshots is never brought into the logs.
+      if (options.snapshots === undefined) logs.hasServiceSnapshots = wasMoved ? Promise.resolve(true) : found;
+      return found;
+    };
+    retry(look, patience).catch(() => undefined);
   }
   // An idle node with the released defaults lets its database sleep.
   const isAlert = (): boolean => options.defaults !== undefined || actors.all.length > 0;
@@ -46,8 +52,8 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
  */
 export function expectStateMoved(options: NodeOptions): void {
   const folder = unusedFolder(options);
-  if (folder === undefined || !holdsState(folder) || existsSync(options.dataDir)) return;
-  const text = `The state of Cluster.start in ${folder} is not in the database. Stop that service and run "muster actors move ${folder} $DATABASE_URL", or remove the folder.`;
+  if (folder === undefined || !holdsState(folder) || existsSync(join(options.dataDir, 'log-store'))) return;
+  const text = `The state of Cluster.start in ${folder} is not in the database. Stop that service and run "muster actors move ${folder} $DATABASE_URL", or rename the folder.`;
   throw bad('logs', text);
 }
 
@@ -58,7 +64,7 @@ function unusedFolder({ jobs, dataDir }: NodeOptions): string | undefined {
 
 function warnOfFolder(folder: string, logs: ActorLogs, log: Log): void {
   if (holdsState(folder)) {
-    const remedy = `bring it into a database that no node has used with "muster actors move ${folder} URL" and give that as --logs, or remove it`;
+    const remedy = `bring it into a database that no node has used with "muster actors move ${folder} URL" and give that as --logs, or rename it`;
     log.write('warn', `this node does not use the state of Cluster.start in ${folder}; ${remedy}`);
   } else if (!logs.isShared && existsSync(join(folder, movedFile))) {
     log.write(
@@ -68,20 +74,19 @@ function warnOfFolder(folder: string, logs: ActorLogs, log: Log): void {
   }
 }
 
-/** `wasMoved`: the state of this project has moved to a database. */
-async function warnOfSnapshots(logs: ActorLogs, log: Log, wasMoved: boolean): Promise<void> {
-  logs.hasServiceSnapshots = wasMoved;
+/** Returns whether they are those of a service. `wasMoved`: the state of this project has moved to a database. */
+async function warnOfSnapshots(logs: ActorLogs, log: Log, wasMoved: boolean): Promise<boolean> {
   const store = await logs.unchecked();
   const [names = [], rollEnd] = await Promise.all([
     store.list?.(snapshotLog('')),
     withLog(store, rollLog, (roll) => roll.end()),
   ]);
-  logs.hasServiceSnapshots = names.length > 0 && (wasMoved || rollEnd > 0);
-  if (names.length === 0) return;
+  if (names.length === 0) return false;
   log.write(
     'warn',
     'the store of --logs has snapshots of actors, which this node does not use; start it with --snapshots-in-logs or --defaults start, and without --snapshots. Snapshots that it takes until then will replace them',
   );
+  return wasMoved || rollEnd > 0;
 }
 
 interface Watch {

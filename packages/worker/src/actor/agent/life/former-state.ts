@@ -44,10 +44,10 @@ export class FormerState {
   /** An actor with snapshots has none yet. @throws ClusterError `unavailable` if the logs have its state */
   async expectNoLog(): Promise<void> {
     // The first snapshot of a new beginning would later replace that one.
-    if (this.#options.logs.hasServiceSnapshots && (await this.#finds(this.#hasSnapshotInLogs(), 'logs')))
+    if (this.#options.logs.hasServiceSnapshots !== undefined && (await this.#finds(this.#hasSnapshotInLogs(), 'logs')))
       throw new ClusterError(
         'unavailable',
-        'Its snapshot is in the store of --logs. Start the node with --snapshots-in-logs or --defaults start, and without --snapshots.',
+        'Its snapshot is in the store of --logs. Start the node with --snapshots-in-logs or --defaults start.',
       );
     if (await this.#finds(this.#hasLog(), 'logs'))
       throw new ClusterError(
@@ -57,7 +57,8 @@ export class FormerState {
   }
 
   async #hasSnapshotInLogs(): Promise<boolean> {
-    return hasSnapshotIn(await this.#options.logs.unchecked(), this.#options.name);
+    const { logs, name } = this.#options;
+    return (await logs.hasServiceSnapshots) === true && hasSnapshotIn(await logs.unchecked(), name);
   }
 
   async #hasLog(): Promise<boolean> {
