@@ -269,8 +269,8 @@ export class Objects implements HandOver {
     };
     const table = {
       read: (name: ObjectName) => this.#files.read(name) ?? this.table.read(name),
-      find: this.table.find.bind(this.table),
-      drop: this.table.drop.bind(this.table),
+      find: (...given: Parameters<ObjectTable['find']>) => this.table.find(...given),
+      drop: (...given: Parameters<ObjectTable['drop']>) => this.table.drop(...given),
     };
     return new ObjectService({ table, send: counted, session, chunk: chunkFor(frame) });
   }

@@ -23,7 +23,8 @@ export function returnFreedMemory(clock: Clock, addon: string): () => void {
   const look = (): void => {
     limit ??= resources().memory;
     const began = clock.now();
-    const rss = process.memoryUsage.rss();
+    // That needs a descriptor, which the process may lack.
+    const rss = orUndefined(() => process.memoryUsage.rss()) ?? least.rss;
     const { external_memory: buffers, used_heap_size: heap } = getHeapStatistics();
     least.buffers = Math.min(least.buffers, buffers);
     least.rss = Math.min(least.rss, rss);

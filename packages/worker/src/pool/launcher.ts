@@ -155,6 +155,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     await this.#inTurn(() => mkdir(cwd, { recursive: true }));
     const mark = `${this.#life.mark}-${id}`;
     const main = this.#modules.pathOf(executorModule);
+    // oxlint-disable-next-line no-restricted-globals -- executors inherit these options
     const young = this.#groups.hidesMemoryLimit ? youngSpaceFlags(capacity.memory, process.env['NODE_OPTIONS']) : [];
     const spawned = await spawnExecutor({
       pair: await this.#pairs?.open(),
