@@ -300,7 +300,9 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
       await expect(shop.rows(text)).rejects.toThrow(/"price" of "sales" counts as/);
   });
 
-  it.runIf(kind === 'postgres')('does so with enums, times, decimals, booleans and UUIDs', async () => {
+  if (kind !== 'postgres') return;
+
+  it('does so with enums, times, decimals, booleans and UUIDs', async () => {
     const rows = Array.from(
       { length: 12 },
       (_, id) =>
@@ -321,7 +323,7 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
       expect((await planOf(shop, `SELECT count(*) FROM shops WHERE ${filter}`)).text).toContain('in the database');
   });
 
-  it.runIf(kind === 'postgres')('warns once if groups are ordered by code point against their collation', async () => {
+  it('warns once if groups are ordered by code point against their collation', async () => {
     const warnings = (): string[] => warned.filter((text) => text.includes('code points of "name"'));
     await shop.cluster.reduce('names', 'name', { orderBy: ['n'], limit: 2 });
     await shop.cluster.reduce('names', 'name COLLATE "C"', { orderBy: [0] });

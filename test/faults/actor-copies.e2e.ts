@@ -236,7 +236,10 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     expect(await callAll(c, 'account', 'add')).toEqual(keys.map(() => 2));
     expect(await callAll(b, 'account', 'add')).toEqual(keys.map(() => 3));
     const warning = expect.stringMatching(/cannot reach the others.*permission denied/) as unknown;
-    await expect.poll(() => said.filter((line) => line.includes('relay')), patience).toEqual([warning, warning]);
+    // The queue may have met the missing relay first, and then has a warning of its own.
+    await expect
+      .poll(() => said.filter((line) => line.includes('cannot reach the others')), patience)
+      .toEqual([warning, warning]);
   });
 
   it('keep plain actors apart with Cluster.local, which says so once, unless an option chooses', async () => {
