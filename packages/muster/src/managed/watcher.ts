@@ -1,9 +1,9 @@
 /* oxlint-disable no-restricted-globals -- this shell finds out how its process was started */
 // `node --watch` and `tsx watch` follow what the service loads. It imports only the types of its jobs, so they miss that module.
 // So do the development servers of frameworks.
-import { messageOf, orUndefined, pause, serviceEnvironment, systemClock } from '@muster/base';
+import { messageOf, orUndefined, pause, serviceEnvironment, systemClock, wallClock } from '@muster/base';
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Warn } from './log.ts';
 
@@ -56,8 +56,12 @@ function isDevelopmentServer(): boolean {
 
 /** Calls `saved` after each change of the module or of what it imports, until `end`. It does not keep the process alive. */
 async function followSaves(module: string, end: AbortSignal, saved: () => void): Promise<void> {
+  const began = wallClock();
   const { savesOf } = await import('./sources.ts');
   const saves = savesOf(module, { end, pause: () => pause(lookMs, { clock: systemClock }) });
-  await saves.next(); // The files as they are now.
+  const first = await saves.next();
+  // A save may have come while this function was loading its code.
+  const isNewer = (file: string): boolean => (orUndefined(() => statSync(file).ctimeMs) ?? 0) > began;
+  if (first.done !== true && [...(first.value ?? [])].some(isNewer)) saved();
   for await (const files of saves) if (files !== undefined) saved();
 }
