@@ -202,7 +202,8 @@ export class TrialRun {
       await deployment.startService();
     }
     this.#keepFiles();
-    const met = (this.met = await this.#reachHalted(trial));
+    const met = await this.#reachHalted(trial);
+    this.met = met;
     this.hasMissed = met === undefined && isReachable(trial, this.baseline);
     this.blow = now();
     this.skipped = met ? undefined : 'the load does not reach this step';
