@@ -1,5 +1,5 @@
 /** The version of this build, and of the package: `npm run fix` copies it to package.json. */
-export const version = '0.5.0';
+export const version = '0.6.0';
 
 /** The version of builds that do not announce one. */
 export const firstVersion = '0.1.0';
