@@ -10,7 +10,6 @@ const read = (path) => readFileSync(at(path), 'utf8');
 const { module } = await runnerImport(at('test/protocol-tables.ts'), { configFile: false, logLevel: 'error' });
 const tables = module.protocolTables({
   messages: read('src/message/message.ts'),
-  constants: read('src/constants.ts'),
   closeCodes: read('src/close-code.ts'),
 });
 const document = read('PROTOCOL.md');

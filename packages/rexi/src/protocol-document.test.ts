@@ -7,7 +7,6 @@ const read = (path: string): string => readFileSync(new URL(`../${path}`, import
 const document = read('PROTOCOL.md');
 const tables = protocolTables({
   messages: read('src/message/message.ts'),
-  constants: read('src/constants.ts'),
   closeCodes: read('src/close-code.ts'),
 });
 
@@ -19,9 +18,9 @@ describe('PROTOCOL.md', () => {
     },
   );
 
-  it('describes every message, constant and close code', () => {
+  it('describes every message and close code', () => {
     for (const { type } of spoken) expect(tables['messages']).toContain(`\`${type}\`: `);
-    for (const name of ['constants', 'close-codes', 'exit-codes']) expect(tables[name]).not.toMatch(/\|\s*\|$/m);
+    expect(tables['close-codes']).not.toMatch(/\|\s*\|$/m);
   });
 
   it('has all nineteen rules', () => {

@@ -1,7 +1,5 @@
-import { codes } from '@muster/base';
 import { capabilities } from '../src/capabilities.ts';
 import { CloseCode } from '../src/close-code.ts';
-import { defaults } from '../src/constants.ts';
 import type { Field } from '../src/message/layout.ts';
 import { layouts, type Layout } from '../src/message/layouts.ts';
 import type { MessageType } from '../src/message/message.ts';
@@ -11,7 +9,6 @@ import { operations } from '../src/message/operations.ts';
 /** The texts of the source files whose comments describe messages and fields. */
 export interface Sources {
   readonly messages: string;
-  readonly constants: string;
   readonly closeCodes: string;
 }
 
@@ -20,10 +17,8 @@ export function protocolTables(sources: Sources): Record<string, string> {
   return {
     messages: messages(sources.messages),
     operations: operationTable(),
-    constants: constants(sources.constants),
     capabilities: capabilityTable(),
     'close-codes': closeCodes(sources.closeCodes),
-    'exit-codes': exitCodes(),
   };
 }
 
@@ -46,14 +41,33 @@ function messages(source: string): string {
 function message(type: MessageType, source: string): string {
   const { tag, lane, from, fields, needs }: Layout = layouts[type];
   const { says, of } = interfaceOf(type, source);
-  const rows = Object.entries(fields as Record<string, Field<unknown>>).map(
-    ([name, field]) => `| \`${name}\` | ${field.says} | ${of(name)} |`,
-  );
-  const table =
-    rows.length === 0 ? 'No fields.' : ['| field | on the wire | meaning |', '| --- | --- | --- |', ...rows].join('\n');
+  const rows = Object.entries(fields as Record<string, Field<unknown>>).map(([name, field]) => ({
+    name: `\`${name}\``,
+    wire: abbreviated(field.says),
+    meaning: of(name),
+  }));
   const whom = from.length === 6 ? 'everybody' : from.join(', ');
   const when = needs === undefined ? '' : `, with \`${needs}\``;
-  return `#### ${tag} \`${type}\`: ${lane}, from ${whom}${when}\n\n${says}\n\n${table}`;
+  return `#### ${tag} \`${type}\`: ${lane}, from ${whom}${when}\n\n${says}\n\n${fieldsOf(rows)}`;
+}
+
+/** A table, or one line if no field needs an explanation. */
+function fieldsOf(rows: readonly { name: string; wire: string; meaning: string }[]): string {
+  if (rows.length === 0) return 'No fields.';
+  if (rows.every(({ meaning }) => meaning === ''))
+    return `Fields: ${rows.map(({ name, wire }) => `${name} (${wire})`).join(', ')}.`;
+  const lines = rows.map(({ name, wire, meaning }) => `| ${name} | ${wire} | ${meaning} |`);
+  return ['| field | on the wire | meaning |', '| --- | --- | --- |', ...lines].join('\n');
+}
+
+/** Uses the names that section 4 defines for the most frequent layouts. */
+function abbreviated(says: string): string {
+  return says
+    .replaceAll(/u16 length of at most (\d+), then UTF-8/g, 'text($1)')
+    .replaceAll('u32 count of at most 4096, then each:', 'list of')
+    .replaceAll('u32 length, then bytes', 'binary')
+    .replaceAll('u8, 0 or 1; behind 1:', 'optional')
+    .replaceAll('u8, 0 or 1', 'flag');
 }
 
 function operationTable(): string {
@@ -88,23 +102,9 @@ function capabilityTable(): string {
   return ['| capability | who has it |', '| --- | --- |', ...rows].join('\n');
 }
 
-function constants(source: string): string {
-  const rows = Object.entries(defaults).map(
-    ([name, value]) => `| \`${name}\` | ${value} | ${comment(source, `${name}:`)} |`,
-  );
-  return ['| name | default | meaning |', '| --- | --- | --- |', ...rows].join('\n');
-}
-
 function closeCodes(source: string): string {
   const rows = Object.entries(CloseCode).map(
     ([name, code]) => `| ${code} | \`${name}\` | ${comment(source, `${name}:`)} |`,
   );
   return ['| code | name | said when |', '| --- | --- | --- |', ...rows].join('\n');
-}
-
-function exitCodes(): string {
-  const rows = Object.entries(codes).map(
-    ([code, { retryable, says }]) => `| \`${code}\` | ${says} | ${retryable ? 'yes' : 'no'} |`,
-  );
-  return ['| code | meaning | worth another try |', '| --- | --- | --- |', ...rows].join('\n');
 }
