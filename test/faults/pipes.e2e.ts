@@ -105,7 +105,10 @@ it('muster dev ends at SIGTERM although nobody takes its output', async () => {
   const address = await addressOf(child);
   await until('its reader has stopped', () => child.output.includes('Dashboard'), 60_000);
   const cluster = await lab.cluster([address]);
-  for (let call = 1; call <= 200; call += 1) await failureOf(cluster.call('failAtLength'));
+  for (let call = 1; call <= 200; call += 1) {
+    const failure = await failureOf(cluster.call('failAtLength', undefined, { timeout: 30_000 }));
+    expect(failure.code).toBe('job_failed');
+  }
   await cluster.close();
   child.signal('SIGTERM');
   await until('it has ended', () => !isAlive(child.pid), 30_000);

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
-import { readPipes } from '@muster/base/os';
+import { os, readPipes } from '@muster/base/os';
 import { releaseSignal, reserveSignal } from '@muster/base/processes';
 import { ownBuild } from '@muster/rexi';
 import { main } from '../cli/main.ts';
@@ -51,9 +51,19 @@ async function ask(question: string): Promise<string> {
   return answer;
 }
 
+/**
+ * A child that inherits a pipe, as the executors of `muster dev` do, makes it blocking for this process too, when it starts and when it
+ * exits. A write would then wait for the reader, and no signal would be handled. No public method undoes that.
+ */
+function write(stream: NodeJS.WriteStream, text: string): void {
+  const pipe = stream as { readonly _handle?: { setBlocking?(isBlocking: boolean): void } };
+  if (!stream.isTTY && os.name !== 'windows') pipe._handle?.setBlocking?.(false);
+  stream.write(text);
+}
+
 const terminal = {
-  out: (text: string): void => void process.stdout.write(text),
-  err: (text: string): void => void process.stderr.write(text),
+  out: (text: string): void => write(process.stdout, text),
+  err: (text: string): void => write(process.stderr, text),
   isScreen: process.stdout.isTTY,
   columns: process.stdout.columns,
   isErrorScreen: isatty(2),
