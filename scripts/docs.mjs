@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { runInNewContext } from 'node:vm';
+import ts from 'typescript';
 import { batchCodes } from '../packages/batch/dist/index.js';
 import { engineCodes } from '../packages/engine/dist/index.js';
 import { logCodes } from '../packages/log/dist/index.js';
@@ -260,7 +261,69 @@ ${sections.join('\n\n')}
 `;
 }
 
+/** Where `Cluster.start` and its options are declared. */
+const startFiles = [
+  'muster/src/start/start-cluster.ts',
+  'muster/src/start/options.ts',
+  'muster/src/managed/options.ts',
+  'worker/src/contract/reuse.ts',
+];
+
+function declared(name) {
+  for (const file of startFiles) {
+    const source = readFileSync(`${root}packages/${file}`, 'utf8');
+    const { statements } = ts.createSourceFile(file, source, ts.ScriptTarget.Latest, true);
+    const found = statements.find((statement) => statement.name?.text === name);
+    if (found !== undefined) return found;
+  }
+  return fail(`None of the startFiles declares ${name}; correct scripts/docs.mjs.`);
+}
+
+/** With those that the interface inherits. */
+function optionsOf(name) {
+  const { members, heritageClauses = [] } = declared(name);
+  const parents = heritageClauses.flatMap(({ types }) => types.map((type) => type.getText()));
+  return [...members, ...parents.flatMap(optionsOf)];
+}
+
+/** The doc comment of a declaration, as paragraphs of Markdown. */
+function described(declaration) {
+  const [{ comment, tags = [] } = {}] = ts.getJSDocCommentsAndTags(declaration);
+  const tagged = tags.map((tag) =>
+    tag.tagName.text === 'example'
+      ? tag.comment.replaceAll(/^/gm, '    ')
+      : tag.getText().replace(/^@throws/, 'Throws'),
+  );
+  return [comment, ...tagged].filter(Boolean).map((text) => text.replaceAll(/\s*\n \*(?: |$)/g, ' ').trimEnd());
+}
+
+function option(declaration) {
+  const kinds = (declaration.type.types ?? [declaration.type]).filter((type) => type.getText() !== 'undefined');
+  const shown = kinds.map((type) => (ts.isTypeLiteralNode(type) ? '{ … }' : type.getText())).join(' | ');
+  const fields = kinds
+    .flatMap((type) => type.members ?? [])
+    .map((field) => [`- \`${field.name.text}\``, ...described(field)].join(': '));
+  const paragraphs = [`### ${declaration.name.text}`, `\`${shown}\``, ...described(declaration), fields.join('\n')];
+  return paragraphs.join('\n\n').trimEnd();
+}
+
+function clusterStart() {
+  return `# Cluster.start
+
+Generated from the code by \`node scripts/docs.mjs\`. [Embedding](../guides/embed-in-a-service.md) is its guide.
+
+\`Cluster.start(jobs: string | URL, options?: StartOptions): Promise<Cluster>\`
+
+${described(declared('startCluster')).join('\n\n')}
+
+## Options
+
+${optionsOf('StartOptions').map(option).join('\n\n')}
+`;
+}
+
 const pages = {
+  'docs/reference/cluster-start.md': clusterStart(),
   'docs/reference/errors.md': errors(),
   'docs/reference/limits.md': limits(),
   'docs/reference/cli.md': cli(),

@@ -14,7 +14,7 @@ import { load, MarkdownPageEvent, ModuleRouter } from 'typedoc-plugin-markdown';
 import ts from 'typescript';
 import { publicPaths, root } from './contents.mjs';
 
-/** Writes the pages into `out`. `scratch` is an empty folder beside it. */
+/** Writes the pages into `out`. `scratch` is an empty folder beside it. Returns a function that finds the address of a name of a path. */
 export async function writeApi(out, scratch) {
   const paths = publicPaths();
   const files = paths.map((path) => writeEntry(path, scratch));
@@ -28,10 +28,26 @@ export async function writeApi(out, scratch) {
   const project = app.converter.convert(
     paths.map(({ id }, at) => ({ displayName: id, program, sourceFile: program.getSourceFile(files[at]) })),
   );
+  const addresses = addressesIn(project, paths);
   for (const path of paths) arrange(project, path);
   await app.generateOutputs(project);
   if (app.logger.hasErrors()) throw new Error('TypeDoc has failed; its messages are above.');
+  return (id, name) => addresses.get(`${id} ${name}`);
 }
+
+/** By path and name. A name that several paths export stands on the page of one of them. */
+function addressesIn(project, paths) {
+  const addresses = new Map();
+  for (const { id } of paths)
+    for (const child of project.getChildByName([id]).children ?? []) {
+      const { name, parent } = child.isReference() ? child.getTargetReflectionDeep() : child;
+      const { page } = paths.find((path) => path.id === parent.name);
+      addresses.set(`${id} ${child.name}`, `/${page}#${anchorOf(name)}`);
+    }
+  return addresses;
+}
+
+const anchorOf = (name) => name.match(/\w+/g).join('-');
 
 const settings = {
   name: 'Muster',
@@ -79,6 +95,7 @@ function writeEntry({ id, types, names, page }, folder) {
   if (id === 'muster')
     lines.push(
       `export { Cluster } from ${from('packages/coordinator/dist/public.d.ts')};`,
+      `export { startCluster as "Cluster.start" } from ${from('packages/muster/dist/start/start-cluster.d.ts')};`,
       `export { localCluster as "Cluster.local" } from ${from('packages/muster/dist/local/local-cluster.d.ts')};`,
     );
   const file = join(folder, `${posix.basename(page, '.md')}.ts`);
@@ -176,7 +193,7 @@ class PathRouter extends ModuleRouter {
       const url = posix.basename(page);
       const taken = new Set();
       const place = (reflection, name) => {
-        let anchor = name.match(/\w+/g).join('-');
+        let anchor = anchorOf(name);
         while (taken.has(anchor)) anchor += '-';
         taken.add(anchor);
         this.fullUrls.set(reflection, `${url}#${anchor}`);

@@ -13,8 +13,7 @@ const home = fileURLToPath(new URL('.', import.meta.url));
 const [pages, entries, html] = ['pages', 'entries', 'html'].map((name) => join(home, 'dist', name));
 
 rmSync(join(home, 'dist'), { recursive: true, force: true });
-writePages(pages);
-await writeApi(join(pages, 'api'), entries);
+writePages(pages, await writeApi(join(pages, 'api'), entries));
 await build(home);
 console.log(`The site is in ${html}.`);
 if (values.serve) {

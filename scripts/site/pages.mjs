@@ -7,7 +7,7 @@ import { placeOf, publicPaths, read, root } from './contents.mjs';
 const parts = /^ *```[^]*?^ *```|`[^`\n]*`|(<!--[^]*?-->)|\]\((?![a-z]+:|#)([^)#\s]+)/gm;
 
 /** Writes the table of contents into `out`, with all that can be reached from there or from the API reference. */
-export function writePages(out) {
+export function writePages(out, addressOf) {
   const readmes = publicPaths().map(({ readme }) => readme.replace('index.md', 'README.md'));
   const wanted = new Set(['README.md', 'docs/README.md', ...readmes]);
   const linkTo = (target, from) => {
@@ -27,8 +27,19 @@ export function writePages(out) {
   for (const path of wanted) {
     const file = join(out, pageOf(path));
     mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, textOf(path, linkTo));
+    const text = textOf(path, linkTo);
+    writeFileSync(file, path.startsWith('docs/guides/') ? text + referenceOf(text, addressOf) : text);
   }
+}
+
+/** The last section of a guide: a link to the reference for each name that its programs import. */
+function referenceOf(guide, addressOf) {
+  const imports = guide.matchAll(/^import (?:type )?\{([^}]+)\} from '(muster[\w/]*)'/gm);
+  const links = new Map(guide.includes('Cluster.start') ? [['Cluster.start', '/docs/reference/cluster-start.md']] : []);
+  for (const [, list, id] of imports)
+    for (const [, name] of list.matchAll(/(?:type )?(\w+)(?: as \w+)?/g)) links.set(name, addressOf(id, name));
+  const shown = [...links].flatMap(([name, address]) => (address === undefined ? [] : `[\`${name}\`](${address})`));
+  return shown.length === 0 ? '' : `\n## In the API reference\n\n${shown.join(', ')}\n`;
 }
 
 function pageOf(path) {

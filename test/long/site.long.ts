@@ -72,6 +72,20 @@ describe('The API reference', () => {
     expect(entry('ConnectOptions-tls')).toContain('certs/ca.pem');
   });
 
+  it('has `Cluster.start`, and a page with all its options', () => {
+    expect(entry('Cluster-start')).toContain('StartOptions');
+    const options = idsOf('/api/muster.html').flatMap((id) => found(id, /^StartOptions-(\w+)$/g));
+    expect(options).toEqual(expect.arrayContaining(['database', 'logger', 'recycle']));
+    const onPage = idsOf('/docs/reference/cluster-start.html');
+    expect(options.filter((option) => !onPage.includes(option.toLowerCase()))).toEqual([]);
+  });
+
+  it('is linked from a guide, for each name that the guide imports', () => {
+    const [, last = ''] = built.get('/docs/guides/actors.html')!.split(' id="in-the-api-reference"');
+    for (const link of ['/docs/reference/cluster-start.html', '/api/muster.html#Cluster', '.html#actor'])
+      expect(last).toContain(`${link}"`);
+  });
+
   it('leads from each request to its options, also to those that it shares with others', () => {
     const requests = 'call hedged quorum all broadcast map stream scatter cover merge unordered reduce groups';
     for (const request of requests.split(' ')) {

@@ -275,7 +275,9 @@ describe('The pages', () => {
     others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary', '--serve');
     others.push('--ignore-not-found');
     const known = [...optionsIn(help.join(' ')), ...others];
-    const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
+    // That page is generated, and lists options of Node.
+    const written = pages.filter((page) => page !== 'docs/reference/cluster-start.md');
+    const named = written.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
     expect(named.filter((one) => !known.includes(one.split(' ')[1] ?? ''))).toEqual([]);
     expect(named.length).toBeGreaterThan(20);
   });
