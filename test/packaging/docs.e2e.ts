@@ -54,12 +54,11 @@ const runApart = [
   'docs/guides/stream-brokers.md: camera.ts',
   'docs/reference/extending.md: bucket.test.mjs',
   'docs/guides/write-a-job.md: images.ts',
-  'packages/batch/README.md: mine.test.mjs',
-  'packages/log/README.md: mine.test.mjs',
-  'packages/muster/README.md: main.mjs',
-  'packages/stream/README.md: mine.test.mjs',
-  'packages/testkit/LAB.md: orphans.test.ts',
-  'packages/worker/README.md: node.mjs',
+  'docs/guides/run-nodes.md: node.ts',
+  'docs/reference/chaos-lab.md: orphans.test.ts',
+  'docs/reference/extending.md: broker.test.mjs',
+  'docs/reference/extending.md: logs.test.mjs',
+  'docs/reference/extending.md: storage.test.mjs',
 ];
 
 describe('The code in the pages', () => {
@@ -153,11 +152,8 @@ describe('The program in', () => {
     expect(await outputOf('README.md', 'report.mjs')).toEqual(['Bern 5', 'Oslo 4']);
   });
 
-  it.each([
-    ['packages/muster/README.md', 'main.mjs'],
-    ['docs/guides/run-nodes.md', 'main.ts'],
-  ])('%s calls a job on nodes that somebody has started', async (page, file) => {
-    expect(await outputOf(page, file, ...addresses)).toEqual(['3']);
+  it('the guide to nodes calls a job on nodes that somebody has started', async () => {
+    expect(await outputOf('docs/guides/run-nodes.md', 'main.ts', ...addresses)).toEqual(['3']);
   });
 
   it('the guide to the dashboard shows it among the pages of a service', async () => {
@@ -185,10 +181,10 @@ describe('The program in', () => {
     expect([loading.errors, code]).toEqual(['', 0]);
   });
 
-  it.each(['log', 'stream', 'batch'])(
-    'the README of packages/%s tests an implementation with the suite',
+  it.each(['logs', 'broker', 'storage'])(
+    'the page on extending Muster tests an implementation of its own with the suite for %s',
     async (name) => {
-      const report = start([printed.path(`packages/${name}/README.md`, 'mine.test.mjs')]);
+      const report = start([printed.path('docs/reference/extending.md', `${name}.test.mjs`)]);
       expect((await within('the suite has ended', 110_000, report.ended)).code, report.output).toBe(0);
     },
   );
@@ -227,9 +223,9 @@ describe('The program in', () => {
     expect(await outputOf('docs/guides/nodes-that-join-and-leave.md', 'main.ts')).toEqual(["[ 'a' ]"]);
   });
 
-  it("the worker's README starts a node, and drains it", async () => {
+  it('the guide to nodes starts one from code, and drains it', async () => {
     copyFileSync(printed.path('packages/muster/README.md', 'jobs.mjs'), join(lab.dir, 'jobs.mjs'));
-    const [line] = await outputOf('packages/worker/README.md', 'node.mjs');
+    const [line] = await outputOf('docs/guides/run-nodes.md', 'node.ts');
     expect(line).toMatch(/^ws:\/\/127\.0\.0\.1:\d+ \[ 'add', 'primes' \]$/);
   });
 });
