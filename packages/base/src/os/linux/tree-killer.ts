@@ -123,15 +123,14 @@ export class TreeKiller {
 
   #killAll(): void {
     const killed = this.#followCgroups();
-    for (const pending of this.#pendingKills) {
-      if (killed.includes(pending)) continue;
-      if (pending.isKilled) {
-        if (pending.hadNoDescendants && !isDying(pending) && isEmpty(pending.tree.group)) this.#finish(pending);
-      } else if (this.#killIfAlone(pending)) killed.push(pending);
-    }
+    for (const pending of this.#pendingKills) if (!pending.isKilled && this.#killIfAlone(pending)) killed.push(pending);
     // Dying needs processor time too. Those that are not killed yet take it from this process, so they come first.
     for (const { tree } of killed) renice(tree.pid, 0);
-    if (this.#pendingKills.size > 0 && !this.#canWait()) this.#searchAll();
+    // Both decisions share one look. Otherwise a leader that dies between them would cause a needless search.
+    const dying = new Set([...this.#pendingKills].filter(isDying));
+    for (const pending of this.#pendingKills)
+      if (pending.hadNoDescendants && !dying.has(pending) && isEmpty(pending.tree.group)) this.#finish(pending);
+    if (this.#pendingKills.size > 0 && !this.#canWait(dying)) this.#searchAll();
   }
 
   /**
@@ -162,12 +161,11 @@ export class TreeKiller {
    * While leaders are dying, searching all processes would only take processor time from them. Escaped descendants can
    * wait a little. Without descendants there is nothing to search, because a dying process starts no others.
    */
-  #canWait(): boolean {
-    const pendingKills = [...this.#pendingKills];
+  #canWait(dying: ReadonlySet<Kill>): boolean {
     const since = this.#clock.now() - lastPause;
     const wasSearched = (pending: Kill): boolean =>
-      pending.searchedAt > since || (pending.hadNoDescendants && isDying(pending));
-    return pendingKills.every((pending) => pending.isKilled && wasSearched(pending)) && pendingKills.some(isDying);
+      pending.searchedAt > since || (pending.hadNoDescendants && dying.has(pending));
+    return dying.size > 0 && [...this.#pendingKills].every((pending) => pending.isKilled && wasSearched(pending));
   }
 
   /** One search of all processes for all kills. */
