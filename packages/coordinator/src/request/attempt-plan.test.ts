@@ -51,6 +51,20 @@ describe('The attempt plan of a part', () => {
     expect(after(new ClusterError('down', 'down'), {})).toEqual(['cast 1 at n1']);
   });
 
+  it.each(['unreachable', 'down', 'maintenance'] as const)(
+    'repeats a crashed job on its own node, as often as the caller says, if the other one answers %s',
+    (code) => {
+      const part = new AttemptPlan({ nodes: ['n0', 'n1'], race: false, retry: { executor_lost: 1 }, waits: false });
+      const absent = new ClusterError(code, 'absent');
+      part.begin(false);
+      expect(words(part.failed(0, lost))).toEqual(['cast 1 at n1']);
+      expect(words(part.notCast(1, absent))).toEqual(['rest']);
+      expect(words(part.rested())).toEqual(['cast 2 at n0']);
+      expect(words(part.failed(2, lost))).toEqual(['cast 3 at n1']);
+      expect(words(part.notCast(3, absent))).toEqual(['fail executor_lost']);
+    },
+  );
+
   it('casts no second attempt for a late first one if the part is exclusive', () => {
     const part = new AttemptPlan({ nodes, race: false, exclusive: true });
     expect(words(part.begin(true))).toEqual(['cast 0 at n0']);

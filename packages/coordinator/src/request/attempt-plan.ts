@@ -276,7 +276,11 @@ export class AttemptPlan {
   }
 
   #lastResort(error: ClusterError, ordinal: number): PlanEffect[] {
-    return this.#retry(error, ordinal) ?? this.#await(error) ?? this.#fail(this.#cause ?? error);
+    const cause = this.#cause ?? error;
+    // A node that is absent must not cost a crashed job its retry.
+    const isAbsent = away.has(error.code) || hasNotBegun(error);
+    const crash = isAbsent && cause.code === 'executor_lost' ? cause : error;
+    return this.#retry(error, ordinal) ?? this.#retry(crash, ordinal) ?? this.#await(error) ?? this.#fail(cause);
   }
 
   get #mayWait(): boolean {
