@@ -1,7 +1,8 @@
 // What a service meets when it moves from `Cluster.start` to nodes. test/long/whole-way.long.ts goes the whole way.
-import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
+import { lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
+import type { TestServer } from '@muster/rigs/servers';
 import { Cluster } from 'muster';
-import { mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { muster } from '../harness/command.ts';
@@ -41,6 +42,13 @@ function projectWith(source: string): string {
   writeFileSync(join(project, 'package.json'), '{}');
   writeFileSync(join(project, 'jobs.mjs'), source);
   return join(project, 'jobs.mjs');
+}
+
+function addWith(cluster: Cluster): Promise<unknown> {
+  return cluster
+    .actor('counter', 'ada')
+    .call('add')
+    .finally(() => cluster.close());
 }
 
 async function stop(node: Worker): Promise<void> {
@@ -108,11 +116,6 @@ describe('A node', { timeout: 120_000 }, () => {
     onTestFinished(() => database.stop());
     const jobs = projectWith(counter);
     const folder = join(realpathSync(jobs), '..', '.muster', 'state');
-    const addWith = async (cluster: Cluster) =>
-      cluster
-        .actor('counter', 'ada')
-        .call('add')
-        .finally(() => cluster.close());
     expect(await addWith(await Cluster.start(jobs, { dataDir: folder }))).toBe(1);
 
     const first = await lab.node('first', { jobs });
@@ -144,5 +147,40 @@ describe('A node', { timeout: 120_000 }, () => {
     );
     await Promise.all([copy.close(), stop(late)]);
     await stop(third);
+  });
+});
+
+describe.skipIf(lacksPostgres())('A node on PostgreSQL without --defaults start', { timeout: 120_000 }, () => {
+  let server: TestServer;
+  beforeAll(async () => void (server = await startPostgres()), 120_000);
+  afterAll(() => server.stop());
+
+  it('that begins an actor while its database is away does not replace the snapshot of the service, and keeps its own', async () => {
+    const [jobs, database] = [projectWith(counter), await newDatabase(server)];
+    for (const count of [1, 2, 3]) expect(await addWith(await Cluster.start(jobs, { database }))).toBe(count);
+    const args = ['--logs', database, '--data-dir', join(jobs, '..', 'data')];
+    const addOnNode = async (...more: string[]): Promise<[unknown, string]> => {
+      const node = await lab.node('blind', { jobs, args: [...args, ...more] });
+      const count = await addWith(await lab.cluster([node.address]));
+      await stop(node);
+      return [count, node.errors];
+    };
+    await server.kill('SIGTERM');
+    const [anew] = await addOnNode().finally(() => server.revive());
+    expect([anew, (await addOnNode())[0]]).toEqual([1, 2]);
+
+    const [count, errors] = await addOnNode('--defaults', 'start');
+    expect(count).toBe(4);
+    const [, kept = '', name] = /(([^\s"=]+)\.\d+\.replaced)/.exec(errors) ?? [];
+    copyFileSync(kept, `${name}.snapshot`);
+    expect((await addOnNode('--defaults', 'start'))[0]).toBe(3);
+  });
+
+  it('leaves it to a migration or a restore to create the table, until it needs one', async () => {
+    const url = await newDatabase(server);
+    const node = await lab.node('early', { jobs: projectWith(counter), args: ['--logs', url] });
+    expect(await addWith(await lab.cluster([node.address]))).toBe(1);
+    await stop(node);
+    expect(await sql({ url }, `select from pg_namespace where nspname = 'muster'`)).toEqual([]);
   });
 });

@@ -1,7 +1,9 @@
 // A node may take over from a service of `Cluster.start`. It warns of what that service has left, and of copies that still run.
+import type { PostgresOptions } from '@muster/backends/postgres';
 import type { Clock } from '@muster/base';
 import { orUndefined, pause, retry } from '@muster/base';
 import { defaultFolder, holdsState, movedFile, nodeId } from '@muster/base/files';
+import type { LogStore } from '@muster/log';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Actors } from '../actor/agent/actors.ts';
@@ -30,20 +32,42 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
   void tree.ended.then(() => ending.abort());
   const folder = unusedFolder(options);
   if (folder !== undefined) warnOfFolder(folder, logs, log);
+  const stored = existingStore(options, logs);
   if (logs.isShared && !options.snapshotsInLogs && kinds.some(hasSnapshots)) {
     const wasMoved = folder !== undefined && existsSync(join(folder, movedFile));
     const patience = { ...waits, backoff: { first: lookMs, max: 60_000 }, isTemporary: () => true };
-    const look = (): Promise<boolean> => {
-      const found = warnOfSnapshots(logs, log, wasMoved);
-      // A store that was chosen for snapshots is never brought into the logs.
+    // A store that was chosen for snapshots is never brought into the logs.
+    const tell = (found: Promise<boolean>): void => {
       if (options.snapshots === undefined) logs.hasServiceSnapshots = wasMoved ? Promise.resolve(true) : found;
-      return found;
+    };
+    const look = async (): Promise<void> => {
+      const found = stored().then((store) => store !== undefined && warnOfSnapshots(store, log, wasMoved));
+      // New actors wait only for the first look.
+      if (logs.hasServiceSnapshots === undefined) tell(found);
+      await found;
+      tell(found);
     };
     retry(look, patience).catch(() => undefined);
   }
   // An idle node with the released defaults lets its database sleep.
   const isAlert = (): boolean => options.defaults !== undefined || actors.all.length > 0;
-  if (options.logs?.kind === 'postgres') void warnOfCopies(logs, log, { ...waits, isAlert });
+  if (options.logs?.kind === 'postgres') void warnOfCopies(stored, log, { ...waits, isAlert });
+}
+
+/** Resolves with undefined while there is no store to look at. */
+type Stored = () => Promise<LogStore | undefined>;
+
+/** Opening a store creates its table or stream, which a migration or a restore may be about to do. */
+function existingStore({ logs: config, defaults }: NodeOptions, logs: ActorLogs): Stored {
+  let exists = defaults !== undefined || config?.kind === 'redis' ? true : undefined;
+  return async () => {
+    if (config?.kind === 'postgres' && !logs.isOpen) {
+      const { PostgresConnection } = await import('@muster/backends/postgres');
+      const user = { kind: 'postgres log', table: { name: 'records', columns: '' } };
+      exists ??= await PostgresConnection.finds(config as unknown as PostgresOptions, user);
+    }
+    return exists || logs.isOpen ? logs.unchecked() : undefined;
+  };
 }
 
 /**
@@ -75,8 +99,7 @@ function warnOfFolder(folder: string, logs: ActorLogs, log: Log): void {
 }
 
 /** Returns whether they are those of a service. `wasMoved`: the state of this project has moved to a database. */
-async function warnOfSnapshots(logs: ActorLogs, log: Log, wasMoved: boolean): Promise<boolean> {
-  const store = await logs.unchecked();
+async function warnOfSnapshots(store: LogStore, log: Log, wasMoved: boolean): Promise<boolean> {
   const [names = [], rollEnd] = await Promise.all([
     store.list?.(snapshotLog('')),
     withLog(store, rollLog, (roll) => roll.end()),
@@ -84,7 +107,7 @@ async function warnOfSnapshots(logs: ActorLogs, log: Log, wasMoved: boolean): Pr
   if (names.length === 0) return false;
   log.write(
     'warn',
-    'the store of --logs has snapshots of actors, which this node does not use; start it with --snapshots-in-logs or --defaults start, and without --snapshots. Snapshots that it takes until then will replace them',
+    'the store of --logs has snapshots of actors, which this node does not use; start it with --snapshots-in-logs or --defaults start, and without --snapshots. Snapshots that it takes until then may replace them',
   );
   return wasMoved || rollEnd > 0;
 }
@@ -97,13 +120,14 @@ interface Watch {
 }
 
 /** Nodes are not on the roll of the copies, so neither side leaves an actor to the other. */
-async function warnOfCopies(logs: ActorLogs, log: Log, watch: Watch): Promise<void> {
+async function warnOfCopies(stored: Stored, log: Log, watch: Watch): Promise<void> {
   const told = new Set<string>();
   /** The roll's end at the look just before. */
   let seen: number | undefined;
   let isStill = false;
   const look = async (): Promise<void> => {
-    const newest = await withLog(await logs.unchecked(), rollLog, newestOf);
+    const store = await stored();
+    const newest = store && (await withLog(store, rollLog, newestOf));
     const before = seen;
     seen = newest?.position ?? 0;
     isStill = seen === (before ?? 0);

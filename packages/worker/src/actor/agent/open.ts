@@ -18,6 +18,9 @@ import { StoreSnapshots } from './snapshots/store-snapshots.ts';
 
 type Options = BaseNodeOptions & StorageOptions;
 
+const replaced =
+  'this node and the log store had different snapshots of an actor; to use the other one, stop the node and copy this file to HASH.snapshot';
+
 /** Makes the actors of a node, with the stores that its options name. @throws ClusterError `bad_options` */
 export async function openActors(node: Options, host: ActorsHost, parts: NodeParts): Promise<Actors> {
   const { id, dataDir, logs: config = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = node;
@@ -35,7 +38,11 @@ async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<
   if (typeof snapshots !== 'object') {
     const files = snapshots ? new FileCopies(snapshots) : new FileCopies(join(dataDir, 'snapshots'), `node ${id}`);
     return snapshotsInLogs || node.copies?.plainActors === 'shared'
-      ? new LogSnapshots(() => logs.store(), files)
+      ? new LogSnapshots(
+          () => logs.store(),
+          files,
+          (file) => log.write('warn', replaced, { file }),
+        )
       : files;
   }
   const store = new StoreSnapshots(snapshots);

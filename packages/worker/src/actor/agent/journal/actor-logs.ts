@@ -89,6 +89,10 @@ export class ActorLogs {
     return this.#store === undefined && this.#memory?.isUnused() === true;
   }
 
+  get isOpen(): boolean {
+    return this.#store !== undefined;
+  }
+
   /** Whether its logs no longer count. */
   get isGivenUp(): boolean {
     return this.roster.own?.state === 'given-up';

@@ -41,10 +41,14 @@ export class FormerState {
     return page;
   }
 
-  /** An actor with snapshots has none yet. @throws ClusterError `unavailable` if the logs have its state */
-  async expectNoLog(): Promise<void> {
-    // The first snapshot of a new beginning would later replace that one.
-    if (this.#options.logs.hasServiceSnapshots !== undefined && (await this.#finds(this.#hasSnapshotInLogs(), 'logs')))
+  /**
+   * An actor with snapshots has none yet. Resolves with false if a service may have left one.
+   * @throws ClusterError `unavailable` if the logs have its state
+   */
+  async expectNoLog(): Promise<boolean> {
+    const hasSnapshot =
+      this.#options.logs.hasServiceSnapshots !== undefined && (await this.#finds(this.#hasSnapshotInLogs(), 'logs'));
+    if (hasSnapshot)
       throw new ClusterError(
         'unavailable',
         'Its snapshot is in the store of --logs. Start the node with --snapshots-in-logs or --defaults start.',
@@ -54,6 +58,7 @@ export class FormerState {
         'unavailable',
         'Its state is in a log, but its kind is not durable any more. Make the kind durable again, or give the kind another name to begin with `init`.',
       );
+    return hasSnapshot === false;
   }
 
   async #hasSnapshotInLogs(): Promise<boolean> {
@@ -71,7 +76,8 @@ export class FormerState {
     }
   }
 
-  #finds(search: Promise<boolean>, store: string): Promise<boolean> {
+  /** Undefined: the store cannot say. */
+  #finds(search: Promise<boolean>, store: string): Promise<boolean | undefined> {
     const { clock, note, name, logs } = this.#options;
     let passed = logs.startLine?.passed;
     // In a burst, the question waits behind those of other starts.
@@ -84,7 +90,7 @@ export class FormerState {
       throw new Error(`no answer within ${patienceMs} ms`);
     }).catch((error: unknown) => {
       note('actor-unchecked', { actor: name, store, cause: String(error) });
-      return false;
+      return undefined;
     });
   }
 }

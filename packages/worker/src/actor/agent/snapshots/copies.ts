@@ -19,6 +19,8 @@ interface Mark {
   readonly hasMoved: boolean;
   /** Other nodes may each have an actor of the same name. */
   readonly pin?: Pin;
+  /** Its actor began anew while the log store could not say whether it has a snapshot. */
+  readonly isUnchecked?: boolean;
 }
 
 const removed = new Uint8Array(0);
@@ -53,16 +55,16 @@ export class FileCopies implements Snapshots, Copies {
     const write = async (snapshot: Uint8Array | undefined): Promise<void> => {
       if (existsSync(aside)) await rm(aside, { force: true });
       await file.write(snapshot);
-      const { state, at = 0, hasMoved = false } = this.#markOf(id) ?? {};
+      const { state, at = 0, hasMoved = false, isUnchecked = opened.isUnchecked } = this.#markOf(id) ?? {};
       if (snapshot === undefined && !hasMoved) return rm(this.#path(id, 'mark'), { force: true });
       // The clock of its former node may be ahead.
       const copy = { bytes: snapshot ?? removed, at: Math.max(wallClock(), at + 1) };
       // A power failure may lose this mark. The snapshot counts without one.
-      await writeFile(this.#path(id, 'mark'), textOf(state === 'arrived' ? state : 'own', copy, hasMoved, pin), {
-        mode: 0o600,
-      });
+      const text = textOf(state === 'arrived' ? state : 'own', copy, { hasMoved, pin, isUnchecked });
+      await writeFile(this.#path(id, 'mark'), text, { mode: 0o600 });
     };
-    return { read, write };
+    const opened: Snapshot = { read, write };
+    return opened;
   }
 
   async store(): Promise<string> {
@@ -88,6 +90,17 @@ export class FileCopies implements Snapshots, Copies {
     return this.#markOf(id)?.pin !== undefined;
   }
 
+  isUnchecked(id: string): boolean {
+    return this.#markOf(id)?.isUnchecked === true;
+  }
+
+  /** Keeps a snapshot that no longer counts. Resolves with its file. */
+  async keep(id: string, { bytes, at }: Copy): Promise<string> {
+    const path = join(this.#dir, `${id}.${at}.replaced`);
+    await replaceFile(path, bytes);
+    return path;
+  }
+
   /** A file without a mark is from an earlier build, so only its next caller can tell whether it is pinned. */
   async setAside(id: string): Promise<void> {
     const bytes = this.#markOf(id) === undefined || this.isPinned(id) ? await this.file(id).read() : undefined;
@@ -109,7 +122,7 @@ export class FileCopies implements Snapshots, Copies {
 
   async mark(id: string, state: SnapshotState, copy: Omit<Copy, 'state'>): Promise<void> {
     await makeDirectory(this.#dir);
-    await replaceFile(this.#path(id, 'mark'), textOf(state, copy, true));
+    await replaceFile(this.#path(id, 'mark'), textOf(state, copy, { hasMoved: true }));
   }
 
   async close(): Promise<void> {}
@@ -129,6 +142,6 @@ export class FileCopies implements Snapshots, Copies {
   }
 }
 
-function textOf(state: SnapshotState, { bytes, at }: Omit<Copy, 'state'>, hasMoved: boolean, pin?: Pin): string {
-  return JSON.stringify({ version: 1, state, at, digest: digestOf(bytes), hasMoved, pin });
+function textOf(state: SnapshotState, { bytes, at }: Omit<Copy, 'state'>, more: object): string {
+  return JSON.stringify({ version: 1, state, at, digest: digestOf(bytes), ...more });
 }

@@ -1,4 +1,4 @@
-import { rmSync, utimesSync } from 'node:fs';
+import { readFileSync, rmSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { memoryLogs } from '@muster/log';
 import { newFolder } from '@muster/rigs/servers';
@@ -25,6 +25,18 @@ it('A file counts against the shared store only if an earlier build has written 
   await rolledBack.write(Buffer.of(3));
   touch();
   expect([await on('a').read(), await on('b').read()]).toEqual([Buffer.of(3), Buffer.of(3)]);
+});
+
+it('A snapshot of the store is kept in a file when one replaces it that another node has passed on', async () => {
+  const [root, store, name] = [newFolder('snapshots'), memoryLogs(), 'counter/1'];
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const kept: string[] = [];
+  const files = (node: string) => new FileCopies(join(root, node));
+  const on = (node: string) => new LogSnapshots(async () => store, files(node), kept.push.bind(kept)).of(name);
+  await on('service').write(Buffer.of(100));
+  await files('a').put(digestOf(name), { bytes: Buffer.of(1), at: 4e12 });
+  expect([await on('a').read(), await on('a').read()]).toEqual([Buffer.of(1), Buffer.of(1)]);
+  expect(kept.map((file) => readFileSync(file))).toEqual([Buffer.of(100)]);
 });
 
 it('A snapshot survives a move of its store, and an import that is repeated after an interruption', async () => {

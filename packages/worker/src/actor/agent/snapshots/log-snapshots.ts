@@ -31,10 +31,12 @@ export class LogSnapshots implements Snapshots, Copies {
   readonly #open: () => Promise<LogStore>;
   readonly #files: FileCopies;
   readonly #turns: Turns = new Turns();
+  readonly #onReplaced: ((file: string) => void) | undefined;
 
-  constructor(open: () => Promise<LogStore>, files: FileCopies) {
+  constructor(open: () => Promise<LogStore>, files: FileCopies, onReplaced?: (file: string) => void) {
     this.#open = open;
     this.#files = files;
+    this.#onReplaced = onReplaced;
   }
 
   of(name: string): Snapshot {
@@ -73,9 +75,17 @@ export class LogSnapshots implements Snapshots, Copies {
     return this.#turns.take(id, async () => {
       const [file, { copy, end }] = await Promise.all([this.#files.get(id), this.#read(id)]);
       if (file === undefined || file.state === 'given') return copy ?? file;
-      const isNewer = file.at > (copy?.at ?? -Infinity);
+      // A file that was never in the store may have another history, so the one that loses is kept.
+      const isRival = copy !== undefined && copy.bytes.length > 0 && !this.#files.mayHaveLeft(id);
+      const isBlind = isRival && this.#files.isUnchecked(id);
+      const isNewer = !isBlind && file.at > (copy?.at ?? -Infinity);
+      if (isBlind || (isRival && isNewer)) {
+        const kept = await this.#files.keep(id, isNewer ? copy : file);
+        this.#onReplaced?.(kept);
+      }
       if (isNewer) await this.#append(id, file, end);
-      await this.#files.mark(id, 'given', file);
+      if (isBlind) await this.#files.put(id, copy);
+      await this.#files.mark(id, 'given', isBlind ? copy : file);
       return isNewer ? { ...file, state: 'shared' } : copy;
     });
   }
