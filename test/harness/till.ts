@@ -32,10 +32,11 @@ export const kindsOfNode = [
 const till = join(root, 'test/fixtures/till');
 
 /** Installs Muster for a test file. The result runs `muster chaos` on a copy of the till, and checks that no process is left. */
-export function tillSweeper() {
+export function tillSweeper(...missingPackages: string[]) {
   const project = mkdtempSync(join(tmpdir(), 'muster-till-'));
   const commands: Child[] = [];
   installMuster(project);
+  for (const name of missingPackages) rmSync(join(project, 'node_modules', name));
   afterAll(async () => {
     await Promise.all(commands.map((command) => (command.signal('SIGTERM'), command.ended)));
     rmSync(project, { recursive: true, force: true });

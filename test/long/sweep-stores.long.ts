@@ -10,6 +10,7 @@ import { root } from '../harness/root.ts';
 import { tillSweeper, type TillSweep } from '../harness/till.ts';
 
 const sweep = tillSweeper();
+const sweepWithoutLmdb = tillSweeper('lmdb');
 vi.setConfig({ maxConcurrency: 3 });
 
 /** Stands for each server that a service names. */
@@ -89,6 +90,27 @@ describe.concurrent('In a sweep, state', () => {
     expect(existsSync(join(cwd, '.muster/state'))).toBe(false);
   });
 
+  it('of muster run is not that of the project', async ({ expect }) => {
+    const release = `import { checkpoint, defineRun } from 'muster/engine/jobs';
+      export { runs } from 'muster/engine/jobs';
+      export const seed = checkpoint(async () => {});
+      export const release = defineRun((run) => void run.register('seed'));`;
+    const muster = '../node_modules/.bin/muster';
+    const reset = `${muster} run release.mjs && ${muster} runs > data/runs`;
+    const { files, ...till } = tillWith('Cluster.start(jobs)', '--reset', reset, '--only', 'no-fault');
+    const { cwd, errors } = await sweep({ ...till, files: { ...files, 'release.mjs': release } });
+    expect([errors, existsSync(join(cwd, '.muster/node'))]).toEqual(['', false]);
+    expect(readFileSync(join(cwd, 'data/runs'), 'utf8')).toContain('completed');
+  });
+
+  it.skipIf(!server)('stays on the server of logs, with a warning, if no lmdb can stand for it', async ({ expect }) => {
+    const url = await newDatabase(server ?? { url: '' });
+    const till = tillWith(`Cluster.local({ jobs, logs: { kind: 'postgres', url: '${url}' } })`, ...oneKill);
+    const { output, errors } = await sweepWithoutLmdb(till);
+    expect([errors, output]).toEqual(['', expect.stringContaining('the sweep uses the real server of logs')]);
+    expect(output).not.toContain('a folder stood');
+  });
+
   it('is lost if each start names a new folder', async ({ expect }) => {
     const { errors } = await sweep(tillWith('Cluster.start(jobs, { dataDir: `real-${process.pid}` })', ...oneKill));
     expect(errors).toContain('Points were lost');
@@ -149,6 +171,27 @@ describe.skipIf(!server)('With --database, muster chaos', { concurrent: true }, 
       '',
       [{ id: 'real' }],
     ]);
+  });
+
+  it.for([
+    ['runs the jobs that a program outside the sweep adds to an inbox', false],
+    ['leaves such jobs to a real queue that reads the inbox', true],
+  ] as const)('%s', async ([, hasReader], { expect }) => {
+    const url = await newDatabase(server ?? { url: '' });
+    const outside = `import { sell as sellInside } from './inside.mjs';
+      export async function sell(cluster) {
+        const scratch = process.env.MUSTER_CHAOS_DATA;
+        delete process.env.MUSTER_CHAOS_DATA;
+        await sellInside(cluster).finally(() => (process.env.MUSTER_CHAOS_DATA = scratch));
+      }`;
+    await prepareInbox('billing', { url });
+    if (hasReader)
+      await sql({ url }, `insert into muster.queues values ('reader ' || md5('billing') || ' a 9000000000000')`);
+    const flags = ['--only', 'no-fault', '--reset', `echo ${url} > data/database`, '--check', 'test -s data/charges'];
+    const inside = readFileSync(join(root, 'test/fixtures/till/bugs/charges-twice-by-inbox/sell.mjs'), 'utf8');
+    const files = { 'sell.mjs': outside, 'inside.mjs': inside };
+    const { errors } = await sweep({ bug: 'charges-twice-by-inbox', files, flags: ['--timeout', '15000', ...flags] });
+    expect(errors).toEqual(hasReader ? expect.stringContaining('No job has started') : '');
   });
 
   it('keeps state in a schema of its own, which also goes after Ctrl-C', async ({ expect }) => {

@@ -115,7 +115,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   const sweep = process.env['MUSTER_CHAOS'];
   if (chaos && sweep) return chaos.connectUnderChaos(sweep, settings);
   const { startChildren } = await connectionCode(import('../managed/children.ts'));
-  return startChildren(chaos?.withScratchStores(settings) ?? settings, temporary);
+  return startChildren(chaos ? await chaos.withScratchStores(settings) : settings, temporary);
 }
 
 export function localSettings(options: LocalOptions): Settings {

@@ -58,7 +58,7 @@ async function embedUnderChaos<Jobs>(settings: Settings, framework?: Framework):
   if (sweep) return connectUnderChaos(sweep, settings, ofOneNode);
   const tap = await tapOfSweep();
   return embedNode(
-    { ...withScratchStores(settings), ...(tap && { variables: tap.variablesOf(settings.variables) }) },
+    { ...(await withScratchStores(settings)), ...(tap && { variables: tap.variablesOf(settings.variables) }) },
     framework,
     tap,
   );

@@ -2,6 +2,7 @@
 // A service or a command that `muster chaos` has started. The sweep sets these variables:
 //
 //   MUSTER_CHAOS_DATA      always: the scratch folder, which stands for the root of all folders with state
+//   MUSTER_CHAOS_BEGAN     always: when the sweep began, for the inbox of a queue
 //   MUSTER_CHAOS_DATABASE  the PostgreSQL that the command was given, and how the names of its schemas begin
 //   MUSTER_CHAOS_TAP       the module that shows the sweep a node inside the service
 //   MUSTER_CHAOS           the sweep starts the nodes, or does not know the service yet
@@ -33,18 +34,26 @@ const obstacles: Readonly<Record<string, string>> = {
 };
 
 /** Gives each store a scratch place that follows from the real one. So a restart finds what it would find in production, and no more. */
-export function withScratchStores(settings: Settings): Settings {
+export async function withScratchStores(settings: Settings): Promise<Settings> {
   const { database, logs, snapshots, ...rest } = settings;
   const schema = database && schemaFor(database);
   const stores = defined({
     database: schema || undefined,
     dataDir: database && !schema ? folderFor(database) : undefined,
-    logs: logs && scratchStore(logs, 'lmdb'),
+    logs: logs && (await scratchLogs(logs)),
     snapshots: typeof snapshots === 'object' ? scratchStore(snapshots, 'file') : undefined,
   });
   // No other copy would do the service's work. A command must leave it to the service, where the faults are.
   const isCommand = !process.env['MUSTER_CHAOS_TAP'] && !process.env['MUSTER_CHAOS'];
   return { ...rest, ...stores, work: schema && isCommand ? rest.work : undefined };
+}
+
+/** A project with its logs on a server need not have `lmdb`. Then nothing can stand for that server. */
+async function scratchLogs(logs: NonNullable<Settings['logs']>): Promise<Settings['logs']> {
+  const scratch = scratchStore(logs, 'lmdb');
+  if (scratch.kind === logs.kind) return scratch;
+  const { loadClient } = await import('@muster/backends/lmdb');
+  return (await loadClient('sweep').catch(() => undefined)) ? scratch : logs;
 }
 
 /** `kind`: the store in a folder that stands for a server. */
@@ -96,7 +105,8 @@ export async function connectUnderChaos<Jobs>(
       );
     return connect<Jobs>({ ...toConnectOptions(settings), minNodes: nodes, seams: { nodeOwner: embedded ?? {} } });
   }
-  for (const [name, text] of storeFiles(withScratchStores(settings))) await replaceFile(join(dir, name), text);
+  const scratch = await withScratchStores(settings);
+  for (const [name, text] of storeFiles(scratch)) await replaceFile(join(dir, name), text);
   const args = await toFlags(settings, dir);
   // Jobs see what the service has added to its environment, as with dotenv.
   const env = {
@@ -109,7 +119,10 @@ export async function connectUnderChaos<Jobs>(
     const why = obstacles[otherReaders[name as keyof typeof otherReaders]];
     return why === undefined ? [] : `Warning: the sweep does not use the option ${name}, since ${why}.`;
   });
-  const servers = [settings.database && { kind: 'postgres' }, settings.logs, settings.snapshots].flatMap((store) =>
+  const logs = scratch.logs === settings.logs ? undefined : settings.logs;
+  if (!logs && settings.logs && settings.logs.kind !== 'memory')
+    warnings.push('Warning: the sweep uses the real server of logs. Install lmdb, so that a folder can stand for it.');
+  const servers = [settings.database && { kind: 'postgres' }, logs, settings.snapshots].flatMap((store) =>
     typeof store === 'object' && store.kind !== 'memory' && !('directory' in store) ? store.kind : [],
   );
   const isEmbedded = embedded !== undefined;

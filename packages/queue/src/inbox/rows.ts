@@ -1,7 +1,7 @@
 import { BackendError } from '@muster/backends';
 import { bytesOf, PostgresConnection, reading, sqlOf, writing } from '@muster/backends/postgres';
 import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
-import { checkOptions, systemEntropy } from '@muster/base';
+import { checkOptions, serviceEnvironment, systemEntropy, wallClock } from '@muster/base';
 import { isCarrier, ValueCodec } from '@muster/rexi';
 import { aName, fieldsOf, jobRules, milliseconds } from '../job-options.ts';
 import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
@@ -28,15 +28,20 @@ const table: Table = {
   ],
 };
 
+const now = 'floor(1000 * extract(epoch from clock_timestamp()))::bigint';
+
 /** The rows of one queue in the inbox. All calls throw `BackendError`. */
 export class InboxRows {
   readonly #connection: PostgresConnection;
   readonly #name: string;
+  /** Another one than `name` in a sweep. */
+  readonly #realName: string;
   readonly #reader: string = Buffer.from(systemEntropy.bytes(8)).toString('hex');
 
   private constructor(connection: PostgresConnection, queue: string) {
     this.#connection = connection;
     this.#name = textOf(nameInInbox(queue));
+    this.#realName = textOf(queue);
   }
 
   /** Creates the tables if they are missing. @throws also ClusterError `bad_options` if `pg` is not installed */
@@ -56,7 +61,7 @@ export class InboxRows {
 
   /** From now on, services can insert jobs. */
   async register(): Promise<void> {
-    const text = `${writing} insert into ${this.#connection.schema}.queues values (${this.#name}) on conflict do nothing`;
+    const text = `${writing} insert into ${this.#connection.schema}.queues values (${this.#name}), (${this.#realName}) on conflict do nothing`;
     await this.#connection.query({ text });
   }
 
@@ -66,10 +71,7 @@ export class InboxRows {
    */
   async lease(ms: number): Promise<boolean> {
     const [queues, prefix] = [`${this.#connection.schema}.queues`, `'reader ' || md5(${this.#name})`];
-    const [leases, now] = [
-      `from ${queues} where starts_with(name, ${prefix})`,
-      'floor(1000 * extract(epoch from clock_timestamp()))::bigint',
-    ];
+    const leases = `from ${queues} where starts_with(name, ${prefix})`;
     const text = `${reading} set local synchronous_commit = off; select pg_advisory_xact_lock(hashtext(${prefix}));
       delete ${leases} and (split_part(name, ' ', 3) = '${this.#reader}' or split_part(name, ' ', 4) <= ${now}::text);
       insert into ${queues} select ${prefix} || ' ${this.#reader} ' || (${now} + ${ms}) where not exists (select ${leases}) returning 1`;
@@ -87,7 +89,7 @@ export class InboxRows {
       select id, job, encode(options, 'base64'), encode(args, 'base64'), 1000 * extract(epoch from clock_timestamp() - inserted)
       from ${schema}.queues left join (
         select *, sum(length(args)) over (order by serial) - length(args) as bytes
-        from (select * from ${schema}.inbox where queue = ${this.#name} ${others} order by serial limit ${most}) as near
+        from (select * from ${schema}.inbox where ${this.#isOwn(1_000)} ${others} order by serial limit ${most}) as near
       ) as counted on bytes < ${messageBytes} where name = ${this.#name} order by serial`;
     const rows = await this.#connection.query({ text });
     // Without jobs, a queue that is registered has one empty row.
@@ -98,7 +100,7 @@ export class InboxRows {
   async has(id: string): Promise<boolean> {
     // `add` makes ids in ASCII. Other characters may not exist in the encoding of the database.
     if (!aName.holds(id) || /[^ -~]/.test(id)) return false;
-    const text = `${reading} select from ${this.#connection.table} where id = ${textOf(id)} and queue = ${this.#name}`;
+    const text = `${reading} select from ${this.#connection.table} where id = ${textOf(id)} and ${this.#isOwn(0)}`;
     return (await this.#connection.query({ text })).length > 0;
   }
 
@@ -110,6 +112,19 @@ export class InboxRows {
 
   close(): void {
     this.#connection.close();
+  }
+
+  /**
+   * The condition for the rows of this queue. The load of a sweep may add jobs through a program outside of it. So it also takes new rows
+   * with the real name, if no real reader has taken or leased them for `waitMs`.
+   */
+  #isOwn(waitMs: number): string {
+    const began = Number(serviceEnvironment()['MUSTER_CHAOS_BEGAN']);
+    if (!began) return `queue = ${this.#name}`;
+    return `(queue = ${this.#name} or queue = ${this.#realName}
+      and 1000 * extract(epoch from clock_timestamp() - inserted) between ${waitMs} and ${wallClock() - began}
+      and not exists (select from ${this.#connection.schema}.queues
+        where starts_with(name, 'reader ' || md5(${this.#realName})) and split_part(name, ' ', 4) > ${now}::text))`;
   }
 }
 

@@ -12,7 +12,7 @@ export interface EnvironmentRules {
 }
 
 /** What the operator has chosen for Muster also holds for the stores, consumers and stages of jobs, even if no other variable reaches them. */
-const always = ['MUSTER_FORMATS', 'MUSTER_CHAOS_DATA', compatVariable];
+const always = ['MUSTER_FORMATS', 'MUSTER_CHAOS_DATA', 'MUSTER_CHAOS_BEGAN', compatVariable];
 
 /**
  * Options that open a port for a debugger. The node has taken that port, or waits for its own debugger. `--node-options` can open

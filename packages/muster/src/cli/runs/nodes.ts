@@ -13,7 +13,7 @@ import { clusterOf, followStoredMap, serviceFlags } from '../looking.ts';
 import { InProcessNodes } from '../../managed/in-process.ts';
 import { Lifecycle } from '../../managed/lifecycle.ts';
 import { nodeLog } from '../../managed/log.ts';
-import { settingsOf } from '../../managed/settings.ts';
+import { inScratch, settingsOf } from '../../managed/settings.ts';
 
 /** The flags that say where the runs are. */
 export const placeFlags = {
@@ -100,7 +100,7 @@ async function onNodes<T>(
     followStoredMap(cluster, terminal);
     return await work(cluster);
   }
-  const dir = resolve(args.data ?? '.muster');
+  const dir = inScratch(args.data ?? '.muster');
   if (jobs === undefined && !existsSync(dir))
     throw badUsage(`There are no runs in ${dir}; name the place with --data, or the nodes with --nodes.`);
   for (let began = systemClock.now(); ; await sleep(lookMs)) {

@@ -4,9 +4,9 @@ import { table } from '@muster/base/text';
 import type { Level, Run, RunLine } from '@muster/engine';
 import type { Cluster } from '@muster/coordinator';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { command, printSaid, type Command, type Terminal } from '../command.ts';
 import { located, locatedAtAnyCopy } from '../whereabouts.ts';
+import { inScratch } from '../../managed/settings.ts';
 import { placeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { remove } from './remove.ts';
 import { entryOf, resumeFlags, run as runCommand } from './run.ts';
@@ -115,7 +115,7 @@ const ownVerbs = command({
   takesWords: true,
   async run(given, terminal) {
     // Runs that `muster run` has made in this folder come before those of `muster dev`.
-    const args = withPlaces(existsSync(join('.muster', 'node')) ? located(given, null) : locatedAtAnyCopy(given));
+    const args = withPlaces(existsSync(inScratch('.muster/node')) ? located(given, null) : locatedAtAnyCopy(given));
     const known = verbs.find(args.words, args.named).run;
     const [verb = '', name = '', ...words] = args.words;
     const look = <T>(work: (cluster: Cluster) => Promise<T>): Promise<T> =>

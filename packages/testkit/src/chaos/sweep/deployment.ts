@@ -62,6 +62,7 @@ export class Deployment {
   readonly #temporary = join(this.#dir, 'temporary');
   /** In place of all folders with state. */
   readonly #data = join(this.#dir, 'data');
+  readonly #began = String(Date.now());
   readonly #compileCache = { NODE_COMPILE_CACHE: join(this.#dir, 'compiled') };
   /** While this file exists, the nodes blame no job for a killed executor. */
   readonly killMark: string = join(this.#dir, 'kill');
@@ -371,7 +372,11 @@ export class Deployment {
 
   /** Keeps a process from the real state. */
   #scratch(copy: number): NodeJS.ProcessEnv {
-    return { MUSTER_CHAOS_DATA: this.#data, MUSTER_CHAOS_DATABASE: this.database?.variableOf(copy) };
+    return {
+      MUSTER_CHAOS_DATA: this.#data,
+      MUSTER_CHAOS_BEGAN: this.#began,
+      MUSTER_CHAOS_DATABASE: this.database?.variableOf(copy),
+    };
   }
 
   /** So that the load meets both copies at once. */
