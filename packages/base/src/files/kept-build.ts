@@ -3,6 +3,8 @@ import { realpath } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import type { Original } from './file-copies.ts';
+import { FileCopies } from './file-copies.ts';
 
 /** Packages that jobs may import. They must be the same ones that their executor runs. */
 const sharedPackages = [
@@ -18,10 +20,9 @@ const skipped = ['node_modules', 'src', 'test', 'testkit', 'types'];
 // oxlint-disable-next-line no-restricted-globals
 const processStart = performance.timeOrigin;
 
-interface KeptFile {
+interface KeptFile extends Original {
   /** `@muster/rexi/dist/index.js` */
   readonly name: string;
-  readonly bytes: Uint8Array;
   /** Changes with the file. */
   version: string;
 }
@@ -30,15 +31,18 @@ interface KeptFile {
  * The build that was installed when this process started. Processes that it starts later must use the same build,
  * although another one may have been installed meanwhile, or none for some seconds.
  *
- * The files (2 MB) stay in memory, and are written only if the installed ones have changed.
+ * Its files are written as such only if the installed ones have changed.
  */
 export class KeptBuild {
   readonly #files: ReadonlyMap<string, KeptFile>;
   /** The folder with packages that are not kept, e.g. clients of stores. */
   readonly #others: string;
+  /** @internal */
+  readonly copies: FileCopies;
 
-  private constructor(files: ReadonlyMap<string, KeptFile>, others: string) {
+  private constructor(files: ReadonlyMap<string, KeptFile>, copies: FileCopies, others: string) {
     this.#files = files;
+    this.copies = copies;
     this.#others = others;
   }
 
@@ -52,11 +56,13 @@ export class KeptBuild {
       const packages = await packagesFrom(fileURLToPath(module));
       for (const [name, dir] of packages) {
         await turn();
-        keepAll(dir, name, files);
+        listAll(dir, name, files);
       }
+      const copies = new FileCopies([...files.values()]);
+      if ([...files.values()].some(({ path, version }) => versionOf(statsOf(path)) !== version)) return undefined;
       await loadRest?.();
       const [others = ''] = [...packages].filter(([name]) => !isOurs(name)).map(([name, dir]) => parentOf(name, dir));
-      return new KeptBuild(files, others);
+      return new KeptBuild(files, copies, others);
     } catch {
       return undefined;
     }
@@ -64,15 +70,15 @@ export class KeptBuild {
 
   /** Whether the installed files still belong to this build. */
   get isInstalled(): boolean {
-    return [...this.#files].every(([path, file]) => isUnchanged(path, file));
+    return [...this.#files.values()].every((file) => isUnchanged(file, this.copies));
   }
 
   /** Writes the build into `root`, a new folder without siblings. */
   write(root: string): void {
-    for (const { name, bytes } of this.#files.values()) {
-      const path = join(root, 'node_modules', name);
+    for (const file of this.#files.values()) {
+      const path = join(root, 'node_modules', file.name);
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-      writeFileSync(path, bytes, { mode: 0o600 });
+      writeFileSync(path, this.copies.of(file), { mode: 0o600 });
     }
     // Other packages are found one folder further up.
     if (this.#others !== '') link(this.#others, join(dirname(root), 'node_modules'));
@@ -148,22 +154,20 @@ function up(dir: string): string {
 }
 
 /** Every node does this. With promises and `node:path`, it would take twice the processor time. */
-function keepAll(dir: string, folder: string, files: Map<string, KeptFile>): void {
+function listAll(dir: string, folder: string, files: Map<string, KeptFile>): void {
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     const path = `${dir}${sep}${entry.name}`;
     const name = `${folder}/${entry.name}`;
-    if (entry.isDirectory() && !skipped.includes(entry.name)) keepAll(path, name, files);
-    else if (entry.isFile() && /\.[cm]?js$|^package\.json$/.test(entry.name)) files.set(path, keep(path, name));
+    if (entry.isDirectory() && !skipped.includes(entry.name)) listAll(path, name, files);
+    else if (entry.isFile() && /\.[cm]?js$|^package\.json$/.test(entry.name)) files.set(path, entryOf(path, name));
   }
 }
 
 /** A file that has changed since the start of this process is not the one that it loaded. */
-function keep(path: string, name: string): KeptFile {
-  const stats = statsOf(path);
-  const bytes = readFileSync(path);
-  const isSteady = stats !== undefined && stats.ctimeMs < processStart && versionOf(statsOf(path)) === versionOf(stats);
-  if (!isSteady) throw new Error(`${path} has changed since this process started`);
-  return { name, bytes, version: versionOf(stats) };
+function entryOf(path: string, name: string): KeptFile {
+  const stats = lstatSync(path);
+  if (stats.ctimeMs >= processStart) throw new Error(`${path} has changed since this process started`);
+  return { path, name, size: stats.size, version: versionOf(stats) };
 }
 
 function statsOf(path: string): Stats | undefined {
@@ -175,11 +179,11 @@ function versionOf(stats: Stats | undefined): string {
 }
 
 /** A file that was rewritten with the same content counts as unchanged. */
-function isUnchanged(path: string, file: KeptFile): boolean {
-  const version = versionOf(statsOf(path));
+function isUnchanged(file: KeptFile, copies: FileCopies): boolean {
+  const version = versionOf(statsOf(file.path));
   if (version === file.version) return true;
   try {
-    if (!readFileSync(path).equals(file.bytes)) return false;
+    if (!readFileSync(file.path).equals(copies.of(file))) return false;
     file.version = version;
     return true;
   } catch {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { debuglog } from 'node:util';
 import { KeptBuild } from '@muster/base/files';
-import type { Clock } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/rexi';
 import { loadDialling } from '@muster/rexi';
 import { keptFolder } from '../imprint/own-build.ts';
 
@@ -19,6 +19,8 @@ const lookMs = 100;
 export class OwnModules {
   readonly #scratch: string;
   readonly #clock: Clock;
+  readonly #timer: Timer;
+  #keeping: Promise<void> | undefined;
   #kept: KeptBuild | undefined;
   /** The folder of the copy. */
   #root: string | undefined;
@@ -30,12 +32,21 @@ export class OwnModules {
   constructor(scratch: string, clock: Clock, dials: boolean = true) {
     this.#scratch = scratch;
     this.#clock = clock;
-    clock.after(copyDelayMs, () => void this.#keep(dials));
+    this.#timer = clock.after(copyDelayMs, () => {
+      this.#keeping = this.#keep(dials);
+    });
   }
 
   async #keep(dials: boolean): Promise<void> {
     this.#kept = await KeptBuild.take(import.meta.url, dials ? loadDialling : undefined);
     debuglog('muster')(this.#kept === undefined ? 'The node cannot keep its build.' : 'The node keeps its build.');
+    await this.#kept?.copies.moveToDisk(join(this.#scratch, 'build.bin'));
+  }
+
+  async close(): Promise<void> {
+    this.#timer.cancel();
+    await this.#keeping;
+    await this.#kept?.copies.close();
   }
 
   /** The path of a muster module for a new process. */
