@@ -7,6 +7,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, r
 import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
+import { inAscii } from './ascii.mjs';
 import { npm } from './tools.mjs';
 import { addTracedFiles } from './traced.mjs';
 
@@ -217,7 +218,7 @@ function places() {
 export function assemble(compatible, to = root) {
   const write = (path, text) => {
     mkdirSync(dirname(join(to, path)), { recursive: true });
-    writeFileSync(join(to, path), text);
+    writeFileSync(join(to, path), path.endsWith('.js') ? inAscii(text) : text);
   };
   rmSync(join(to, 'lib'), { recursive: true, force: true });
   const modules = places();

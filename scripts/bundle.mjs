@@ -13,6 +13,7 @@
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { isAbsolute, posix, relative, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
 
@@ -22,7 +23,7 @@ const { values, positionals } = parseArgs({
     together: { type: 'string', multiple: true, default: [] },
     source: { type: 'string', default: '' },
     flat: { type: 'string' },
-    inline: { type: 'string' },
+    inline: { type: 'string', multiple: true, default: [] },
   },
 });
 const description = JSON.parse(readFileSync('package.json', 'utf8'));
@@ -52,6 +53,7 @@ function* started() {
 const slashed = (path) => path.replaceAll(sep, '/');
 const isSource = (id, module) => slashed(relative('src', id)) === `${module}.ts`;
 const beside = (file, other) => posix.join(posix.dirname(slashed(file)), other);
+const pathFrom = (file, other) => posix.relative(posix.dirname(file), other).replace(/^(?!\.)/, './');
 
 /** Whatever file a module has become a part of, it finds what it starts. */
 const places = {
@@ -70,6 +72,9 @@ const places = {
 };
 
 const imported = /^import \{ (.+) \} from "(.+)";$/gm;
+const builtinAsDefault = /^import ([\w$]+)(?:, \{ (.+) \})? from "(node:.+)";$/gm;
+const requiredAsWhole = (_, name, list = '', id) =>
+  `const ${name} = process.getBuiltinModule("${id}"), { ${list.replaceAll(' as ', ': ')} } = ${name};`;
 const namesIn = (list) => list.split(', ').map((name) => name.split(' as ')[0]);
 
 /** The entry `core` of a package of ours, if it has all these names of the module `id`. Packages that this one needs are built before. */
@@ -95,7 +100,7 @@ const shortcuts = {
       const other = await shortcut(list, id, fileName);
       short = short.replace(line, () => other);
     }
-    return { code: short, map: null };
+    return { code: short.replaceAll(builtinAsDefault, requiredAsWhole), map: null };
   },
 };
 
@@ -111,8 +116,28 @@ function requiring(id, from) {
   const lines = required[id].map((name) => `exports.${name} = require("${id}").${name};\n`);
   mkdirSync('dist/shared', { recursive: true });
   writeFileSync(`dist/shared/${id}.cjs`, lines.join(''));
-  return `./${posix.relative(posix.dirname(from), `shared/${id}.cjs`)}`;
+  return pathFrom(from, `shared/${id}.cjs`);
 }
+
+/** A module that is imported late, and is a part of a larger file, gets a file that only forwards. Its importers skip that. */
+const lateImports = {
+  name: 'late-imports',
+  generateBundle(_, files) {
+    const chunks = Object.values(files).filter(({ type }) => type === 'chunk');
+    for (const { fileName, code, isEntry } of chunks) {
+      const [, list, target] = /^export \{ (.+) \} from "(.+)";\s*(?:\/\/.*\s*)?$/.exec(code) ?? [];
+      if (isEntry || list === undefined) continue;
+      const members = list.replaceAll(/([\w$]+)(?: as ([\w$]+))?/g, (_, from, name = from) => `${name}: file.${from}`);
+      for (const chunk of chunks) {
+        const importOf = (file) => `import("${pathFrom(chunk.fileName, file)}")`;
+        const direct = `${importOf(beside(fileName, target))}.then((file) => ({ ${members} }))`;
+        chunk.code = chunk.code.replaceAll(importOf(fileName), () => direct);
+      }
+      delete files[fileName];
+      delete files[`${fileName}.map`];
+    }
+  },
+};
 
 const entries = new Set([...built({ bin, exports, imports }), ...started(), ...positionals]);
 const { flat } = values;
@@ -147,17 +172,20 @@ const groups = together.map((list, at) => {
     test: (id) => names.some((name) => isSource(id, name)),
   };
 });
+const inlined = new Set(values.inline.flatMap((id) => (id === 'p-queue' ? [id, 'p-timeout', 'eventemitter3'] : id)));
+/** Its usual entry is CommonJS, for which the bundler would add a file of helpers. */
+const eventEmitter = fileURLToPath(new URL('dist/eventemitter3.esm.js', import.meta.resolve('eventemitter3')));
 const bundle = await rolldown({
   input: Object.fromEntries([...entries].map((entry) => [entry, sourceOf(entry)])),
   // Otherwise each file imports all packages that its own imports need, whole.
   treeshake: { moduleSideEffects: (id, isExternal) => (isExternal ? false : undefined) },
   // Other packages, and what the package's own `imports` choose between, are found when it runs; what the bundler itself
   // needs for newer syntax becomes a part of the bundle.
-  external: (id) => id !== values.inline && !isAbsolute(id) && !/^(\.|src\/|\0|@oxc-project\/)/.test(id),
-  resolve: { conditionNames: ['@muster/source'] },
+  external: (id) => !inlined.has(id) && !isAbsolute(id) && !/^(\.|src\/|\0|@oxc-project\/)/.test(id),
+  resolve: { conditionNames: ['@muster/source'], alias: { eventemitter3: eventEmitter } },
   platform: 'node',
   transform: { target: 'es2022' },
-  plugins: [flatEntry, places, shortcuts],
+  plugins: [flatEntry, places, shortcuts, lateImports],
 });
 const { output } = await bundle.write({
   dir: 'dist',
@@ -178,7 +206,7 @@ const files = new Set(output.map(({ fileName }) => fileName));
 for (const { imports: first = [], dynamicImports: later = [] } of output)
   for (const id of [...first, ...later]) {
     const [name] = /^(?:@[^/]+\/)?[^/]+/.exec(id);
-    if (!files.has(id) && !isBuiltin(id) && !/^[#.]/.test(id) && !(name in declared))
+    if (!files.has(id) && !isBuiltin(id) && !/^(#|\.|shared\/)/.test(id) && !(name in declared))
       throw new Error(
         `${description.name} imports ${id}, which users would not have. Add ${name} to its dependencies.`,
       );

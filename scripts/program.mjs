@@ -5,6 +5,7 @@
 //   node ../../scripts/program.mjs MODULE TO
 import { writeFileSync } from 'node:fs';
 import { rolldown } from 'rolldown';
+import { inAscii } from './ascii.mjs';
 
 const [module, to] = process.argv.slice(2);
 const bundle = await rolldown({
@@ -16,5 +17,5 @@ const bundle = await rolldown({
 });
 const { output } = await bundle.generate({ format: 'cjs', minify: true, codeSplitting: false });
 // A function of `require`: what is run as text has none.
-const text = `(function (require) {${output[0].code}\n})`;
+const text = `(function (require) {${inAscii(output[0].code)}\n})`;
 writeFileSync(`dist/${to}.js`, `export default ${JSON.stringify(text)};\n`);

@@ -9,6 +9,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.meta.url));
 const withLogs = fileURLToPath(new URL('../fixtures/cluster/log-clients.mjs', import.meta.url));
 const withParts = fileURLToPath(new URL('../fixtures/cluster/loading-parts.mjs', import.meta.url));
+const withNode = fileURLToPath(new URL('../fixtures/cluster/loading-start.mjs', import.meta.url));
 const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.url).href;
 
 /** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
@@ -41,11 +42,11 @@ async function bytesOf(file: string, ...args: readonly string[]): Promise<number
 describe('a process that starts', () => {
   // Most of a start goes to compiling. Before you raise a bound, look at the imports in dist for a file that the process does not need.
   it.each([
-    [910, 'a service that has not connected yet', () => loaded.sizes.imported],
+    [870, 'a service that has not connected yet', () => loaded.sizes.imported],
     [1_790, 'a service', () => loaded.sizes.service],
     [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
     [1_200, 'an agent before its first executor', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
-    [2_100, 'an agent that serves', () => loaded.sizes.agent],
+    [1_850, 'an agent that serves', () => loaded.sizes.agent],
     [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
     [725, 'an executor', () => loaded.sizes.executor],
     [1_200, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],
@@ -54,6 +55,14 @@ describe('a process that starts', () => {
     expect(kib).toBeLessThanOrEqual(bound);
     expect(kib, 'The count misses files, or the bound can be lowered.').toBeGreaterThan(bound / 2);
   });
+
+  it('opens at most 50 files with 1,900 KiB of code for its first result if it is a service with a node', async () => {
+    const { stdout } = await promisify(execFile)(process.execPath, [withNode]);
+    const { files, bytes } = JSON.parse(stdout) as { readonly files: number; readonly bytes: number };
+    expect(files).toBeLessThanOrEqual(50);
+    expect(bytes / 1_024).toBeLessThanOrEqual(1_900);
+    expect(bytes / 1_024).toBeGreaterThan(1_000);
+  }, 60_000);
 
   it('loads the code of actors and of the runner only for a module with actors, if it is a service with a node or its executor', async () => {
     const { stdout } = await promisify(execFile)(process.execPath, [withParts, 'service']);

@@ -1,3 +1,4 @@
+import { isAscii } from 'node:buffer';
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -59,6 +60,37 @@ it('A service runs no file of a build that was installed after its start, and is
   expect(await outputOf(process.execPath, ['main.mjs'], folder)).toMatch(
     /^(version_mismatch Another build of Muster \(next\) was installed .* Restart it\.\n){2}$/,
   );
+});
+
+it.runIf(process.platform === 'linux')(
+  'A service keeps its build in a file without a name, starts executors from it, and closes it with its cluster',
+  async () => {
+    const folder = project(
+      'kept',
+      `import { readdirSync, readlinkSync } from 'node:fs';
+      import { setTimeout as sleep } from 'node:timers/promises';
+      import { Cluster } from 'muster';
+      const target = (fd) => { try { return readlinkSync('/proc/self/fd/' + fd); } catch { return ''; } };
+      const hasFile = () => readdirSync('/proc/self/fd').some((fd) => target(fd).endsWith('build.bin (deleted)'));
+      const cluster = await Cluster.start('plain.mjs');
+      while (!hasFile()) await sleep(50);
+      move('node_modules', 'away');
+      const from = () => cluster.call('from').catch(() => 'lost');
+      while (!(await from()).includes('muster-kept-build')) await cluster.call('exit').catch(() => undefined);
+      await cluster.close();
+      console.log(hasFile());`,
+    );
+    const plain = 'export const from = async () => process.argv[1], exit = async () => process.exit(1);';
+    writeFileSync(join(folder, 'plain.mjs'), plain);
+    expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('false\n');
+  },
+);
+
+it('The installed code is ASCII, which V8 keeps in one byte for each character', () => {
+  const lib = join(project('ascii', ''), 'node_modules/muster/lib');
+  const files = readdirSync(lib, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.js'));
+  expect(files.length).toBeGreaterThan(100);
+  expect(files.filter((file) => !isAscii(readFileSync(join(lib, file))))).toEqual([]);
 });
 
 it('A service whose first connection finds the code for that missing is told so, and connects when it is back', async () => {

@@ -4,6 +4,7 @@ export { checkReuse } from './contract/reuse.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
 export { loadServicePool } from './start/load-service-pool.ts';
+export { processes, statOf } from './reaper/processes.ts';
 export { removeTree } from './reaper/remove-tree.ts';
 export { supervisorChild } from './supervisor/nested.ts';
 export { startSupervisor, Supervisor } from './supervisor/supervisor.ts';

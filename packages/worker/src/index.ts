@@ -30,6 +30,7 @@ export type { ReuseOptions } from './contract/reuse.ts';
 export { checkLimits } from './contract/limits.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './native/init.ts';
+export { processes, statOf } from './reaper/processes.ts';
 
 // For `Cluster.start`.
 export { loadServicePool } from './start/load-service-pool.ts';

@@ -1,8 +1,7 @@
 import { holdProcess, systemClock, systemEntropy, warn } from '@muster/base';
 import { expectNode } from '@muster/base/files';
-import { certificateEnds, followEnds } from '@muster/rexi';
+import { certificateEnds, connectionCode, followEnds } from '@muster/rexi';
 import { checkTls, jobWaits, Keyring, prepareTransport, warnOfSecrets, wsTransport } from '@muster/rexi';
-import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
 import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
 import { certificates, checkConnect, checkNodes } from '../hub/connect-options.ts';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
@@ -27,7 +26,8 @@ export function newCluster<Jobs = Record<string, never>>(
 export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluster<Jobs>> {
   expectNode();
   const options = withEnvironment(checkConnect(given));
-  const { clock = systemClock, entropy = systemEntropy, spawn = spawnGuardian } = options.seams ?? {};
+  const { clock = systemClock, entropy = systemEntropy } = options.seams ?? {};
+  const spawn = options.seams?.spawn ?? (await guardianCode()).spawnGuardian;
   const { id = 'coordinator' } = options;
   const tls = certificates(options);
   const keyring = options.seams?.keyring ?? Keyring.of(options);
@@ -76,7 +76,8 @@ export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluste
 
 /** Like `connect`, for nodes that are still starting. The guardian starts meanwhile. */
 export async function connectWhen<Jobs>(options: Promise<ConnectOptions>): Promise<Cluster<Jobs>> {
-  const guardians = sharedProcess();
+  options.catch(() => undefined); // It may fail before it is awaited.
+  const guardians = (await guardianCode()).sharedProcess();
   prepareTransport('dial');
   try {
     return await open(await options);
@@ -85,6 +86,11 @@ export async function connectWhen<Jobs>(options: Promise<ConnectOptions>): Promi
     await guardians.endIfUnused();
     release();
   }
+}
+
+/** It has the guardian's whole program, which a service with its node inside does without. */
+function guardianCode() {
+  return connectionCode(import('../guardian/spawn.ts'));
 }
 
 /** Opens the port for nodes that dial this service, if there is one. */

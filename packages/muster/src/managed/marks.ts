@@ -1,5 +1,5 @@
 import { orUndefined } from '@muster/base';
-import { processes, statOf } from '@muster/base/processes';
+import { processes, statOf } from '@muster/worker';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 

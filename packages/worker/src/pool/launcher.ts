@@ -6,7 +6,7 @@ import type { Clock } from '@muster/rexi';
 import { Groups, removeGroups } from '../reaper/groups.ts';
 import type { TreeKiller } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
-import type { Reaper } from '../reaper/reaper.ts';
+import type { Reaper, ReaperOptions } from '../reaper/reaper.ts';
 import { startReaper } from '../reaper/reaper.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../native/write-addon.ts';
@@ -44,7 +44,10 @@ export interface LaunchOptions extends ReuseOptions {
   readonly niceness?: number;
   /** The lease in ms. If an agent is silent for this time, the reaper ends its executors. Default: 5,000. */
   readonly lease?: number;
-  /** Called when the process of the first executor exists: the agent has nothing to do until that has loaded the jobs. */
+  /**
+   * Called while the agent waits for the first executor to load the jobs. A service has little left to load, so it waits for its reaper:
+   * with two processors, three starts at once would delay the executor's.
+   */
   readonly meanwhile?: () => void;
   /** Executors run no listeners of `exit` and `beforeExit`. @internal */
   readonly skipsExitListeners?: boolean;
@@ -90,7 +93,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #around: Around;
   readonly #treeKiller: TreeKiller;
   readonly #life: Life;
-  readonly #reaper: Reaper;
+  readonly #reaperOptions: ReaperOptions;
   readonly #groups: Groups;
   readonly #modules: OwnModules;
   readonly #addon: string | undefined;
@@ -101,6 +104,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   /** Directories of the imprints: that of each executor, and the one for new executors. */
   readonly #imprints: Map<number, string> = new Map();
   readonly #warned: Set<string> = new Set();
+  #startedReaper: Reaper | undefined;
   #lastOnDisk: Promise<unknown> = Promise.resolve();
   #imprint = '';
   #ids = 0;
@@ -130,7 +134,12 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       lock: service.lock,
       scratch: options.dataDir,
     };
-    this.#reaper = startReaper({ ...around, lease, ...life, ...ofService, addon, pathOf });
+    this.#reaperOptions = { ...around, lease, ...life, ...ofService, addon, pathOf };
+  }
+
+  /** It starts behind the first executor, which takes longer and gets no jobs module before the reaper watches it. */
+  #reaper(): Reaper {
+    return (this.#startedReaper ??= startReaper(this.#reaperOptions));
   }
 
   /**
@@ -173,7 +182,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       ofService: service?.variables,
       guard: this.#guard,
     });
-    if (id === 1) this.#options.meanwhile?.();
+    this.#reaper();
+    if (id === 1 && service === undefined) this.#options.meanwhile?.();
     if (getPriority() < 0) processes.renice(spawned.prey.pid, 0);
     const lower = (): void => processes.renice(spawned.prey.pid, nicenessBehind(getPriority(), niceness), niceness);
     const around = {
@@ -190,7 +200,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   /** An executor stays leased until it runs another task alone. */
   #noteLease(pid: number, task: RunMessage): void {
     const isLeased = this.#options.service?.isLeased?.(task) === true;
-    if (isLeased || (task.alone && task.ahead !== true)) this.#reaper.setLeased(pid, isLeased);
+    if (isLeased || (task.alone && task.ahead !== true)) this.#reaper().setLeased(pid, isLeased);
   }
 
   wasReplaced(): boolean {
@@ -198,7 +208,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   hasLapsed(since: number): boolean {
-    return this.#reaper.hasLapsed(since);
+    return this.#reaper().hasLapsed(since);
   }
 
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
@@ -208,7 +218,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
     // It may be gone already, and then nobody would tell the reaper to forget it.
     if (executor.ending) return;
-    await this.#reaper.watch(executor.prey, this.#dir(executor.id));
+    await this.#reaper().watch(executor.prey, this.#dir(executor.id));
     if (executor.ending) return;
     const imprint = anew ? join(this.#life.scratch, `imprint-${executor.id}`) : this.#imprint;
     this.#imprints.set(executor.id, imprint);
@@ -224,6 +234,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       skipsExitListeners,
       dataDirWarning: service?.dataDirWarning,
     });
+    if (executor.id === 1 && service !== undefined) this.#options.meanwhile?.();
   }
 
   follow({ id }: ExecutorProcess): void {
@@ -241,7 +252,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async clear({ id, pid, prey }: ExecutorProcess): Promise<void> {
-    this.#reaper.forget(pid);
+    this.#reaper().forget(pid);
     const imprint = this.#imprints.get(id);
     this.#imprints.delete(id);
     void this.#warnOfFiles(this.#dir(id));
@@ -289,7 +300,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#pairs?.close();
     // The directories of the last executors are still being read.
     await this.#lastOnDisk;
-    await this.#reaper.close();
+    await this.#startedReaper?.close();
+    await this.#modules.close();
     await removeTree(this.#life.scratch).finally(this.#life.end);
   }
 

@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
+import { orUndefined } from '@muster/base';
 import { dirname, join } from 'node:path';
 import { groupOf } from '../reaper/group-parents.ts';
 
@@ -59,12 +60,10 @@ function withParents(group: string | undefined): string[] {
   return group === dirname(group) ? [] : [group, ...withParents(dirname(group))];
 }
 
+/** Undefined: there is no such limit, or no cgroup. That is usual, and an error takes long to make. */
 function read(folder: string, file: string): string | undefined {
-  try {
-    return readFileSync(join(folder, file), 'latin1').trim();
-  } catch {
-    return undefined; // There is no such limit, or no cgroup.
-  }
+  const path = join(folder, file);
+  return existsSync(path) ? orUndefined(() => readFileSync(path, 'latin1').trim()) : undefined;
 }
 
 function numberIn(text: string = 'max'): number {
