@@ -4,6 +4,7 @@ import type { ActorRole } from '../../../contract/executor.ts';
 import type { ActorLogs } from './actor-logs.ts';
 import { restored } from './actor-logs.ts';
 import { BlankLogs } from './blank-logs.ts';
+import type { Answers } from '../life/former-state.ts';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
@@ -65,6 +66,7 @@ const receiptMs = 10_000;
 /** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
 export class Lives {
   readonly blank: BlankLogs;
+  readonly answers: Answers = { snapshot: 0, serviceSnapshot: 0, log: 0 };
   readonly #options: LivesOptions;
   readonly #indexes: Map<string, DueIndex> = new Map();
   readonly #lists: KeyLists;

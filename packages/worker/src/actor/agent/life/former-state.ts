@@ -9,10 +9,14 @@ export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note'
   /** The actor as `index/shard-7`. */
   readonly name: string;
   readonly snapshots: Pick<SnapshotWriter, 'exists'>;
+  readonly answers: Answers;
 }
 
-/** How long a start waits for a store that its kind does not use, in ms. */
-const patienceMs = 2_000;
+/** How often the stores of a node have answered each question. */
+export type Answers = Record<'snapshot' | 'serviceSnapshot' | 'log', number>;
+
+/** How long a start waits for a silent store that its kind does not use. A stall of this process uses up only one step. */
+const patience = { steps: 4, ms: 500 };
 
 /**
  * Keeps an actor from beginning with `init` because its kind has changed where it stores its state. It refuses only if it finds
@@ -33,7 +37,7 @@ export class FormerState {
   async replayed(page: Uint8Array): Promise<Uint8Array> {
     if (this.#hasOwnState) return page;
     if (page.length > 0) this.#hasOwnState = readPage(page).values.some((value) => value[0] !== entryKinds.life);
-    else if (await this.#finds(this.#options.snapshots.exists(), 'snapshots'))
+    else if (await this.#finds(this.#options.snapshots.exists(), 'snapshot'))
       throw new ClusterError(
         'unavailable',
         'It has a snapshot from before its kind was durable, which a durable actor cannot read. Export the earlier kind under this name again, and the durable one under a new name, and copy the state with messages. To begin with `init` instead, remove the snapshot.',
@@ -47,13 +51,14 @@ export class FormerState {
    */
   async expectNoLog(): Promise<boolean> {
     const hasSnapshot =
-      this.#options.logs.hasServiceSnapshots !== undefined && (await this.#finds(this.#hasSnapshotInLogs(), 'logs'));
+      this.#options.logs.hasServiceSnapshots !== undefined &&
+      (await this.#finds(this.#hasSnapshotInLogs(), 'serviceSnapshot'));
     if (hasSnapshot)
       throw new ClusterError(
         'unavailable',
         'Its snapshot is in the store of --logs. Start the node with --snapshots-in-logs or --defaults start.',
       );
-    if (await this.#finds(this.#hasLog(), 'logs'))
+    if (await this.#finds(this.#hasLog(), 'log'))
       throw new ClusterError(
         'unavailable',
         'Its state is in a log, but its kind is not durable any more. Make the kind durable again, or give the kind another name to begin with `init`.',
@@ -77,20 +82,26 @@ export class FormerState {
   }
 
   /** Undefined: the store cannot say. */
-  #finds(search: Promise<boolean>, store: string): Promise<boolean | undefined> {
-    const { clock, note, name, logs } = this.#options;
-    let passed = logs.startLine?.passed;
+  async #finds(search: Promise<boolean>, question: keyof Answers): Promise<boolean | undefined> {
+    const { clock, note, name, logs, answers } = this.#options;
     // In a burst, the question waits behind those of other starts.
+    const progress = (): number => answers[question] + (logs.startLine?.passed ?? 0);
+    let [known, silentSteps] = [progress(), 0];
     const renews = (): boolean => {
-      const before = passed;
-      passed = logs.startLine?.passed;
-      return passed !== before;
+      silentSteps = progress() === known ? silentSteps + 1 : 0;
+      known = progress();
+      return silentSteps < patience.steps;
     };
-    return within(search, { ms: patienceMs, clock, renews }, () => {
-      throw new Error(`no answer within ${patienceMs} ms`);
-    }).catch((error: unknown) => {
+    try {
+      const isFound = await within(search, { ms: patience.ms, clock, renews }, () => {
+        throw new Error(`no answer within ${patience.steps * patience.ms} ms`);
+      });
+      answers[question] += 1;
+      return isFound;
+    } catch (error) {
+      const store = question === 'snapshot' ? 'snapshots' : 'logs';
       note('actor-unchecked', { actor: name, store, cause: String(error) });
       return undefined;
-    });
+    }
   }
 }

@@ -51,8 +51,8 @@ export class Persistence {
     this.#rules = options.rules;
     this.#remindJob = remindOf(options.kind);
     this.snapshots = new SnapshotWriter(options);
-    const { clock, note, logs, name } = options;
-    this.#former = new FormerState({ clock, note, logs, name, snapshots: this.snapshots });
+    const { clock, note, logs, name, lives } = options;
+    this.#former = new FormerState({ clock, note, logs, name, snapshots: this.snapshots, answers: lives.answers });
   }
 
   /** Resolves with the start arguments of a run with these rules. @throws ClusterError `unavailable` */
