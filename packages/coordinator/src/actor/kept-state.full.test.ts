@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { ActorContext, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
+import { NodeDisk } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { DurableScene, told } from '../../test/durable-scene.ts';
 
@@ -67,6 +68,58 @@ describe('An actor with snapshots whose kind is made durable', () => {
     scene.snapshots = { ...scene.snapshots, of: () => ({ read, write: read }) };
     expect(await deposit(scene, durable, 5)).toBe(5);
   });
+});
+
+describe('New durable actors, which look for an earlier snapshot,', () => {
+  /** `read` is that of the store of snapshots. Returns the actors that have begun without its answer. */
+  async function unchecked(count: number, read: (scene: DurableScene) => Promise<unknown>): Promise<unknown[]> {
+    const scene = new DurableScene();
+    const actors: unknown[] = [];
+    const snapshot = { read: () => read(scene).then(() => undefined), write: () => Promise.resolve() };
+    const node = await scene.world.node(
+      'w1',
+      {},
+      {
+        module: durable,
+        logs: scene.logs.store,
+        snapshots: { ...scene.snapshots, of: () => snapshot },
+        note: (event, facts) => void (event === 'actor-unchecked' && actors.push(facts['actor'])),
+      },
+    );
+    const cluster = await scene.connect(node);
+    const calls = Array.from({ length: count }, (_, key) => cluster.actor('account', `${key}`).call('deposit', 1));
+    expect(await scene.outcome(Promise.all(calls))).toEqual(calls.map(() => 1));
+    return actors;
+  }
+
+  it('wait for a store that answers one after the other, however long their burst takes', async () => {
+    let line = Promise.resolve();
+    expect(await unchecked(30, (scene) => (line = line.then(() => scene.sleep(200))))).toEqual([]);
+  });
+
+  it('begin with a warning if their store answers no more', async () => {
+    let reads = 0;
+    const read = (scene: DurableScene) => ((reads += 1) === 1 ? scene.sleep(200) : new Promise(() => undefined));
+    expect(await unchecked(3, read)).toHaveLength(2);
+  });
+});
+
+it('A handle closes without an error if a node of its durable actors turns out to be up meanwhile', async () => {
+  const scene = new DurableScene();
+  const { world } = scene;
+  const { logs, memory } = new NodeDisk();
+  const cluster = await scene.connect(await world.node('w1', {}, { module: durable, logs, memory }));
+  await scene.outcome(cluster.actor('account', 'ada').call('deposit', 1));
+  const states: string[] = [];
+  cluster.on('node', ({ state }) => {
+    states.push(state);
+    if (state === 'suspect') void cluster.close();
+  });
+  world.process.stop();
+  await world.clock.pass(3_000);
+  world.process.continue();
+  await world.clock.pass(1_000);
+  expect(states.slice(0, 2)).toEqual(['suspect', 'up']);
 });
 
 it('A durable actor whose kind goes back to snapshots refuses to start, and loses nothing', async () => {

@@ -322,7 +322,8 @@ export class Coordinator {
   }
 
   #changed(node: ClusterNode): void {
-    this.#owner.changed(node);
+    // The owner would ask for the nodes, and nobody would catch the error.
+    if (this.#closing === undefined) this.#owner.changed(node);
     if (node.state === 'dialling' || node.state === 'closed' || node.state === 'resting') {
       this.#objects.over(node, `the session with ${node.name} is over`);
       this.nodeRequests.over(node);
