@@ -1,8 +1,11 @@
 // @ts-check
+import { constants } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
 import { compare, isMeasured } from '../harness/compare.mjs';
-import { summary } from '../harness/figures.mjs';
+import { repeat, summary } from '../harness/figures.mjs';
 import { cachedLogsOf, familyOf, proportionOf } from '../harness/processes.mjs';
-import { startMuster } from '../muster/cluster.mjs';
+import { scratch, startMuster } from '../muster/cluster.mjs';
 import { progress } from '../harness/report.mjs';
 import { startChild } from '../harness/child.mjs';
 import { isThere } from '../yardsticks/store-servers.mjs';
@@ -43,9 +46,20 @@ async function onJetStream(options) {
   return results;
 }
 
+/** Small writes, one at a time. Each ends when it has reached the disk. @param {{ path: string }} order */
+async function writeThrough({ path }) {
+  const [size, entry] = [256 * 1024, Buffer.alloc(64, 1)];
+  const file = await open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_DSYNC);
+  await file.write(Buffer.alloc(size));
+  let at = 0;
+  const write = () => file.write(entry, 0, entry.length, (at = (at + entry.length) % size));
+  return repeat(ms, 1, write).finally(() => file.close());
+}
+
 /** Durable actors beside plain ones. @param {{ log: string, plain: import('../harness/side.mjs').Side, rounds: number, logs?: object }} options */
 async function beside({ log, plain, rounds, logs }) {
   const durable = await startMuster({ bench: 'actors', servers: 1, ...(logs && { logs }) });
+  const disk = { name: 'bare writes to the disk', measure: writeThrough };
   const results = [];
   for (const actors of [1, 100]) {
     const label = `actors/${log}/${actors}`;
@@ -62,6 +76,10 @@ async function beside({ log, plain, rounds, logs }) {
             { ...plain, name: 'plain actors' },
             { kind: 'plain', actors, ms },
           ],
+          // One actor waits for the disk with each message, and plain actors say nothing about that.
+          ...(logs === undefined && actors === 1
+            ? [/** @type {const} */ ([disk, { path: join(scratch(), 'entries') }])]
+            : []),
         ],
         wanted,
         rounds,
