@@ -13,6 +13,12 @@ const maxBytes = 8 * 1024 * 1024;
 let unmatched = 0;
 /** Keeps the last array, so that the compiler cannot leave it out. */
 const kept: unknown[] = [];
+let collect: (() => void) | undefined;
+
+/** For a process whose flags are ours: it collects its young objects after each `maxBytes` of binaries, and needs no ballast. */
+export function replaceBallast(collectYoung: () => void): void {
+  collect = collectYoung;
+}
 
 /**
  * So many bytes of binaries were allocated for rows. V8 frees them with its young objects, but looks at those only when their own space
@@ -20,8 +26,12 @@ const kept: unknown[] = [];
  * the cost of large rows. Garbage in proportion fills the young space in time, and needs no flag.
  */
 export function addBallast(bytes: number): void {
-  for (unmatched += Math.min(bytes, maxBytes); unmatched >= bytesPerArray; unmatched -= bytesPerArray) {
+  unmatched += Math.min(bytes, maxBytes);
+  if (collect === undefined) {
     // oxlint-disable-next-line unicorn/no-new-array -- only its size matters
-    kept[0] = new Array(slots);
+    for (; unmatched >= bytesPerArray; unmatched -= bytesPerArray) kept[0] = new Array(slots);
+  } else if (unmatched >= maxBytes) {
+    unmatched = 0;
+    collect();
   }
 }

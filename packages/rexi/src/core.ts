@@ -20,6 +20,7 @@ export {
   systemClock,
   systemEntropy,
 } from '@muster/base';
+export { replaceBallast } from './ballast.ts';
 export * from './close-code.ts';
 export * from './constants.ts';
 export * from './ended-by.ts';

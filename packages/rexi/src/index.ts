@@ -167,6 +167,7 @@ export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
 export { deepValues, isDeep, isLarge, largeValues } from './value/large.ts';
 export { largeMemory } from './large-memory.ts';
+export { replaceBallast } from './ballast.ts';
 export { spill } from './spill.ts';
 export { excess, largeLimits, shallowLimits, valueLimits } from './value/limits.ts';
 export type { ValueLimits } from './value/limits.ts';

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
 import { onOtherBuild, readMemory } from '@muster/base';
 import type { Reader } from '@muster/rexi';
-import { formatsWritten, largeMemory, onJobWaits, spoil, systemClock } from '@muster/rexi';
+import { formatsWritten, largeMemory, onJobWaits, replaceBallast, spoil, systemClock } from '@muster/rexi';
 import { resolved } from '../imprint/imprint.ts';
 import { importJobs, loadAsBefore, releaseNameOf } from '../imprint/load.ts';
 import type { TakeOptions } from '../imprint/take.ts';
@@ -12,6 +12,7 @@ import { trackMicrotasks, asNoJob, currentHolder, outside, stopTracking } from '
 import { addon } from '../native/load-addon.ts';
 import { flushTime } from '../contract/flush-time.ts';
 import { Backlog } from './backlog.ts';
+import { collectYoung } from './collect-young.ts';
 import { DirectSink } from './direct-sink.ts';
 import { Exit } from './exit.ts';
 import { described } from './tasks/failure.ts';
@@ -103,6 +104,7 @@ const exit = new Exit({
   exiting,
 });
 trackMicrotasks();
+replaceBallast(collectYoung);
 let runtime: Runtime | undefined;
 /** Undefined: there is none, or it was sent. */
 let dataDirWarning: string | undefined;
