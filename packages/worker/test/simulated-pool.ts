@@ -13,7 +13,10 @@ import { SimulatedProcess } from './simulated-process.ts';
 const codec = new ValueCodec();
 const shard = new Uint8Array();
 
-type Options = Partial<Pick<Machine, 'bug' | 'isOld'>> & { readonly executors?: number };
+type Options = Partial<Pick<Machine, 'bug' | 'isOld' | 'jobMs'>> & {
+  readonly executors?: number;
+  readonly spares?: number;
+};
 
 /** A node's real job table and pool, on two simulated processors. It throws when a job begins that must not. */
 export class SimulatedPool implements Machine {
@@ -27,14 +30,17 @@ export class SimulatedPool implements Machine {
   readonly begun: Map<number, SimulatedProcess> = new Map();
   readonly otherClient: Session = { ...newSession(1), incarnation: 'bbbbbbbbbbbbbbbb' };
   begunAhead = 0;
+  jobMs: number;
+  share = 1;
   isFull: () => boolean = () => false;
   readonly #sessions: Map<number, Session> = new Map();
 
-  private constructor({ bug, isOld = false, executors = 64 }: Options) {
+  private constructor({ bug, isOld = false, jobMs = 0, executors = 64, spares = 2 }: Options) {
     const { clock, processes } = this;
     this.bug = bug;
     this.isOld = isOld;
-    const sizes = { limits: { executors, shared: 2 }, spares: 2, processors: 2, loadTimeout: 30_000 };
+    this.jobMs = jobMs;
+    const sizes = { limits: { executors, shared: 2 }, spares, processors: 2, loadTimeout: 30_000 };
     this.pool = new Pool(
       { ...sizes, jobs: 'jobs.mjs', node: 'n', clock, warn: () => undefined },
       {
@@ -53,14 +59,14 @@ export class SimulatedPool implements Machine {
     this.bench = new JobsBench({ scripts: {}, use: this.pool }, clock);
   }
 
-  /** A pool that has its spares, and has seen that "job" is short. */
+  /** A pool that has its spares, and has seen that "job" is short, or steady if it takes `jobMs`. */
   static async open(options: Options = {}): Promise<SimulatedPool> {
     const node = new SimulatedPool(options);
     void node.pool.open();
     await node.run(4, 500);
     for (let job = 0; job < 12; job += 1) {
       node.cast('returns');
-      await node.run(1, 0);
+      await node.run(1, node.jobMs === 0 ? 0 : 20);
     }
     return node;
   }

@@ -33,6 +33,9 @@ export interface Machine {
   readonly bug: (typeof bugs)[number] | undefined;
   /** Whether executors are of a release that takes nothing ahead. */
   readonly isOld: boolean;
+  /** How long a job takes that ends by itself, and for which part of that it computes. */
+  readonly jobMs: number;
+  readonly share: number;
   /** Whether the kernel refuses this write for now. */
   isFull(): boolean;
   began(job: number, process: SimulatedProcess, wasAhead: boolean): void;
@@ -64,7 +67,7 @@ export class SimulatedProcess {
   running: { readonly task: number; readonly job: number; readonly deed: Deed } | undefined;
   isDead = false;
   isLowered = false;
-  /** Its own clock, which only a test moves. */
+  /** Its own clock, which only a test and `jobMs` move. */
   now = 0;
   /** It gets no processor. */
   isStarved = false;
@@ -83,6 +86,7 @@ export class SimulatedProcess {
   #due: (() => void)[] = [];
   readonly #soon: (() => void)[] = [];
   readonly #whenWritten: (() => void)[] = [];
+  #computedMs = 0;
   #receive: (bytes: Buffer) => void = nothing;
 
   constructor(id: number, keeper: ExecutorListener, machine: Machine) {
@@ -173,6 +177,8 @@ export class SimulatedProcess {
     const [job, deed] = codec.unpack(args) as [number, Deed];
     this.#machine.began(job, this, ahead === true);
     this.running = { task, job, deed };
+    this.now += this.#machine.jobMs;
+    this.#computedMs += this.#machine.jobMs * this.#machine.share;
     this.#backlog.send({ type: 'taken', task });
     if (deed === 'scribbles') this.#up.write(Buffer.from('not a frame'), false);
     if (deed === 'crashes') this.#die();
@@ -223,6 +229,7 @@ export class SimulatedProcess {
     const kill = executor.kill.bind(executor);
     if (bug === 'the agent kills without a recall') executor.kill = (why) => kill(why);
     executor.usage = () => this.#usage();
+    executor.times = () => (this.#machine.jobMs === 0 ? undefined : { ran: this.#computedMs, waited: 0, children: 0 });
     return executor;
   }
 }

@@ -1,5 +1,6 @@
-/** A job is quick if it ends within this time in ms. */
-const quickMs = 1;
+import { tuning } from './tuning.ts';
+
+const { quickMs, steadyMs, steadyShare, aheadMs, firstSamples } = tuning;
 
 /** A quick run earns its name a point, and others cost some. A name is short while it has any. */
 const points = { least: -8, first: 12, most: 24, slow: 2, stuck: 12 };
@@ -21,10 +22,14 @@ export class Habit {
   ends = 0;
   /** Their average duration. 0: none has ended. */
   usualMs = 0;
+  /** How much longer they take as the agent sees them, mostly while large values are on their way. */
+  transferMs = 0;
   /** Number of runs whose processor time is known. */
   samples = 0;
   /** When the pool last chose a run to be measured. */
   sampledAt: number = -Infinity;
+  /** A sample is due or under way. Jobs that follow each other inside an executor would blur it. */
+  isSampling = false;
   /** Whether a run was found asleep. That decides until there is a sample. */
   wasAsleep = false;
   #points = points.first;
@@ -41,16 +46,27 @@ export class Habit {
     return this.#sleptMs === 0 ? 1 : Math.max(minShare, this.#computedMs / (this.#computedMs + this.#sleptMs));
   }
 
+  /** Whether its runs are known to compute, and to end soon. */
+  get isSteady(): boolean {
+    return this.samples >= firstSamples && this.usualMs <= steadyMs && this.share >= steadyShare;
+  }
+
+  /** How many steady runs may wait inside one executor. */
+  get depth(): number {
+    return Math.floor(aheadMs / this.usualMs);
+  }
+
   /** The shortest of the latest durations. Of jobs that wait for each other, the last one is always short. 0: none has ended. */
   get shortestMs(): number {
     return this.ends === 0 ? 0 : Math.min(...this.#latestMs);
   }
 
   /** `hasWaited`: more processes would have used its time, so all of it counts. */
-  ran(ms: number, hasWaited: boolean): void {
+  ran(ms: number, hasWaited: boolean, transferMs: number = 0): void {
     this.#latestMs[this.ends % 64] = ms;
     this.ends += 1;
     this.usualMs = average(this.usualMs, ms, this.ends);
+    this.transferMs += weight * (transferMs - this.transferMs);
     if (hasWaited) this.#earn(Math.max(-points.stuck, 1 - (points.slow * ms) / quickMs));
     else this.#earn(ms <= quickMs ? 1 : -points.slow);
   }
@@ -62,6 +78,7 @@ export class Habit {
     const isException = this.samples > 0 && this.share > 0.8 && this.samples - this.#sleptAt > 2;
     if (sleptMs > ms / 4) this.#sleptAt = this.samples;
     this.samples += 1;
+    this.isSampling = false;
     this.#computedMs = average(this.#computedMs, computedMs, this.samples);
     this.#sleptMs = average(this.#sleptMs, isException && sleptMs > ms / 4 ? 0 : sleptMs, this.samples);
   }

@@ -102,6 +102,86 @@ describe('Short jobs', () => {
   });
 });
 
+describe('Jobs that compute for some milliseconds', () => {
+  const open = (executors = 64): Promise<SimulatedPool> => SimulatedPool.open({ jobMs: 3, executors });
+  const depths = ({ processes }: SimulatedPool): unknown[] => processes.map(({ executor }) => executor.ahead?.size);
+
+  it('wait inside one executor for each processor, 12 ms deep', async () => {
+    const node = await open();
+    const jobs = node.castMany(60);
+    expect(depths(node)).toEqual([4, 4]);
+    await node.run(40);
+    expectReplies(node, jobs);
+    expect(node.processes).toHaveLength(2);
+    expect(node.begunAhead).toBeGreaterThan(40);
+  });
+
+  it('stay in the line while only few wait, or others do', async () => {
+    const [few, mixed] = [await open(), await open(2)];
+    few.castMany(4);
+    mixed.castMany(2);
+    mixed.cast('returns', { priority: 1 });
+    mixed.castMany(20);
+    expect([...depths(few), ...depths(mixed)]).toEqual([0, 0, 0, 0]);
+  });
+
+  it('move away from behind a long one as soon as another executor is free', async () => {
+    const node = await open();
+    node.cast('spins');
+    const jobs = node.castMany(20);
+    expect(depths(node)).toEqual([4, 4]);
+    await node.run(40, 0);
+    expectReplies(node, jobs);
+  });
+
+  it('move away from behind a late one while the line stays long', async () => {
+    const node = await open(2);
+    node.cast('spins');
+    node.castMany(30);
+    for (const process of node.processes) process.isStarved = true;
+    await node.run(16, 4);
+    expect(depths(node)).toEqual([0, 0]);
+  });
+
+  it('get more executors when they begin to wait for half of their time', async () => {
+    const node = await open();
+    node.share = 0.4;
+    for (let round = 0; round < 600; round += 1) {
+      node.castMany(40 - node.bench.jobs.table.all.length);
+      await node.run(1, 3);
+    }
+    expect(node.processes.length).toBeGreaterThan(3);
+  });
+
+  it('end like those of an executor that takes none ahead, over a long life of changing kinds', async () => {
+    const live = async (isOld: boolean): Promise<string[]> => {
+      const node = await SimulatedPool.open({ jobMs: 3, isOld });
+      const jobs: number[] = [];
+      for (let round = 0; round < 40; round += 1) {
+        node.jobMs = [3, 3, 0.2, 3, 30][Math.floor(round / 4) % 5] ?? 0;
+        for (let at = 0; at < 5 + ((round * 7) % 30); at += 1) {
+          const deed = (['crashes', 'leaves', 'forks'] as const)[jobs.length % 97] ?? 'returns';
+          jobs.push(node.cast(deed, { job: jobs.length % 61 === 0 ? 'other' : 'job' }));
+        }
+        await node.run(6, 10);
+      }
+      for (let round = 0; round < 2_000 && node.bench.jobs.table.all.length > 0; round += 1) await node.run(1, 10);
+      expect(node.begunAhead > 100).toBe(!isOld);
+      return jobs.flatMap((job) => node.bench.ends(job));
+    };
+    expect(await live(false)).toEqual(await live(true));
+  });
+});
+
+it('No executor starts for jobs that one is just about to get', async () => {
+  const node = await SimulatedPool.open({ jobMs: 3, spares: 1 });
+  for (let round = 0; round < 100; round += 1) {
+    node.castMany(32 - node.bench.jobs.table.all.length);
+    await node.run(1, 3);
+  }
+  expect(node.processes).toHaveLength(2);
+});
+
 describe('The calls of a map', () => {
   it('are all sent ahead while they are short', async () => {
     const node = await SimulatedPool.open();

@@ -2,9 +2,10 @@ import type { Load } from './load.ts';
 import type { PoolSlot } from './pool-slot.ts';
 import type { Waiter, Waiters } from './waiters.ts';
 
-// Short jobs wait inside their executor, which then need not sleep between them.
+// Short and steady jobs wait inside their executor, which then need not sleep between them.
 //
-// An executor is hot while it runs a job that may be short. A job only ever waits behind its own flow and map, and only while nobody else
+// An executor is hot while it runs such a job. It takes the next one of its flow without a new decision of the pool, which only steady jobs
+// get again with each sample. A job only ever waits behind its own flow and map, and only while nobody else
 // waits for an executor. Otherwise all take turns in the pool's line.
 //
 //   sendAhead   puts a job into a hot executor, behind the running job
@@ -15,6 +16,7 @@ import type { Waiter, Waiters } from './waiters.ts';
 interface Leader {
   readonly flow: string;
   readonly map: string | undefined;
+  readonly isSteady: boolean;
   /** Whether jobs may be sent behind it. */
   readonly isOpen: boolean;
 }
@@ -46,10 +48,24 @@ export class HotExecutors {
     return others > 0 || isCrowded();
   }
 
+  /** Whether hot executors use all processors, and one of them will take this job. Then the pool has nothing to decide. */
+  willTake({ flow }: Waiter): boolean {
+    if (!this.#flows.has(flow)) return false;
+    let open = 0;
+    for (const { isOpen } of this.#runs.values()) if (isOpen) open += 1;
+    return open >= this.#options.load.processors && !this.isContended;
+  }
+
   /** Sends a new job ahead, unless it would overtake others. */
   sendAhead(waiter: Waiter): boolean {
-    const { flow } = waiter;
-    return !this.#options.waiters.flows.has(flow) && !this.isContended && this.#send(waiter, flow);
+    const { flow, pace } = waiter;
+    if (pace !== 'short' || this.#options.waiters.flows.has(flow)) return false;
+    return !this.isContended && this.#send(waiter, Infinity);
+  }
+
+  /** A job that they `willTake` has joined the line. If that was long before, its first job has found no room. */
+  joined({ flow }: Waiter): void {
+    if ((this.#options.waiters.flows.get(flow)?.size ?? 0) <= this.#runs.size + 1) this.feed();
   }
 
   /** Sends waiting jobs ahead while there is room, or recalls all if others wait. */
@@ -60,9 +76,9 @@ export class HotExecutors {
       for (const slot of this.#runs.keys()) if (depthOf(slot) > 0) this.cool(slot);
       return;
     }
-    for (const [flow, own] of waiters.flows) {
+    for (const own of waiters.flows.values()) {
       for (const waiter of own) {
-        if (!this.#send(waiter, flow)) break;
+        if (!this.#send(waiter, this.#depthFor(waiter, own.size))) break;
         waiters.remove(waiter);
       }
     }
@@ -73,15 +89,22 @@ export class HotExecutors {
     const flow = this.#runs.get(slot)?.flow;
     if (flow === undefined) return undefined;
     const [next] = this.#options.waiters.flows.get(flow) ?? [];
-    return next !== undefined && !this.isContended && this.#usable(flow).includes(slot) ? next : undefined;
+    if (next === undefined || (next.pace === 'long' && !this.#isUnchanged(next))) return undefined;
+    return !this.isContended && this.#usable(flow).includes(slot) ? next : undefined;
   }
 
-  began(slot: PoolSlot, { flow, job, pace, isSent }: Waiter): void {
+  /** An executor is free and the line is empty, so no steady job should wait behind another one. */
+  spread(): void {
+    for (const [slot, { isSteady }] of this.#runs) if (isSteady && depthOf(slot) > 0) this.cool(slot);
+  }
+
+  began(slot: PoolSlot, { flow, job, pace, habit, isSent }: Waiter): void {
     const wasHot = this.#runs.has(slot);
     // A job may get its turn during a recall, which must not undo the cooling.
     if (job === undefined || slot.executor?.ahead === undefined || (isSent && !wasHot)) return;
-    if (pace === 'long' || job.isHeld?.() === true) return this.cool(slot);
-    this.#runs.set(slot, { flow, map: job.map, isOpen: pace === 'short' && !job.isMetered });
+    const isSteady = habit?.isSteady === true;
+    if ((pace === 'long' && !isSteady) || job.isHeld?.() === true) return this.cool(slot);
+    this.#runs.set(slot, { flow, map: job.map, isSteady, isOpen: pace !== 'untried' && !job.isMetered });
     if (wasHot) return;
     const others = this.#flows.get(flow) ?? [];
     this.#flows.set(flow, slot.isLowered ? [...others, slot] : [slot, ...others]);
@@ -118,13 +141,28 @@ export class HotExecutors {
     return excess > 0 ? own.slice(0, Math.max(1, own.length - excess)) : own;
   }
 
-  #send(waiter: Waiter, flow: string): boolean {
-    if (waiter.job?.isMetered !== false || waiter.job.isHeld?.() === true || !waiter.isShort) return false;
+  /** Whether the decision for the long job before this one still holds. Other flows would lose their turns, even those with hot executors. */
+  #isUnchanged({ habit }: Waiter): boolean {
+    return habit !== undefined && !habit.isSampling && this.#options.waiters.flows.size === 1;
+  }
+
+  /** How many may wait in an executor with this one. Of steady jobs, one for each executor stays in the line, since a recall costs more than it saves. */
+  #depthFor(waiter: Waiter, inLine: number): number {
+    if (waiter.pace === 'short') return Infinity;
+    return inLine > this.#runs.size && this.#isUnchanged(waiter) ? (waiter.habit?.depth ?? 0) : 0;
+  }
+
+  #send(waiter: Waiter, maxDepth: number): boolean {
+    if (maxDepth === 0 || waiter.job?.isMetered !== false || waiter.job.isHeld?.() === true) return false;
     let best: PoolSlot | undefined;
-    for (const slot of this.#usable(flow)) {
+    let least = maxDepth;
+    for (const slot of this.#usable(waiter.flow)) {
       const leader = this.#runs.get(slot);
       const isOpen = leader?.isOpen === true && leader.map === waiter.job.map && slot.verdict === undefined;
-      if (isOpen && (best === undefined || depthOf(slot) < depthOf(best))) best = slot;
+      const depth = isOpen ? (slot.executor?.ahead?.size ?? 0) : Infinity;
+      if (depth >= least) continue;
+      best = slot;
+      least = depth;
     }
     const task = best?.executor && waiter.job.task(best.executor);
     if (task === undefined || best?.executor?.ahead?.add(task, waiter) !== true) return false;

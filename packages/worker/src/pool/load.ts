@@ -3,8 +3,9 @@ import type { Fit } from '../wire/messages.ts';
 import { Habit } from './habit.ts';
 import type { Neighbours } from './neighbours.ts';
 import type { PoolSlot } from './pool-slot.ts';
-import { lookMs, Run } from './run.ts';
+import { Run } from './run.ts';
 import type { ExecutorRequest } from './slots.ts';
+import { tuning } from './tuning.ts';
 import type { Waiter, Waiters } from './waiters.ts';
 
 // The rule of growth: a job waits while the running ones need all processors, unless its flow needs next to none.
@@ -18,8 +19,7 @@ const slack = 0.3;
 /** Time between two looks in ms: at most while jobs wait, and while none does. */
 const pauseMs = { pressed: 100, calm: 250 };
 
-/** The least time between two reports in ms. */
-const reportMs = 100;
+const { lookMs, reportMs } = tuning;
 
 export interface LoadOptions {
   readonly clock: Clock;
@@ -85,8 +85,10 @@ export class Load {
     const { name, incarnation, priority, make } = waiter.wish;
     if (name === undefined) return;
     const { job } = waiter;
-    const pace = this.#sendsAhead && job !== undefined ? this.#habitOf(name).pace : 'long';
+    const habit = this.#sendsAhead && job !== undefined ? this.#habitOf(name) : undefined;
+    const pace = habit?.pace ?? 'long';
     waiter.pace = pace;
+    waiter.habit = pace === 'long' && this.#options.oversubscribes !== true ? habit : undefined;
     waiter.flow = `${incarnation} ${priority} ${make} ${job?.lane} ${pace === 'long' ? name : ''}`;
   }
 
@@ -128,9 +130,12 @@ export class Load {
     return this.#options.waiters.wishes.filter((request) => !unserved.has(request));
   }
 
-  /** Number of further executors for the jobs that wait inside others. */
+  /** Number of further executors for the jobs that wait inside others, beyond those for the line. */
   get lacking(): number {
-    return Math.max(0, Math.min(this.#sentAhead, Math.ceil(this.processors - slack - this.#use().processors)));
+    const sentAhead = this.#sentAhead;
+    if (sentAhead === 0) return 0;
+    const room = Math.ceil(this.processors - slack - this.#use().processors);
+    return Math.max(0, Math.min(sentAhead, room - this.unserved.length));
   }
 
   /** A job has begun to wait. */
@@ -235,11 +240,12 @@ export class Load {
     const aged = runs.filter((run) => run.age(now));
     if (this.#isPressed) {
       for (const run of runs) if (run.lookAt <= now) this.#lookAt(run, runs, now);
-      for (const { slot, isAsleep, isLong, isBrief } of runs) if (isAsleep || isLong || !isBrief) stuck(slot);
+      for (const { slot, isStuck } of runs) if (isStuck) stuck(slot);
       this.processors = neighbours?.claim(this.#use().processors, now) ?? this.processors;
       this.#lookIn(Math.max(lookMs.min, Math.min(pauseMs.pressed, ...runs.map(({ lookAt }) => lookAt - now))), now);
     } else if (runs.some(({ isBrief }) => isBrief)) this.#lookIn(pauseMs.calm, now);
-    if (waiters.size > 0 && now - this.#reportedAt >= reportMs) {
+    const [oldest] = waiters.all;
+    if (oldest !== undefined && now - Math.max(this.#reportedAt, oldest.since) >= reportMs) {
       this.#reportedAt = now;
       this.#options.report();
     }

@@ -150,6 +150,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       demand: this.#demand,
       keeper: (slot) => this.#keeperOf(slot),
       changed: () => this.#fill(),
+      serve: () => {
+        if (this.#serving) this.#serve();
+      },
     });
   }
 
@@ -247,13 +250,18 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       { name, isolation: 'exclusive', incarnation, parks: false, make, priority, waitsForProcessor },
       applicant,
     );
-    const found = this.#admit(waiter.wish) ?? (this.#holdsBack(waiter) ? undefined : this.#find(waiter.wish));
+    const refusal = this.#admit(waiter.wish);
+    const isDecided = this.#hot.willTake(waiter);
+    const found = refusal ?? (isDecided || this.#holdsBack(waiter) ? undefined : this.#find(waiter.wish));
     if (found instanceof Error) applicant.refused(found);
     else if (found !== undefined) {
       this.#grant(found, waiter);
       this.#fill();
     } else if (this.#hot.sendAhead(waiter)) this.#load.pressed();
-    else this.#wait(waiter);
+    else if (isDecided) {
+      this.#joinLine(waiter);
+      this.#hot.joined(waiter);
+    } else this.#wait(waiter);
     return waiter;
   }
 
@@ -289,11 +297,16 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   #wait(waiter: Waiter): void {
-    this.#waiters.add(waiter);
-    this.#load.pressed();
+    this.#joinLine(waiter);
     this.#makeRoomForFresh(waiter.wish);
     this.#hot.feed();
     this.#fill();
+  }
+
+  #joinLine(waiter: Waiter): void {
+    waiter.since = this.#settings.clock.now();
+    this.#waiters.add(waiter);
+    this.#load.pressed();
   }
 
   readonly #withdraw = (waiter: Waiter): void => {
@@ -467,7 +480,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Gives the executor to a job without a turn in the line. */
   #grant(slot: PoolSlot, waiter: Waiter): void {
     const { wish, applicant, isSent } = waiter;
-    this.#waiters.remove(waiter);
+    if (!isSent) this.#waiters.remove(waiter);
     this.#waiters.served(wish);
     const executor = this.#take(slot, wish);
     this.#began(slot, waiter);
@@ -491,7 +504,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Actors go before calls, since a steady load of those would use every new executor first. Then the calls have a turn. */
   #serveFresh(): void {
     const waiters = this.#waiters;
-    if (!waiters.wishes.some(({ fresh }) => fresh)) return;
+    if (waiters.others === 0 || !waiters.wishes.some(({ fresh }) => fresh)) return;
     // An executor may have started beyond the maximum for these.
     waiters.serve((waiter) => (waiter.wish.aside === true ? this.#executorFor(waiter) : undefined));
     const { size } = waiters;
@@ -537,7 +550,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Refuses jobs that could only wait for an executor that may never be released. */
   #refuseHopeless(): void {
     if (this.#waiters.size === 0) return;
-    if ([...this.#slots].some(willBeFree) && !this.#waiters.wishes.some(isActor)) return;
+    if ([...this.#slots].some(willBeFree) && !this.#hasWaitingActor) return;
     const left: ExecutorRequest[] = [];
     this.#waiters.refuse(this.#overloaded(), (wish) => {
       const choice = choose(this.#slots, () => left, wish, this.#settings.limits);
@@ -703,7 +716,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#trim.idle(slot);
     this.#endIfDone(slot);
     this.#endUnused();
-    if (this.#waiters.size === 0) return this.#fill();
+    if (this.#waiters.size === 0) {
+      this.#hot.spread();
+      return this.#fill();
+    }
     this.#serveFresh();
     // The end of a job also frees a slot in its lane. The next job there may need this executor, and may come before
     // those that wait here.
@@ -743,7 +759,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** An actor may have waited for a place that is no longer offered, or was beyond the maximum. It must be refused, to look elsewhere. */
   #reviewActors(): void {
-    if (this.#waiters.wishes.some(isActor)) this.#serveSoon();
+    if (this.#hasWaitingActor) this.#serveSoon();
+  }
+
+  get #hasWaitingActor(): boolean {
+    return this.#waiters.others > 0 && this.#waiters.wishes.some(isActor);
   }
 
   #overloaded(message: string = `All ${this.#settings.limits.executors} executors are in use.`): ClusterError {

@@ -2,10 +2,10 @@ import type { ProcessorTimes } from '../reaper/processes.ts';
 import type { Fit } from '../wire/messages.ts';
 import type { Habit } from './habit.ts';
 import type { PoolSlot } from './pool-slot.ts';
+import { tuning } from './tuning.ts';
 import type { Waiter } from './waiters.ts';
 
-/** The shortest and the longest time between two looks at a job in ms, and how late one with a `known` name may be before the first. */
-export const lookMs = { min: 4, known: 50, max: 1_000 } as const;
+const { lookMs, sampleMs, firstSamples } = tuning;
 
 /** Where the system does not say what runs, a job is judged by its processor time in so many ms. */
 const coarseMs = 100;
@@ -21,10 +21,6 @@ const longMs = { computed: 400, latest: 5_000, stalled: 100 };
 
 /** A job is overdue after this time in ms, unless its name always takes longer. */
 const overdueMs = 1_000;
-
-/** Time between two samples of a name in ms: of the first ones, and later. Each takes about half a millisecond. */
-const sampleMs = { first: 20, later: 200 };
-const firstSamples = 4;
 
 /** The other running jobs of a name. */
 export interface Company {
@@ -51,8 +47,10 @@ export class Run {
   readonly #endsBefore: number;
   /** It waits for a permission first, which its executor does not see. */
   readonly #isHeld: boolean;
+  readonly #wasSent: boolean;
   readonly #before: ProcessorTimes | undefined;
   #computedMs = 0;
+  #isLate = false;
   #seen: { readonly at: number; readonly cpuMs: number; readonly sleeps: number } | undefined;
 
   constructor(slot: PoolSlot, waiter: Waiter, habit: Habit, now: number) {
@@ -60,14 +58,17 @@ export class Run {
     this.waiter = waiter;
     this.habit = habit;
     this.isBrief = habit.usualMs < startMs;
-    // Each look wakes the agent, so a name that is well known gets more patience. Short jobs may wait inside the executor.
-    const marginMs = habit.pace === 'long' && habit.samples >= firstSamples ? lookMs.known : lookMs.min;
+    const isKnown = habit.pace === 'long' && habit.samples >= firstSamples;
+    const marginMs = isKnown ? lookMs.known : Math.min(lookMs.known, lookMs.min + 2 * habit.transferMs);
     this.lookAt = now + Math.min(longMs.computed, 2 * habit.usualMs + marginMs);
     this.#since = now;
     this.#endsBefore = habit.ends;
+    this.#wasSent = waiter.isSent;
     this.#isHeld = waiter.job?.isHeld?.() === true;
     const isDue = now - habit.sampledAt >= (habit.samples < firstSamples ? sampleMs.first : sampleMs.later);
-    if (!isDue || waiter.isSent || habit.pace === 'short') return;
+    if (!isDue || habit.pace === 'short') return;
+    habit.isSampling = true;
+    if (this.#wasSent) return;
     habit.sampledAt = now;
     this.#before = slot.executor?.times?.();
   }
@@ -81,6 +82,11 @@ export class Run {
   /** An executor also sleeps when its job has just ended, so one look is not enough. */
   get isAsleep(): boolean {
     return this.#seen !== undefined && this.#seen.sleeps >= 2;
+  }
+
+  /** Whether no job should wait behind it. A busy machine often makes a short one late. */
+  get isStuck(): boolean {
+    return this.isAsleep || this.isLong || !this.isBrief || (this.#isLate && this.waiter.pace === 'long');
   }
 
   /** Whether it will end without any other job: a function, or a finite stream that is being read. */
@@ -107,6 +113,7 @@ export class Run {
   /** Finds out whether the late job computes, and for how long it has. */
   look(now: number, company: Company): void {
     const age = now - this.#since;
+    this.#isLate = true;
     this.#measure(now);
     const pause = this.#seen?.sleeps === 1 ? 0 : Math.min(lookMs.max, age / 4);
     this.lookAt = now + Math.max(lookMs.min, pause);
@@ -119,7 +126,7 @@ export class Run {
     if (took === undefined || !(took >= 0 && took < Infinity)) return false;
     const { habit, slot } = this;
     const ms = this.#isHeld ? now - this.#since : took;
-    habit.ran(took, waited === true);
+    habit.ran(took, waited === true, this.#wasSent ? 0 : Math.max(0, now - this.#since - took));
     const [before, after] = [this.#before, this.#before && slot.executor?.times?.()];
     // Time whose wait for a processor is unknown counts twice. Otherwise jobs would seem to sleep the more, the more of them compete.
     if (before !== undefined && after !== undefined)

@@ -2,9 +2,9 @@ import type { Clock } from '@muster/rexi';
 import { runOf } from '../contract/dispatch.ts';
 import type { Task } from '../contract/executor.ts';
 import type { ToExecutor, Verdict } from '../wire/messages.ts';
+import { tuning } from './tuning.ts';
 
-/** What may wait in one executor. All of it fits into the socket, with room for a `hold` behind it. */
-const most = { tasks: 32, bytes: 49_152, bytesOfOne: 16_384 };
+const most = tuning.ahead;
 
 export interface SentAheadOptions<Item> {
   readonly clock: Clock;

@@ -36,6 +36,8 @@ export interface StartsOptions<E extends PooledExecutor> extends PoolSettings {
   readonly keeper: (slot: PoolSlot) => ExecutorListener;
   /** An executor is ending, or its start has failed. */
   readonly changed: () => void;
+  /** Gives out the executors that are between two jobs. Otherwise their next jobs would seem to need further ones. */
+  readonly serve: () => void;
 }
 
 /** Warn if the jobs module takes longer than this to load, in ms. */
@@ -108,6 +110,7 @@ export class Starts<E extends PooledExecutor> {
     const { clock, demand, starts = capacity.starts } = this.#options;
     const wait = this.#restarts.wait(clock.now());
     if (wait > 0) return this.#retryIn(wait);
+    this.#options.serve();
     this.#held = false;
     for (const [make, number] of demand.wanted()) {
       while (demand.room > 0 && demand.coming(make) < number) {

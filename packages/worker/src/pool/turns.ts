@@ -52,15 +52,12 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
   /** The client of the latest turn. */
   #latest: string | undefined;
   #turn = 0;
-  #size = 0;
-
-  get size(): number {
-    return this.#size;
-  }
+  /** Number of waiting jobs. */
+  size = 0;
 
   /** Number of waiting jobs of this client. */
   waitingOf(client: string): number {
-    return this.#size === 0 ? 0 : (this.#waiting.get(client) ?? 0);
+    return this.size === 0 ? 0 : (this.#waiting.get(client) ?? 0);
   }
 
   /** Whether a job with this priority waits. */
@@ -158,9 +155,9 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
   }
 
   #count(client: string, more: 1 | -1): void {
-    const count = this.waitingOf(client) + more;
+    const count = (this.#waiting.get(client) ?? 0) + more;
     if (count === 0) this.#waiting.delete(client);
     else this.#waiting.set(client, count);
-    this.#size += more;
+    this.size += more;
   }
 }

@@ -1,6 +1,6 @@
 import { Turns } from './turns.ts';
 import type { Applicant, Executor, Ticket } from '../contract/executor.ts';
-import type { Pace } from './habit.ts';
+import type { Habit, Pace } from './habit.ts';
 import type { ExecutorRequest } from './slots.ts';
 
 /** That of a cast which names none. Actors wait with it. */
@@ -10,9 +10,15 @@ const usualPriority = 128;
 export class Waiter implements Ticket {
   readonly wish: ExecutorRequest;
   readonly applicant: Applicant | Pick<Applicant, 'granted' | 'refused'>;
+  /** Undefined: it has come through `acquire`. */
+  readonly job: Applicant | undefined;
   /** Requests with the same text here wait for each other, see `Load`. Empty: it waits for no job. */
   flow = '';
   pace: Pace = 'long';
+  /** That of a long job, if it may keep an executor hot. */
+  habit: Habit | undefined;
+  /** When it has joined the line. */
+  since = -Infinity;
   /** The executor in which it waits. */
   sentTo: Executor | undefined;
   isWaiting = false;
@@ -22,12 +28,8 @@ export class Waiter implements Ticket {
   constructor(wish: ExecutorRequest, applicant: Waiter['applicant'], withdraw: (waiter: Waiter) => void) {
     this.wish = wish;
     this.applicant = applicant;
+    this.job = 'name' in applicant ? applicant : undefined;
     this.#withdraw = withdraw;
-  }
-
-  /** Undefined: it has come through `acquire`. */
-  get job(): Applicant | undefined {
-    return 'name' in this.applicant ? this.applicant : undefined;
   }
 
   get isShort(): boolean {
@@ -51,6 +53,9 @@ export class Waiter implements Ticket {
 export class Waiters {
   /** The requests of each flow, oldest first. */
   readonly flows: Map<string, Set<Waiter>> = new Map();
+  /** Number of waiting requests, and of those that have come through `acquire`, such as the ones of actors. */
+  size = 0;
+  others = 0;
   /** Each with its id in `Turns`. */
   readonly #waiters: Map<Waiter, string> = new Map();
   /** Grouped by kind. If one request cannot be served, the others of its kind cannot either. */
@@ -58,10 +63,6 @@ export class Waiters {
   /** Cached until a request is added or removed. */
   #wishes: readonly ExecutorRequest[] | undefined;
   #ids = 0;
-
-  get size(): number {
-    return this.#waiters.size;
-  }
 
   get all(): Iterable<Waiter> {
     return this.#waiters.keys();
@@ -76,6 +77,8 @@ export class Waiters {
     const id = String((this.#ids += 1));
     this.#waiters.set(waiter, id);
     waiter.isWaiting = true;
+    this.size += 1;
+    if (waiter.job === undefined) this.others += 1;
     this.#turnsOf(wish).enqueue(waiter, { id, client: wish.incarnation, priority: wish.priority ?? usualPriority });
     this.#wishes = undefined;
     this.#list(waiter);
@@ -164,6 +167,8 @@ export class Waiters {
     this.#unlist(waiter);
     this.#waiters.delete(waiter);
     waiter.isWaiting = false;
+    this.size -= 1;
+    if (waiter.job === undefined) this.others -= 1;
     this.#wishes = undefined;
     const kind = kindOf(waiter.wish);
     const turns = this.#kinds.get(kind);
