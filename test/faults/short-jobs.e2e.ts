@@ -11,16 +11,17 @@ afterAll(() => lab.close());
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/short.mjs', import.meta.url));
 const deeds = ['throws', 'crashes', 'sleeps', 'blocks', 'forks', 'leaves', 'swells', 'sets', 'asks'];
-const count = 2_000 * rounds(1);
-const deedOf = (n: number): string | undefined =>
-  n % 200 === 199 ? deeds[Math.floor(n / 200) % deeds.length] : undefined;
-const isCancelled = (n: number): boolean => n % 100 === 50;
 
-/** Runs all jobs on a new node. With one call at a time, nothing is sent ahead. */
-async function life(callers: number): Promise<{ outcomes: string[]; begun: number[] }> {
-  const node = await lab.node(`with-${callers}`, { jobs, args: ['--executors', '3'] });
+/** Runs jobs that compute for `ms` on a new node, with a deed in each `round`. With one call at a time, nothing is sent ahead. */
+async function life(callers: number, ms: number, round: number): Promise<{ outcomes: string[]; begun: number[] }> {
+  const count = 10 * round * rounds(1);
+  const deedOf = (n: number): string | undefined =>
+    n % round === round - 1 ? deeds[Math.floor(n / round) % deeds.length] : undefined;
+  const isCancelled = (n: number): boolean => n % 100 === 50;
+  const id = `with-${callers}-${ms}`;
+  const node = await lab.node(id, { jobs, args: ['--executors', '3'] });
   const cluster = await lab.cluster([node.address]);
-  const file = join(lab.dir, `begun-${callers}`);
+  const file = join(lab.dir, `begun-${id}`);
   writeFileSync(file, '');
   const begun = (): number[] => readFileSync(file, 'utf8').trim().split('\n').map(Number);
   const outcomes: string[] = [];
@@ -28,7 +29,7 @@ async function life(callers: number): Promise<{ outcomes: string[]; begun: numbe
   const caller = async (): Promise<void> => {
     for (let n = next++; n < count; n = next++) {
       const [deed, stop] = [deedOf(n), new AbortController()];
-      const args = { n, deed, file, padding: 'x'.repeat(n % 97 === 0 ? 30_000 : n % 500) };
+      const args = { n, deed, file, ms, padding: 'x'.repeat(n % 97 === 0 ? 30_000 : n % 500) };
       const outcome = cluster
         .call('work', args, {
           signal: stop.signal,
@@ -45,18 +46,24 @@ async function life(callers: number): Promise<{ outcomes: string[]; begun: numbe
     }
   };
   await Promise.all(Array.from({ length: callers }, caller));
-  await expect.poll(() => cluster.request(`with-${callers}`, 'stats')).toMatchObject({ jobs: 0 });
+  await expect.poll(() => cluster.request(id, 'stats')).toMatchObject({ jobs: 0 });
   return { outcomes: outcomes.filter((_, n) => !isCancelled(n)), begun: begun() };
 }
 
-it('Short jobs that come together end as they do one by one, over a long life with crashes, leftovers and cancels', async () => {
-  const [plain, fast] = [await life(1), await life(48)];
-  expect(new Set(plain.outcomes)).toEqual(
-    new Set(['right 0', 'right 5', 'right 3000000', 'job_failed', 'executor_lost', 'cancelled']),
-  );
-  expect(fast.outcomes).toEqual(plain.outcomes);
-  expect(new Set(fast.begun).size).toBe(fast.begun.length);
-});
+it.each([
+  ['Short', 0, 200],
+  ['Steady', 2, 60],
+])(
+  '%s jobs that come together end as they do one by one, over a long life with crashes, leftovers and cancels',
+  async (_, ms, round) => {
+    const [plain, fast] = [await life(1, ms, round), await life(48, ms, round)];
+    expect(new Set(plain.outcomes)).toEqual(
+      new Set(['right 0', 'right 5', 'right 3000000', 'job_failed', 'executor_lost', 'cancelled']),
+    );
+    expect(fast.outcomes).toEqual(plain.outcomes);
+    expect(new Set(fast.begun).size).toBe(fast.begun.length);
+  },
+);
 
 it("A logger's write to standard output or a file leaves nothing for which the next job would wait", async () => {
   const cluster = await lab.cluster([(await lab.node('logger', { jobs })).address]);

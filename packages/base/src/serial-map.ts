@@ -9,6 +9,8 @@ const maxGap = 16;
  * which needs no hashing. Entries that stay longer, or come out of order, move to a Map.
  */
 export class SerialMap<V extends object> {
+  /** Number of entries. Only the map changes it. */
+  size = 0;
   /** Entries with keys below `#first`. All were added before those in the list. */
   readonly #older: TurnoverMap<number, V> = new TurnoverMap();
   readonly #list: (V | undefined)[] = [];
@@ -17,10 +19,6 @@ export class SerialMap<V extends object> {
   #end = 0;
   /** Number of entries in the list. */
   #listed = 0;
-
-  get size(): number {
-    return this.#listed + this.#older.size;
-  }
 
   has(key: number): boolean {
     return this.get(key) !== undefined;
@@ -37,7 +35,11 @@ export class SerialMap<V extends object> {
     const at = key - this.#first;
     if (this.#listed === 0 || at < this.#end || at > this.#end + maxGap || at >= maxListed) {
       this.#emptyList();
-      if (key < this.#first) return this.#older.set(key, value);
+      if (key < this.#first) {
+        this.#older.set(key, value);
+        this.size = this.#older.size;
+        return;
+      }
       this.#first = key;
     }
     const place = key - this.#first;
@@ -45,21 +47,25 @@ export class SerialMap<V extends object> {
     this.#list[place] = value;
     this.#end = place + 1;
     this.#listed += 1;
+    this.size += 1;
   }
 
   /** Returns whether the key existed. */
   delete(key: number): boolean {
     const at = key - this.#first;
-    if (at < 0) return this.#older.delete(key);
-    if (at >= this.#end || this.#list[at] === undefined) return false;
-    this.#list[at] = undefined;
-    this.#listed -= 1;
+    const isListed = at >= 0 && at < this.#end && this.#list[at] !== undefined;
+    if (isListed) {
+      this.#list[at] = undefined;
+      this.#listed -= 1;
+    } else if (at >= 0 || !this.#older.delete(key)) return false;
+    this.size -= 1;
     return true;
   }
 
   clear(): void {
     this.#emptyList();
     this.#older.clear();
+    this.size = 0;
   }
 
   *keys(): IterableIterator<number> {

@@ -260,6 +260,7 @@ export function checkRequest(kind: RequestKind, job: string, options: object): v
   const of = kind === 'actor call' ? 'call' : kind === 'actor stream' ? 'stream' : kind;
   checkName('The name of a job', job);
   checkOptions(options, rulesOf[kind], { of, context: { job } });
+  if (kind === 'call' && options.constructor === Object && Object.keys(options).length === 0) return;
   // The rules have rejected every option that this kind lacks.
   const given = options as CallOptions & ScatterOptions<never>;
   checkPreferences(job, given);

@@ -235,6 +235,7 @@ export class Incarnation {
     this.#requests.set(request, state);
     if (request.spec.isOrder === true) return undefined;
     const effects = this.#admissionFor(request.spec).add(request, request.spec.priority, now);
+    if (effects[0]?.do === 'run') return undefined;
     const isDecided = effects.some((effect) => effect.request === request);
     const room = isDecided ? undefined : new Promise<void>((resolve) => (state.decided = resolve));
     this.#perform(effects);

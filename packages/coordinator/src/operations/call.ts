@@ -1,7 +1,7 @@
 import type { CallerContext, ClusterError, ErrorCode, ErrorContext, Timer } from '@muster/base';
 import { onAbort } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
-import { largeMemory } from '@muster/rexi';
+import { largeMemory, spill } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, CallOptions, HedgedOptions } from '../contract/options.ts';
 import { inlineUpToOf } from '../contract/options.ts';
@@ -10,7 +10,7 @@ import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
 import { defaultShare } from '../limits/hedging.ts';
 import type { Hedge, RequestSpec, RequestTarget } from '../request/request-spec.ts';
-import { specOf } from '../request/request-spec.ts';
+import { maySpill, specOf } from '../request/request-spec.ts';
 import type { CallProgress } from '../request/request.ts';
 import { Request } from '../request/request.ts';
 import type { CastHandler, FreeCast } from '../session/casts.ts';
@@ -88,6 +88,8 @@ class Call implements OpenRequest, CastHandler {
   readonly #incarnation: Incarnation;
   readonly #resolve: (value: unknown) => void;
   readonly #began: number;
+  /** See `largeMemory`. A request that takes over releases them instead. */
+  readonly #ownsLargeArgs: boolean;
   #state: CallState = admitted;
   #timer: Timer | undefined;
   #unlisten: (() => void) | undefined;
@@ -97,6 +99,7 @@ class Call implements OpenRequest, CastHandler {
     this.#incarnation = incarnation;
     this.#resolve = resolve;
     this.#began = incarnation.clock.now();
+    this.#ownsLargeArgs = spec.args.length > maxArgs && spec.isChild !== true;
   }
 
   /** The incarnation must have room for it. */
@@ -132,6 +135,8 @@ class Call implements OpenRequest, CastHandler {
       if (this.#state.is === 'ready') this.#state = { is: 'sent', node, counter, at, release: node.release };
       onCast?.(node, [counter]);
       metrics.asked(job, 'first');
+      // Only another attempt needs them again.
+      if (this.#state.is === 'sent' && this.#ownsLargeArgs && maySpill(this.spec)) spill.offer(this.spec);
     } catch {
       this.#handOver(); // Nothing has left. The request meets the same error, and reports it.
     }
@@ -141,7 +146,7 @@ class Call implements OpenRequest, CastHandler {
   value(bytes: Uint8Array): void {
     const state = this.#state;
     if (state.is !== 'sent') return this.#handOver().inherited?.value(bytes);
-    const { codec, clock, speeds, metrics } = this.#incarnation;
+    const { codec, clock, members, speeds, metrics } = this.#incarnation;
     try {
       this.#resolve(codec.large().unpack(bytes));
     } catch {
@@ -149,9 +154,10 @@ class Call implements OpenRequest, CastHandler {
     }
     largeMemory.release(bytes);
     const { job, times } = this.spec;
+    if (this.#ownsLargeArgs) spill.release(this.spec);
     const now = clock.now();
     state.node.circuit.worked();
-    speeds.answered(state.node.name, job, now - state.at, now);
+    if (members.all.length > 1) speeds.answered(state.node.name, job, now - state.at, now);
     times?.add(now - state.at);
     metrics.over({ job, began: this.#began, rows: 1, missing: none, trace: undefined, error: undefined });
     this.#stopWatching();
@@ -239,13 +245,13 @@ class Call implements OpenRequest, CastHandler {
   }
 }
 
-/** Whether the request needs nothing but one small cast, as long as all goes well. */
+/** Whether the request needs nothing but one cast, as long as all goes well. */
 function isPlain(spec: RequestSpec<unknown>): boolean {
-  const { hedge, retry, trace, parent, explain, after, isOrder, escorts, pin, messageTimeout, args } = spec;
+  const { hedge, retry, trace, parent, explain, after, isOrder, escorts, pin, messageTimeout } = spec;
   const hasExtras =
     (hedge ?? retry ?? trace ?? parent ?? explain ?? after ?? isOrder ?? escorts ?? pin) !== undefined ||
     messageTimeout !== Infinity;
-  return !hasExtras && args.length <= maxArgs && !staysInOrder(spec);
+  return !hasExtras && !staysInOrder(spec);
 }
 
 async function valueOf(request: Request<unknown>): Promise<unknown> {

@@ -93,7 +93,10 @@ export class Placement {
 
   /** Places a single call: at a replica of a shard, at a named node, or at the least loaded node. */
   single(target: Target): PartSpec {
-    const { prefer = [] } = target;
+    const { shard, node, key, prefer = [] } = target;
+    const { all } = this.#nodes();
+    const only = all.length === 1 && (shard ?? node ?? key) === undefined ? all[0] : undefined;
+    if (only !== undefined) return { shard: undefined, value: none, prefer, nodes: [only.name] };
     return this.#one(target, () => this.#candidates.pick(this.#nodes(), prefer, this.#turn), this.#candidateTurn());
   }
 

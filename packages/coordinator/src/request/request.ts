@@ -94,7 +94,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     this.spans = spec.parent?.context && new RequestSpans(spec.job, spec.single, spec.parent.context, clock);
     this.#incarnation = incarnation;
     this.#admitted = takeover?.call ?? this;
-    this.#ownsArgs = takeover === undefined && spec.isChild !== true;
+    this.#ownsArgs = spec.isChild !== true;
     this.#skip = spec.skip ?? 0;
     this.#record = spec.explain && recordOf(incarnation, spec);
     const now = clock.now();

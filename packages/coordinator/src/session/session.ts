@@ -1,7 +1,7 @@
 import type { Clock, ClusterError, Timer } from '@muster/base';
 import { ProtocolError } from '@muster/base';
 import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } from '@muster/rexi';
-import { Channel, CloseCode, formatRef, largeMemory, surelyDeadAfter } from '@muster/rexi';
+import { Channel, CloseCode, formatRef, largeMemory, ownBuild, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
@@ -68,6 +68,8 @@ export class Session {
   newestTimestamp: LostSession['own'] = { stamp: 0, at: 0 };
   readonly casts: Casts = new Casts();
   #state: SessionState = { is: 'none' };
+  /** Whether the node lacks a capability of this build. */
+  #isOlder = false;
   readonly #options: SessionOptions;
   readonly #node: { readonly name: string };
   readonly #guarded: GuardedNode;
@@ -92,10 +94,12 @@ export class Session {
   cast(spec: CastSpec, parts: readonly { readonly shard: Uint8Array; readonly handler: CastHandler }[]): number[] {
     const { clock, constants, guardian } = this.#options;
     const { channel } = this.#state;
-    checkKeys(channel?.peer, spec.args, parts);
-    checkSize(channel?.peer, spec);
-    checkIdempotency(channel?.peer, spec);
-    checkBatch(channel?.peer, parts);
+    if (this.#isOlder) {
+      checkKeys(channel?.peer, spec.args, parts);
+      checkSize(channel?.peer, spec);
+      checkIdempotency(channel?.peer, spec);
+      checkBatch(channel?.peer, parts);
+    }
     this.uses += 1;
     failpoint('before-cast');
     const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard }));
@@ -263,7 +267,7 @@ export class Session {
   /** Whether the node reads nothing and its queue is full. */
   get isBlocked(): boolean {
     const { bodyQueue, heartbeat } = this.#options.constants;
-    return this.queued > bodyQueue && (this.#state.channel?.unreadFor ?? 0) >= heartbeat;
+    return (this.#state.channel?.unreadFor ?? 0) >= heartbeat && this.queued > bodyQueue;
   }
 
   /** Whether the node supports a capability. False while there is no channel. */
@@ -293,6 +297,7 @@ export class Session {
       },
     });
     this.#state = { is: 'opening', channel };
+    this.#isOlder = !ownBuild.capabilities.every((name) => channel.peer.supports(name as Capability));
     return channel;
   }
 

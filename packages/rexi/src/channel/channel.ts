@@ -3,7 +3,8 @@ import { chance } from '#chance';
 import { tooOld } from '../peer.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Constants } from '../constants.ts';
-import { checkRole, encodeMessage, layoutOf, maySkip, readMessage } from '../message/codec.ts';
+import { checkRole, encodeMessage, maySkip, readMessage } from '../message/codec.ts';
+import type { Layout } from '../message/layouts.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import type { Clock, Link, LinkEnd, Peer } from '../seams.ts';
@@ -162,7 +163,7 @@ export class Channel {
     const held = holdPayload(message);
     const { supports } = this.peer;
     const { type } = message;
-    const { lane, needs } = layoutOf(type);
+    const { lane, needs }: Layout = layouts[type];
     if (needs !== undefined && !supports(needs)) {
       if (maySkip(type)) return;
       throw tooOld(this.peer, `does not know "${type}"`);

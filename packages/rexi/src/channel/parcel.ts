@@ -22,6 +22,7 @@ export function parcelOf(message: Message, supports: Supports, limit: number, la
 
 /** Infinity: it is not passed as it is. */
 function packedBytesOf(message: Message): number {
+  if (message.type === 'ping') return 0;
   if (message.type === 'reply') return message.value.length;
   if (message.type === 'rows' && largeMemory.has(message.batch)) return message.batch.length;
   if (message.type === 'cast-args') return message.args.length;

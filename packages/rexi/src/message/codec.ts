@@ -191,7 +191,7 @@ export function maySkip(type: MessageType): boolean {
 
 /** @throws ProtocolError `forbidden` if this role may not send this message. */
 export function checkRole(role: Role, type: MessageType): void {
-  if (!codec.entry(type).layout.from.includes(role)) {
+  if (!(layouts as Layouts)[type]?.from.includes(role)) {
     throw new ProtocolError(CloseCode.forbidden, `A ${role} may not send "${type}".`);
   }
 }

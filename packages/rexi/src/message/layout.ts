@@ -43,7 +43,7 @@ export interface FieldWriter {
   /** Reserves the next `size` bytes, and returns their position. */
   reserve(size: number): number;
   /** The rest of the message, which is not copied. */
-  set tail(bytes: Uint8Array);
+  tail: Uint8Array | undefined;
 }
 
 /** Messages share memory of this size, in bytes. */
@@ -51,47 +51,39 @@ const slab = 8_192;
 
 /** Collects the fields of a message. The payload stays a separate part without copying. */
 export class Writer implements FieldWriter {
-  #bytes: Buffer = Buffer.allocUnsafeSlow(slab);
+  bytes: Buffer = Buffer.allocUnsafeSlow(slab);
+  tail: Uint8Array | undefined;
   /** Where the message begins. Earlier ones are in use. */
   #start = 0;
   #at = 0;
-  #tail: Uint8Array | undefined;
 
   reserve(size: number): number {
-    if (this.#at + size > this.#bytes.length) this.#move(size);
+    if (this.#at + size > this.bytes.length) this.#move(size);
     const start = this.#at;
     this.#at = start + size;
     return start;
   }
 
-  get bytes(): Buffer {
-    return this.#bytes;
-  }
-
-  set tail(bytes: Uint8Array) {
-    this.#tail = bytes;
-  }
-
   /** Discards the rest of a message that could not be encoded. */
   reset(): void {
     this.#at = this.#start;
-    this.#tail = undefined;
+    this.tail = undefined;
   }
 
   /** Ends the message and prepares the next one. */
   finish(): Uint8Array[] {
-    const head = this.#bytes.subarray(this.#start, this.#at);
-    const tail = this.#tail;
+    const head = this.bytes.subarray(this.#start, this.#at);
+    const tail = this.tail;
     this.#start = this.#at;
-    this.#tail = undefined;
+    this.tail = undefined;
     return tail === undefined || tail.length === 0 ? [head] : [head, tail];
   }
 
   /** Other memory, with room for `size` more bytes of the message. */
   #move(size: number): void {
-    const written = this.#bytes.subarray(this.#start, this.#at);
-    this.#bytes = Buffer.allocUnsafeSlow(Math.max(slab, 2 * (written.length + size)));
-    this.#bytes.set(written);
+    const written = this.bytes.subarray(this.#start, this.#at);
+    this.bytes = Buffer.allocUnsafeSlow(Math.max(slab, 2 * (written.length + size)));
+    this.bytes.set(written);
     this.#start = 0;
     this.#at = written.length;
   }
@@ -106,45 +98,8 @@ export interface Field<T> {
 
 export type Fields<T> = { readonly [Name in keyof T]-?: Field<T[Name]> };
 
-/** How an unsigned integer stands in memory, big-endian. */
-interface Digits {
-  get(bytes: Uint8Array, at: number): number;
-  set(bytes: Uint8Array, at: number, value: number): void;
-}
-
-const one: Digits = {
-  get: (bytes, at) => bytes[at]!,
-  set(bytes, at, value) {
-    bytes[at] = value;
-  },
-};
-
-const two: Digits = {
-  get: (bytes, at) => (bytes[at]! << 8) | bytes[at + 1]!,
-  set(bytes, at, value) {
-    bytes[at] = value >>> 8;
-    bytes[at + 1] = value;
-  },
-};
-
-const four: Digits = {
-  get: (bytes, at) => two.get(bytes, at) * 0x1_0000 + two.get(bytes, at + 2),
-  set(bytes, at, value) {
-    two.set(bytes, at, value >>> 16);
-    two.set(bytes, at + 2, value);
-  },
-};
-
-const six: Digits = {
-  get: (bytes, at) => two.get(bytes, at) * 0x1_0000_0000 + four.get(bytes, at + 2),
-  set(bytes, at, value) {
-    two.set(bytes, at, value / 0x1_0000_0000);
-    four.set(bytes, at + 2, value);
-  },
-};
-
-/** Most of what messages consist of. Node's own methods for any size take several times as long. */
-function uint(size: number, { get, set }: Digits): Field<number> {
+/** Big-endian. Messages mostly consist of these, and Node's own methods for any size take several times as long. */
+function uint(size: number): Field<number> {
   const end = 2 ** (8 * size);
   return {
     says: `u${8 * size}`,
@@ -152,23 +107,33 @@ function uint(size: number, { get, set }: Digits): Field<number> {
       if (!Number.isSafeInteger(value) || value < 0 || value >= end) {
         throw new RangeError(`${value} does not fit a u${8 * size}`);
       }
-      const at = writer.reserve(size);
-      set(writer.bytes, at, value);
+      const start = writer.reserve(size);
+      const { bytes } = writer;
+      for (let at = start + size - 1, left = value; at >= start; at -= 1, left = Math.floor(left / 256))
+        bytes[at] = left;
     },
-    read: (reader) => get(reader.bytes, reader.take(size)),
+    read(reader) {
+      const { bytes } = reader;
+      let value = 0;
+      for (let at = reader.take(size); at < reader.at; at += 1) value = value * 256 + bytes[at]!;
+      return value;
+    },
   };
 }
 
-export const u8: Field<number> = uint(1, one);
-export const u16: Field<number> = uint(2, two);
-export const u32: Field<number> = uint(4, four);
-export const u48: Field<number> = uint(6, six);
+export const u8: Field<number> = uint(1);
+export const u16: Field<number> = uint(2);
+export const u32: Field<number> = uint(4);
+export const u48: Field<number> = uint(6);
 
 export const flag: Field<boolean> = {
   says: 'u8, 0 or 1',
-  write: (writer, value) => u8.write(writer, value ? 1 : 0),
+  write(writer, value) {
+    const at = writer.reserve(1);
+    writer.bytes[at] = value ? 1 : 0;
+  },
   read(reader) {
-    const value = u8.read(reader);
+    const value = reader.bytes[reader.take(1)]!;
     if (value > 1) throw malformed(`has a flag of ${value}`);
     return value === 1;
   },
@@ -247,7 +212,8 @@ export function optional<T>(field: Field<T>): Field<T | undefined> {
   return {
     says: `u8, 0 or 1; behind 1: ${field.says}`,
     write(writer, value) {
-      flag.write(writer, value !== undefined);
+      const at = writer.reserve(1);
+      writer.bytes[at] = value === undefined ? 0 : 1;
       if (value !== undefined) field.write(writer, value);
     },
     read: (reader) => (flag.read(reader) ? field.read(reader) : undefined),
@@ -321,6 +287,11 @@ export function list<T>(item: Field<T>, least: number): Field<readonly T[]> {
 
 /** Several successive fields as an object. */
 export function group<T extends object>(fields: Fields<T>): Field<T> {
+  return successive(fields);
+}
+
+/** `known`: a property that needs no bytes. */
+function successive<T extends object>(fields: Fields<T>, known?: readonly [key: keyof T, value: T[keyof T]]): Field<T> {
   const names = Object.keys(fields) as (keyof T)[];
   const each = names.map((name) => fields[name] as Field<T[keyof T]>);
   return {
@@ -330,6 +301,7 @@ export function group<T extends object>(fields: Fields<T>): Field<T> {
     },
     read(reader) {
       const value = {} as T;
+      if (known !== undefined) value[known[0]] = known[1];
       for (let i = 0; i < names.length; i++) value[names[i]!] = each[i]!.read(reader);
       return value;
     },
@@ -342,8 +314,7 @@ export function tagged<T extends object>(
   tag: string,
   fields: Readonly<Record<string, Field<unknown>>>,
 ): Field<T> {
-  const known: Field<unknown> = { says: 'no bytes', write: () => undefined, read: () => tag };
-  return group({ [key]: known, ...fields } as Fields<T>);
+  return successive(fields as Fields<T>, [key as keyof T, tag as T[keyof T]]);
 }
 
 export function malformed(what: string): ProtocolError {

@@ -286,7 +286,8 @@ export class Agent {
     else if (from.channel.peer.role === 'coordinator') this.#coordinator(from, message, now);
     else this.#other(from, message);
     from.spoken ||= message.type !== 'heartbeat';
-    this.#scheduleExpiry();
+    // What concerns jobs changes no lease.
+    if (!needsSession.has(message.type)) this.#scheduleExpiry();
   }
 
   #coordinator(from: Conversation, message: Message, now: number): void {
@@ -353,7 +354,7 @@ export class Agent {
    */
   #checkReads({ channel }: Conversation, { type }: Message): void {
     const { bodyQueue, write } = this.#constants;
-    if (!hasAnswer.has(type)) return;
+    if (channel.isDirect || !hasAnswer.has(type)) return;
     // One result may exceed the limit by itself. No more of them pile up, since executors are not read meanwhile.
     const waiting = channel.bodyWaiting - channel.largeWaiting;
     if (waiting <= bodyQueue) return;
@@ -587,7 +588,7 @@ export class Agent {
   }
 
   #send(session: Session, message: Message, left?: () => void): void {
-    checkKeys(session, message);
+    if (session.isDirect !== true) checkKeys(session, message);
     this.#channelOf(session)?.send(message, left && (() => (left(), message)));
   }
 

@@ -61,7 +61,8 @@ export class Outbox implements FieldWriter {
   readonly #schedule: (flush: () => void) => void;
   readonly #flush: () => void = () => this.flush();
   #current: Slab;
-  #slab: Buffer;
+  /** The memory of the open frame. */
+  bytes: Buffer;
   readonly #unused: Slab[] = [];
   readonly #maxUnused: number;
   /** Positions in the slab: the start of unwritten data, the start of the open frame, and the end of the data. */
@@ -75,7 +76,7 @@ export class Outbox implements FieldWriter {
   /** Whether the last flush wrote one frame. Then the next one is probably alone as well, and need not wait for others. */
   isCalm = true;
   /** The payload of the open frame. */
-  #tail: Uint8Array = nothing;
+  tail: Uint8Array = nothing;
 
   /** `schedule` calls back at the end of this turn. `maxUnused`: number of slabs that are kept for later. */
   constructor(sink: Sink, schedule: (flush: () => void) => void, maxUnused = 2) {
@@ -83,46 +84,37 @@ export class Outbox implements FieldWriter {
     this.#sink = sink;
     this.#schedule = schedule;
     this.#current = new Slab(slabSize, this.#emptied);
-    this.#slab = this.#current.bytes;
+    this.bytes = this.#current.bytes;
   }
 
   /** Starts a frame. Its fields follow, and then `close`. */
   open(type: number): void {
     this.#frame = this.#at;
     const at = this.reserve(5);
-    this.#slab[at + 4] = type;
+    this.bytes[at + 4] = type;
   }
 
   /** Ends the frame. A `tail` of up to 64 KiB may change afterwards; a larger one must not, but its memory may be released. */
   close(): void {
-    const tail = this.#tail;
-    this.#tail = nothing;
+    const tail = this.tail;
+    this.tail = nothing;
     const apart = tail.length > maxCopiedBytes;
     if (!apart && tail.length > 0) {
       const at = this.reserve(tail.length);
-      this.#slab.set(tail, at);
+      this.bytes.set(tail, at);
     }
-    this.#slab.writeUInt32BE(this.#at - this.#frame - 4 + (apart ? tail.length : 0), this.#frame);
+    this.bytes.writeUInt32BE(this.#at - this.#frame - 4 + (apart ? tail.length : 0), this.#frame);
     this.#frame = this.#at;
     this.#frames += 1;
     if (apart) this.#addPart(tail);
     this.#scheduleFlush();
   }
 
-  /** The memory of the open frame. */
-  get bytes(): Buffer {
-    return this.#slab;
-  }
-
   reserve(size: number): number {
-    if (this.#at + size > this.#slab.length) this.#grow(size);
+    if (this.#at + size > this.bytes.length) this.#grow(size);
     const start = this.#at;
     this.#at = start + size;
     return start;
-  }
-
-  set tail(bytes: Uint8Array) {
-    this.#tail = bytes;
   }
 
   /** Writes all complete frames. */
@@ -160,7 +152,7 @@ export class Outbox implements FieldWriter {
   /** Makes room for `size` more bytes of the open frame, if necessary in another slab. */
   #grow(size: number): void {
     this.#cut();
-    const open = this.#slab.subarray(this.#frame, this.#at);
+    const open = this.bytes.subarray(this.#frame, this.#at);
     const needed = open.length + size;
     const unused = this.#unused.pop();
     const next =
@@ -168,7 +160,7 @@ export class Outbox implements FieldWriter {
     next.bytes.set(open);
     const last = this.#current;
     this.#current = next;
-    this.#slab = next.bytes;
+    this.bytes = next.bytes;
     this.#from = this.#frame = 0;
     this.#at = open.length;
     if (last.isWritten) this.#emptied(last);

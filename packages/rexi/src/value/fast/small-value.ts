@@ -123,7 +123,7 @@ export class SmallValues {
   }
 
   #float(): number {
-    for (let i = 0; i < 8; i += 1) float.setUint8(i, this.#byte());
+    for (let i = 0; i < 8; i += 1) float.setUint8(i, this.#bytes[this.#at++] ?? 0);
     return float.getFloat64(0);
   }
 

@@ -161,7 +161,7 @@ export class Termination {
 
   #throttle(job: Job): void {
     const { backpressure, constants, port } = this.#jobs;
-    if (port.waiting(job.session) >= maxWaiting(constants)) backpressure.full(job);
+    if (job.session.isDirect !== true && port.waiting(job.session) >= maxWaiting(constants)) backpressure.full(job);
   }
 
   /**

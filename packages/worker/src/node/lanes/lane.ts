@@ -55,7 +55,9 @@ export class Lane {
    * `left` is aborted, which rejects with the signal's reason.
    */
   enter(client: string, priority: number, left: () => AbortSignal): Slot | Promise<Slot> {
-    return this.waiting === 0 && this.running < this.#slots ? this.#take(client) : this.#wait(client, priority, left());
+    return this.#turns.size === 0 && this.running < this.#slots
+      ? this.#take(client)
+      : this.#wait(client, priority, left());
   }
 
   /** The same for a job that has an executor already. It goes first, and takes the slot of one that still waits for an executor. */
@@ -98,7 +100,7 @@ export class Lane {
 
   readonly #release = (): void => {
     this.#direct -= 1;
-    if (this.waiting > 0) this.#share();
+    if (this.#turns.size > 0) this.#share();
   };
 
   #wait(client: string, priority: number, signal: AbortSignal): Promise<Slot> {

@@ -53,9 +53,10 @@ export class Lanes {
    * @throws ClusterError `overloaded` if too many jobs wait. Rejects with the signal's reason.
    */
   enter({ lane, client, priority }: QueueKey, left: () => AbortSignal): Slot | Promise<Slot> {
-    const full = this.full(lane, client);
+    const { slots, queue } = this.#lane(lane);
+    const full = slots.waiting < queue ? undefined : this.full(lane, client);
     if (full !== undefined) throw new ClusterError('overloaded', full);
-    return this.#lane(lane).slots.enter(client, priority, left);
+    return slots.enter(client, priority, left);
   }
 
   /** The error if the client already has too many waiting jobs. Undefined: one more may wait. `held`: those that wait elsewhere. */
