@@ -1,7 +1,7 @@
 // A node may take over from a service of `Cluster.start`. It warns of what that service has left, and of copies that still run.
 import type { PostgresOptions } from '@muster/backends/postgres';
 import type { Clock } from '@muster/base';
-import { orUndefined, pause, retry } from '@muster/base';
+import { orUndefined, pause, retry, within } from '@muster/base';
 import { defaultFolder, holdsState, movedFile, nodeId } from '@muster/base/files';
 import type { LogStore } from '@muster/log';
 import { existsSync } from 'node:fs';
@@ -38,12 +38,13 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
     const patience = { ...waits, backoff: { first: lookMs, max: 60_000 }, isTemporary: () => true };
     // A store that was chosen for snapshots is never brought into the logs.
     const tell = (found: Promise<boolean>): void => {
+      found.catch(() => undefined);
       if (options.snapshots === undefined) logs.hasServiceSnapshots = wasMoved ? Promise.resolve(true) : found;
     };
     const look = async (): Promise<void> => {
       const found = stored().then((store) => store !== undefined && warnOfSnapshots(store, log, wasMoved));
-      // New actors wait only for the first look.
-      if (logs.hasServiceSnapshots === undefined) tell(found);
+      // New actors wait only for the first look, and not for long.
+      if (logs.hasServiceSnapshots === undefined) tell(within(found, { ...waits, ms: lookMs }, unanswered));
       await found;
       tell(found);
     };
@@ -52,6 +53,10 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
   // An idle node with the released defaults lets its database sleep.
   const isAlert = (): boolean => options.defaults !== undefined || actors.all.length > 0;
   if (options.logs?.kind === 'postgres') void warnOfCopies(stored, log, { ...waits, isAlert });
+}
+
+function unanswered(): never {
+  throw new Error(`no answer within ${lookMs} ms`);
 }
 
 /** Resolves with undefined while there is no store to look at. */
@@ -143,7 +148,7 @@ async function warnOfCopies(stored: Stored, log: Log, watch: Watch): Promise<voi
   };
   while (!watch.signal.aborted) {
     if (isStill && !watch.isAlert()) seen = undefined;
-    else await look().catch(() => undefined); // The store reports its own outages.
+    else await look().catch(() => (isStill = true)); // The store reports its own outages.
     await pause(lookMs, watch);
   }
 }
