@@ -4,7 +4,7 @@ import type { TestServer } from '@muster/rigs/servers';
 import { Cluster } from 'muster';
 import { copyFileSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { muster } from '../harness/command.ts';
 import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
@@ -93,6 +93,22 @@ describe('With the defaults of Cluster.start on two nodes', { timeout: 120_000 }
   it('so does the child of a queued job', async () => {
     const queued = async (file: string) => (await cluster.queue('mails').add('parent', file)).result();
     expect(await runsOf(queued)).toEqual([1, 'executor_lost']);
+  });
+
+  it('a service is warned once if only it or only the nodes have them, and a command is not', async () => {
+    const plain = await lab.node('plain', { jobs: projectWith('export const ping = () => 1;') });
+    using warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const warningsOf = async (work: () => Promise<unknown>): Promise<number> => {
+      warned.mockClear();
+      await work();
+      return warned.mock.calls.filter(([text]) => String(text).includes('--defaults start')).length;
+    };
+    expect(await warningsOf(() => lab.cluster(addresses))).toBe(1);
+    expect(await warningsOf(() => lab.cluster([plain.address], { defaults: 'start' }))).toBe(1);
+    expect(await warningsOf(() => lab.cluster(addresses, { defaults: 'start' }))).toBe(0);
+    expect(await warningsOf(() => lab.cluster([plain.address]))).toBe(0);
+    const call = () => muster('call', 'directory', '--nodes', addresses.join(), '--secret', lab.secretFile);
+    expect(await warningsOf(async () => expect((await call()).ending).toEqual({ code: 0 }))).toBe(0);
   });
 });
 

@@ -38,6 +38,7 @@ export const capabilities: Readonly<
     | 'releases'
     | 'child-casts'
     | 'kept-files'
+    | 'start-defaults'
     | 'second-secret'
     | 'deep-values',
     string
@@ -79,6 +80,7 @@ export const capabilities: Readonly<
     'Says, or asks for, the release of jobs: `release` in `session-accepted`, `jobs-changed` and `cast`, and `runs-on`.',
   'child-casts': 'Says, or reads, which casts a job has asked for: `isChild` in `cast`.',
   'kept-files': 'Keeps files of a job until its `kill`, or sends that when its parent ends (section 4.1).',
+  'start-defaults': 'Says, or reads, whether a node has `--defaults start`: `defaults` in `session-accepted`.',
 };
 
 export type Capability = keyof typeof capabilities;

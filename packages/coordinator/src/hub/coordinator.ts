@@ -1,4 +1,4 @@
-import { CallerContext, ClusterError, systemClock } from '@muster/base';
+import { CallerContext, ClusterError, systemClock, warn } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
 import {
@@ -103,6 +103,7 @@ export class Coordinator {
   readonly #context: CallerContext = new CallerContext();
   /** The nodes with which the next incarnation begins. */
   #list: NodeList;
+  #hasWarnedOfDefaults = false;
   #closing: Promise<void> | undefined;
   readonly #closer: AbortController = new AbortController();
 
@@ -321,7 +322,17 @@ export class Coordinator {
     });
   }
 
+  /** Whoever gives a `nodeOwner` has chosen both sides, or is no service. */
+  #compareDefaults({ name, defaults, session }: ClusterNode): void {
+    if (defaults === this.options.defaults || this.seams.nodeOwner || this.#hasWarnedOfDefaults) return;
+    if (!session.supports('start-defaults')) return;
+    this.#hasWarnedOfDefaults = true;
+    const text = `Node ${name} and this service have different defaults. For those of Cluster.start, give nodes --defaults start, and connect() defaults: 'start'.`;
+    warn(text, { code: 'MUSTER_DEFAULTS' });
+  }
+
   #changed(node: ClusterNode): void {
+    if (node.state === 'up') this.#compareDefaults(node);
     // The owner would ask for the nodes, and nobody would catch the error.
     if (this.#closing === undefined) this.#owner.changed(node);
     if (node.state === 'dialling' || node.state === 'closed' || node.state === 'resting') {

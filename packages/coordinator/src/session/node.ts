@@ -68,6 +68,8 @@ export class ClusterNode {
   places: ReadonlyMap<string, number> = new Map();
   /** The node's labels. Known when it is up. */
   labels: Readonly<Record<string, string>> = {};
+  /** Its `--defaults`. Known when it is up. */
+  defaults: string | undefined;
   /** When its process was started, on this coordinator's clock. Undefined: it has not reported that. */
   bornAt: number | undefined;
   /** When its latest session began. */
@@ -323,6 +325,7 @@ export class ClusterNode {
     this.places = new Map(message.places?.map(({ job, most }) => [job, most]));
     this.#hasSaidGoodbye = false;
     this.labels = Object.fromEntries(message.labels.map(({ name, value }) => [name, value]));
+    this.defaults = message.defaults;
     this.session.accept(channel, message);
     if (this.circuit.isOpen) this.#sendCircuit(); // A new session does not know the state of the circuit.
     this.#setState('up');

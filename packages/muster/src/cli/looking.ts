@@ -119,7 +119,14 @@ export async function clusterOf(
   const tls = certificates(args, '--coordinator');
   const id = tls && nameIn(tls.cert);
   const nodes = nodesFrom(list, { secure: tls !== undefined });
-  return connect({ nodes, secret, ...defined({ tls, id, secretFile: args.secret }), ...more });
+  // A command takes the nodes with whatever defaults they have.
+  return connect({
+    nodes,
+    secret,
+    ...defined({ tls, id, secretFile: args.secret }),
+    ...more,
+    seams: { nodeOwner: {} },
+  });
 }
 
 function nodeList(args: Reach): string {

@@ -36,6 +36,8 @@ export interface SessionAccepted {
   readonly jobs: readonly JobManner[];
   /** The node's labels, such as its zone. */
   readonly labels: readonly { readonly name: string; readonly value: string }[];
+  /** Its `--defaults`. Absent: none. */
+  readonly defaults?: string | undefined;
   /** Milliseconds since the node's process was started. Absent: it was not said. */
   readonly age?: number | undefined;
   /** The functions of which fewer than 16 can run at once, for lack of executors or slots. Absent: none. */

@@ -71,6 +71,7 @@ export interface AgentOptions extends Pick<JobsOptions, 'holdings' | 'showJobDat
   readonly objects: Objects;
   /** The node's labels. Default: none. */
   readonly labels?: Labels;
+  readonly defaults?: 'start' | undefined;
   /** Parts that hand something over when the node drains, in addition to its objects. Default: none. */
   readonly handOvers?: readonly HandOver[];
   /** The functions of the node that operators can use. Default: the agent's own drain and constants, without a log. */
@@ -168,6 +169,7 @@ export class Agent {
     this.#sessions = new Sessions({
       constants,
       labels: this.labels,
+      defaults: options.defaults,
       began: clock.now(),
       jobs: () => jobsOf(executors),
     });

@@ -84,6 +84,11 @@ export interface BaseNodeOptions {
   /** Labels that coordinators can see, e.g. `{ zone: 'a' }`. Default: none. */
   readonly labels?: Labels;
   /**
+   * `'start'`: the defaults of `Cluster.start`. Jobs work in the node's working directory, their leftovers are kept, and snapshots are in
+   * the logs if those are on a server. Child jobs of queued jobs run as with this option of `connect`.
+   */
+  readonly defaults?: 'start';
+  /**
    * The HTTP address of `/healthz` and `/readyz`. Port 0 selects a free one. If only this machine can reach it, it also has
    * `/metrics`. Default: none.
    */

@@ -94,6 +94,7 @@ export interface SessionsOptions {
   readonly jobs: () => readonly JobManner[];
   /** Default: none. */
   readonly labels?: Labels | undefined;
+  readonly defaults?: 'start' | undefined;
   /** When the node was started. Default: nobody is told. */
   readonly began?: number;
 }
@@ -109,17 +110,19 @@ export class Sessions {
   readonly #constants: Constants;
   readonly #jobs: SessionsOptions['jobs'];
   readonly #labels: Labels;
+  readonly #defaults: string | undefined;
   readonly #began: number | undefined;
   readonly #incarnations: Map<string, Incarnation> = new Map();
   /** When sessions expire, and when an incarnation can be forgotten. */
   readonly #endings: Agenda<Incarnation> = new Agenda();
   readonly #forgettings: Agenda<Incarnation> = new Agenda();
 
-  constructor({ constants, jobs, labels = {}, began }: SessionsOptions) {
+  constructor({ constants, jobs, labels = {}, defaults, began }: SessionsOptions) {
     this.#began = began;
     this.#constants = constants;
     this.#jobs = jobs;
     this.#labels = labels;
+    this.#defaults = defaults;
   }
 
   /** The open session of an incarnation that uses this link. */
@@ -395,6 +398,7 @@ export class Sessions {
       kill,
       jobs: this.#jobs(),
       labels: Object.entries(this.#labels).map(([name, value]) => ({ name, value })),
+      ...(this.#defaults !== undefined && { defaults: this.#defaults }),
       ...(this.#began !== undefined && { age: Math.floor(now - this.#began) }),
     };
     return [

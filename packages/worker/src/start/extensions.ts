@@ -10,11 +10,6 @@ import type { Embedding } from './rules.ts';
 import { vanishing } from '../node/temporary.ts';
 
 export interface NodeOptions extends BaseNodeOptions, StorageOptions {
-  /**
-   * `'start'`: the defaults of `Cluster.start`. Jobs work in the node's working directory, their leftovers are kept, and snapshots are in
-   * the logs if those are on a server. Child jobs of queued jobs run as with this option of `connect`.
-   */
-  readonly defaults?: 'start';
   /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
   readonly hasService?: boolean;
   /** The node runs in the process of its service. @internal */
