@@ -81,12 +81,13 @@ const admitted: CallState = { is: 'admitted' };
 const ready: CallState = { is: 'ready' };
 const settled = Promise.resolve();
 const none: readonly never[] = [];
+const ignore = (): void => undefined;
 
 /** One cast to a node that is up, and its value. A `Request` for each call would take a fifth of the coordinator's time. */
 class Call implements OpenRequest, CastHandler {
   readonly spec: RequestSpec<unknown>;
   readonly #incarnation: Incarnation;
-  readonly #resolve: (value: unknown) => void;
+  #resolve: (value: unknown) => void;
   readonly #began: number;
   /** See `largeMemory`. A request that takes over releases them instead. */
   readonly #ownsLargeArgs: boolean;
@@ -152,6 +153,8 @@ class Call implements OpenRequest, CastHandler {
     } catch {
       return this.#handOver().inherited?.value(bytes); // The request meets the same error, and ends the session for it.
     }
+    // This call may be an old object by now. It would keep a large result alive until the next full collection.
+    this.#resolve = ignore;
     largeMemory.release(bytes);
     const { job, times } = this.spec;
     if (this.#ownsLargeArgs) spill.release(this.spec);
