@@ -88,10 +88,11 @@ function includeMsgpackr(write) {
   // npm puts it beside the package if others of the workspace want another version.
   const folders = ['packages/rexi', '.'].map((place) => join(root, place, 'node_modules/msgpackr'));
   const folder = folders.find(existsSync);
-  for (const file of ['pack.js', 'unpack.js', 'LICENSE'])
-    write(`./lib/msgpackr/${file}`, readFileSync(join(folder, file), 'utf8'));
+  const textOf = (file) => readFileSync(join(folder, file), 'utf8');
+  for (const file of ['unpack.js', 'LICENSE']) write(`./lib/msgpackr/${file}`, textOf(file));
+  // Its own entry for `msgpackr/pack` has both classes too.
+  write('./lib/msgpackr/pack.js', `${textOf('pack.js')}\nexport { Unpackr };\n`);
   write('./lib/msgpackr/index.js', loadsAddon);
-  write('./lib/msgpackr/both.js', "export * from './pack.js';\nexport { Unpackr } from './unpack.js';\n");
   write('./lib/msgpackr/addon/package.json', '{ "name": "msgpackr-extract" }\n');
 }
 
@@ -211,7 +212,7 @@ function places() {
   const found = new Map([...entries()].map(({ id, code }) => [id, code]));
   for (const [name, { imports = {} }] of descriptions)
     for (const [id, to] of Object.entries(imports)) found.set(id, found.get(to.default) ?? inLib(name, to.default));
-  return found.set('msgpackr', './lib/msgpackr/index.js').set('msgpackr/pack', './lib/msgpackr/both.js');
+  return found.set('msgpackr', './lib/msgpackr/index.js').set('msgpackr/pack', './lib/msgpackr/pack.js');
 }
 
 /** Writes lib/ below `to`, and the small packages with the names that were released in `compatible`. */

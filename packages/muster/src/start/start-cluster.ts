@@ -1,7 +1,7 @@
 import { badOptions, checkOptions, shown } from '@muster/base';
 import { expectNodeForJobs } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';
-import { checkReuse } from '@muster/worker';
+import { checkReuse, loadServicePool } from '@muster/worker';
 import { aModule } from '../managed/options.ts';
 import type { Marked } from '../plugin/plan.ts';
 import { expectNoSelfStart } from '../self-start.ts';
@@ -43,5 +43,7 @@ export async function startCluster<Jobs = Record<string, never>>(
   // The caller may change its object for the next cluster meanwhile.
   const own = { ...options };
   if (marked) return (await import('./planned.ts')).startPlanned(marked, own) as Promise<Started<Jobs>>;
-  return (await connectionCode(import('./defaults.ts'))).startWithDefaults<Jobs>(jobs, own) as Promise<Started<Jobs>>;
+  // The first executor waits for both.
+  const [{ startWithDefaults }] = await connectionCode(Promise.all([import('./defaults.ts'), loadServicePool()]));
+  return startWithDefaults<Jobs>(jobs, own) as Promise<Started<Jobs>>;
 }
