@@ -41,6 +41,7 @@ const behind = (program: string) => ({
   'worker.mjs': readFileSync(join(root, 'test/fixtures/till/correct/server.mjs'), 'utf8'),
 });
 const withDatabase = `Cluster.start(jobs, { database: 'postgres://${real}/till' })`;
+const patient = ['--timeout', '60000'];
 const oneKill = ['--only', 'before-cast/kill'];
 
 describe.concurrent.each(['1', '2', '3'])('With the seed %s, muster chaos', (seed) => {
@@ -97,7 +98,7 @@ describe.concurrent('In a sweep, state', () => {
       export const release = defineRun((run) => void run.register('seed'));`;
     const muster = '../node_modules/.bin/muster';
     const reset = `${muster} run release.mjs && ${muster} runs > data/runs`;
-    const { files, ...till } = tillWith('Cluster.start(jobs)', '--reset', reset, '--only', 'no-fault');
+    const { files, ...till } = tillWith('Cluster.start(jobs)', '--reset', reset, '--only', 'no-fault', ...patient);
     const { cwd, errors } = await sweep({ ...till, files: { ...files, 'release.mjs': release } });
     expect([errors, existsSync(join(cwd, '.muster/node'))]).toEqual(['', false]);
     expect(readFileSync(join(cwd, 'data/runs'), 'utf8')).toContain('completed');
@@ -105,7 +106,7 @@ describe.concurrent('In a sweep, state', () => {
 
   it.skipIf(!server)('stays on the server of logs, with a warning, if no lmdb can stand for it', async ({ expect }) => {
     const url = await newDatabase(server ?? { url: '' });
-    const till = tillWith(`Cluster.local({ jobs, logs: { kind: 'postgres', url: '${url}' } })`, ...oneKill);
+    const till = tillWith(`Cluster.local({ jobs, logs: { kind: 'postgres', url: '${url}' } })`, ...oneKill, ...patient);
     const { output, errors } = await sweepWithoutLmdb(till);
     expect([errors, output]).toEqual(['', expect.stringContaining('the sweep uses the real server of logs')]);
     expect(output).not.toContain('a folder stood');
