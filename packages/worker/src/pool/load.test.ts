@@ -307,6 +307,22 @@ describe('A job that waits in a pool', () => {
     expect(longest).toBeLessThan(1_200);
   });
 
+  it('is reported every 100 ms behind jobs that are well known', async () => {
+    const machine = await MachineBench.open();
+    machine.load(32, { computes: 20 });
+    await machine.pass(2_000);
+    const work = { computes: 20 };
+    const since = machine.clock.now();
+    machine.run(work);
+    let longest = 0;
+    await machine.pass(1_000, () => {
+      longest = Math.max(longest, machine.clock.now() - (machine.reported.get(work) ?? since));
+      return machine.begun.includes(work);
+    });
+    expect(machine.reported.has(work)).toBe(true);
+    expect(longest).toBeLessThanOrEqual(105);
+  });
+
   it.each([
     ['an executor', { limits: { executors: 2, shared: 2 } }, { computes: 1_000 }],
     ['memory', { container: { limit: 200 * mebi, executor: 45 * mebi } }, { waits: 60_000 }],

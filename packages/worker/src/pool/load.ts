@@ -244,13 +244,21 @@ export class Load {
       this.processors = neighbours?.claim(this.#use().processors, now) ?? this.processors;
       this.#lookIn(Math.max(lookMs.min, Math.min(pauseMs.pressed, ...runs.map(({ lookAt }) => lookAt - now))), now);
     } else if (runs.some(({ isBrief }) => isBrief)) this.#lookIn(pauseMs.calm, now);
-    const [oldest] = waiters.all;
-    if (oldest !== undefined && now - Math.max(this.#reportedAt, oldest.since) >= reportMs) {
-      this.#reportedAt = now;
-      this.#options.report();
-    }
+    this.#reportIfDue(now);
     // Memory may have become free too.
     if (aged.length > 0 || this.processors - this.#use().processors > room || this.isUnserved) changed();
+  }
+
+  /** Jobs that have only just begun to wait need no report. */
+  #reportIfDue(now: number): void {
+    const { waiters, report } = this.#options;
+    const [oldest] = waiters.all;
+    if (oldest === undefined) return;
+    const leftMs = Math.max(this.#reportedAt, oldest.since) + reportMs - now;
+    this.#lookIn(leftMs > 0 ? Math.max(lookMs.min, leftMs) : reportMs, now);
+    if (leftMs > 0) return;
+    this.#reportedAt = now;
+    report();
   }
 
   #lookAt(run: Run, runs: readonly Run[], now: number): void {
