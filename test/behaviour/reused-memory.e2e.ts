@@ -3,7 +3,9 @@ import { testFolder } from '@muster/rigs/cleanup';
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { Cluster } from 'muster';
 import { expect, it } from 'vitest';
+import { jobsFile } from '../harness/executor-rig.ts';
 
 /** Runs a fixture in the build that overwrites memory, which executors inherit. Returns what it has printed. */
 async function withSpoiling<Said>(fixture: string, ...args: string[]): Promise<Said> {
@@ -34,3 +36,10 @@ it.each(['over a link that is cut', 'within one process'])(
     expect(reused).toBeGreaterThan(fresh);
   },
 );
+
+it('Large arguments last through all steps of a request for groups', async () => {
+  const shards = [0, 1].map((id) => ({ id, nodes: ['n1'] }));
+  await using cluster = await Cluster.start(jobsFile('groups.mjs'), { shards, temporary: true });
+  const args = { customers: 3_000, padding: new Uint8Array(70_000) };
+  expect(await cluster.groups('wide', args).toArray()).toHaveLength(args.customers);
+});

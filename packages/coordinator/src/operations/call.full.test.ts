@@ -37,10 +37,13 @@ const events: Record<string, Event> = {
 /** Milliseconds after the call. Undefined: before its cast has left. */
 const moments = [undefined, 1, 100];
 
-const jobs = ['who', 'slow', 'hang', 'throws', 'dies', 'telling', 'count'];
+const calls: (readonly [job: string, args: unknown])[] = [
+  ...['who', 'slow', 'hang', 'throws', 'dies', 'telling', 'count'].map((job) => [job, 500] as const),
+  ...['who', 'hang', 'dies'].map((job) => [job, new Uint8Array(200_000)] as const),
+];
 
 /** Everything that a caller and an operator see of one call. */
-async function course(job: string, event: Event, moment: number | undefined, options: object) {
+async function course(job: string, args: unknown, event: Event, moment: number | undefined, options: object) {
   const shards = [{ id: 0, nodes: ['w1', 'w2'] }];
   const { world, cluster } = await up(['w1', 'w2'], { shards, world: { latency: 2 } });
   const scene: Scene = { world, cluster, stop: new AbortController(), heard: [], first: { run: () => undefined } };
@@ -50,7 +53,7 @@ async function course(job: string, event: Event, moment: number | undefined, opt
   const began = world.clock.now();
   const common = { shard: 0, timeout: 5_000, signal: stop.signal, onProgress: hear, onLog: hear };
   const outcome = cluster
-    .call(job, 500, { ...common, ...options })
+    .call(job, args, { ...common, ...options })
     .catch(({ code, message, node, ref, cause }) => ({ code, message, node, ref, cause: String(cause) }))
     .then((result) => ({
       result,
@@ -75,12 +78,12 @@ async function course(job: string, event: Event, moment: number | undefined, opt
 describe('A plain call takes the same course as a whole request', () => {
   it.each(Object.entries(events))('if %s', { timeout: 60_000 }, async (name, event) => {
     const first = Object.keys(events).indexOf(name);
-    for (const [at, job] of jobs.entries()) {
+    for (const [at, [job, args]] of calls.entries()) {
       // The jobs take turns with the moments. The long run tries each job at each moment.
       const inTurn = moments.map((_, n) => moments[(first + at + n) % moments.length]);
       for (const moment of inTurn.slice(0, rounds(1))) {
-        const expected = await course(job, event, moment, whole);
-        expect(await course(job, event, moment, {}), `${job} at ${moment}`).toEqual(expected);
+        const expected = await course(job, args, event, moment, whole);
+        expect(await course(job, args, event, moment, {}), `${job} at ${moment}`).toEqual(expected);
       }
     }
   });

@@ -94,7 +94,8 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     this.spans = spec.parent?.context && new RequestSpans(spec.job, spec.single, spec.parent.context, clock);
     this.#incarnation = incarnation;
     this.#admitted = takeover?.call ?? this;
-    this.#ownsArgs = spec.isChild !== true;
+    // Requests that only continue the time of another one share its arguments.
+    this.#ownsArgs = (takeover === undefined || takeover.call !== undefined) && spec.isChild !== true;
     this.#skip = spec.skip ?? 0;
     this.#record = spec.explain && recordOf(incarnation, spec);
     const now = clock.now();

@@ -271,6 +271,7 @@ function sample(type: Message['type']): Message {
     labels: [],
     places: [],
     writers: [],
+    defaults: 'start',
     left: type === 'fenced' ? [] : 1,
     ok: true,
     trace: undefined,
