@@ -1,3 +1,4 @@
+import { messageOf } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { changedMeanwhile, copiesFail } from '../imprint/imprint.ts';
 import type { Demand } from './demand.ts';
@@ -307,7 +308,10 @@ export class Starts<E extends PooledExecutor> {
         .then(() => (missing = `the jobs module ${jobs} was not loaded (does it await something that never happens?)`));
     } catch (error) {
       slots.delete(slot);
-      this.#failed(this.unavailable('An executor cannot be started.', error), slot);
+      this.#failed(
+        this.unavailable(`An executor cannot be started. The system says: ${messageOf(error)}`, error),
+        slot,
+      );
     }
   }
 }
