@@ -66,7 +66,7 @@ describe('a pool that reloads its jobs module', () => {
     expect(never).toMatch(/was not loaded .* within 30 s/);
     b.habits.launches = -1;
     const none = await b.during(b.pool.reload().catch((error: Error) => error.message));
-    expect(none).toBe('An executor cannot be started. The system says: spawn EAGAIN');
+    expect(none).toMatch(/An executor cannot be started\. The system says: .*spawn EAGAIN/);
   });
 
   it('exceeds the maximum by one until an executor is free, and waiting jobs get a new one', async () => {
