@@ -1,7 +1,8 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, promises, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { FileCopies } from './file-copies.ts';
 
 const texts = ['first', '', 'x'.repeat(1_000_000), 'lüst'];
@@ -33,6 +34,19 @@ it('Copies stay in memory if their file cannot be written', async () => {
   const { dir, copies, read } = copied();
   await copies.moveToDisk(join(dir, 'missing', 'copies'));
   expect(read()).toEqual(texts);
+});
+
+it('Copies stay in memory if their disk has little room', async () => {
+  const { dir, copies, memory } = copied();
+  const small = Object.assign(await promises.statfs(dir), { bavail: 2_500, bsize: 4_096 });
+  vi.spyOn(promises, 'statfs').mockResolvedValue(small);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  });
+  await copies.moveToDisk(join(dir, 'copies'));
+  expect(memory.byteLength).toBeGreaterThan(0);
 });
 
 it('A file that is shorter than expected is refused', () => {

@@ -1,6 +1,10 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { open, unlink } from 'node:fs/promises';
+import { open, statfs, unlink } from 'node:fs/promises';
+import { dirname } from 'node:path';
+
+/** A disk with less room needs it for others, such as the files that are written from these copies. */
+const minFreeBytes = 256 * 2 ** 20;
 
 export interface Original {
   readonly path: string;
@@ -37,10 +41,12 @@ export class FileCopies {
     return fill(new Uint8Array(original.size), this.#file.fd, start);
   }
 
-  /** The file has this path only while it is empty. If it cannot be written, the copies stay in memory. */
+  /** The file has this path only while it is empty. If it cannot be written, or room is scarce, the copies stay in memory. */
   async moveToDisk(path: string): Promise<void> {
     let file: FileHandle | undefined;
     try {
+      const { bavail, bsize } = await statfs(dirname(path));
+      if (bavail * bsize < minFreeBytes) return;
       file = await open(path, 'wx+', 0o600);
       await unlink(path);
       await file.writeFile(new Uint8Array(this.#memory));
