@@ -37,8 +37,9 @@ const events: Record<string, Event> = {
 /** Milliseconds after the call. Undefined: before its cast has left. */
 const moments = [undefined, 1, 100];
 
+const jobs = ['who', 'slow', 'hang', 'throws', 'dies', 'telling', 'count'];
 const calls: (readonly [job: string, args: unknown])[] = [
-  ...['who', 'slow', 'hang', 'throws', 'dies', 'telling', 'count'].map((job) => [job, 500] as const),
+  ...jobs.map((job) => [job, 500] as const),
   ...['who', 'hang', 'dies'].map((job) => [job, new Uint8Array(200_000)] as const),
 ];
 
@@ -92,7 +93,7 @@ describe('A plain call takes the same course as a whole request', () => {
 describe('Plain calls', () => {
   it('end with their value, their error or their timeout', async () => {
     const ends = [];
-    for (const job of jobs) ends.push((await course(job, () => undefined, undefined, {})).result);
+    for (const job of jobs) ends.push((await course(job, 500, () => undefined, undefined, {})).result);
     const errors = ['deadline', 'job_failed', 'executor_lost'].map((code) => ({ code }));
     expect(ends).toMatchObject(['w2', 'w2', ...errors, 'told', { code: 'bad_options' }]);
   });

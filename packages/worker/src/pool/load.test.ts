@@ -70,6 +70,13 @@ describe('A pool with two processors', () => {
     expect(waiting.processes.size).toBeGreaterThanOrEqual(16);
   });
 
+  it('starts no third process while its only one is between two jobs', async () => {
+    const machine = await MachineBench.open({ spares: 1 });
+    machine.load(32, { computes: 1 });
+    await machine.pass(1_000);
+    expect(machine.peak.processes).toBe(2);
+  });
+
   it('gives each job that computes a process if it may oversubscribe them', async () => {
     const machine = await MachineBench.open({ oversubscribes: true });
     machine.load(10, { computes: 30 });
