@@ -153,7 +153,8 @@ export class CopyActors extends Actors {
     const { entry, task } = job;
     const { hosting, router } = this.#shared ?? {};
     const isShared = entry.actor && routedOrders.has(entry.actor.order) && hosting?.shares(entry.actor.rules);
-    if (isShared && !this.#isClosing && router?.isNeeded) return router.enter(job, told);
+    if (isShared && !this.#isClosing && router !== undefined)
+      return router.isNeeded ? router.enter(job, told) : router.enterAlone(job, told);
     const ms = entry.actor?.order === undefined && !this.#isClosing ? entry.actor?.rules.claimMs : undefined;
     if (ms === undefined || readAddress(task.shard, entry.name).key !== queueKey) return super.enter(job, told);
     const claim = this.#claimOf(queueOf(job), ms);

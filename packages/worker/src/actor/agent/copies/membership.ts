@@ -34,6 +34,8 @@ const courtesy = 0.85;
 /** Keeps this node on the roll, and strikes off those that have stopped renewing. */
 export class Membership {
   roll: Roll = new Roll();
+  /** Of the newest entry in `roll`. */
+  position = 0;
   /** Grows each time that this node was struck off. */
   term = 0;
   /** Whether it has ever been on the roll. */
@@ -170,6 +172,7 @@ export class Membership {
   #saw(entry: RollEntry, position: number): void {
     const { self, changed, clock } = this.#options;
     this.#sawAt = clock.now();
+    this.position = position;
     const wasListed = this.#own !== undefined;
     const hasMoved = this.roll.apply(entry, position);
     if (!wasListed && this.#own !== undefined) this.#joinedAt = position;

@@ -30,6 +30,8 @@ interface Trip extends Placed {
   readonly told: MessageListener;
   readonly name: string;
   readonly joins: boolean;
+  /** Of a visit: how far its sender had read the roll. Copies of 0.5 do not say. */
+  readonly seen?: number | undefined;
   /** How often it may still be repeated although it is in doubt. */
   repeats: number;
   /** The address of the node that has it. */
@@ -81,7 +83,21 @@ export class Router {
   }
 
   /** @throws ClusterError `bad_options` for a cast without an actor */
-  enter(job: JobView, told: MessageListener): void {
+  enter(job: JobView, told: MessageListener, seen?: number): void {
+    const trip = this.#tripOf(job, told, seen);
+    this.#line(trip);
+    this.#route(trip.name);
+    if (!this.#options.hosting.membership.hasJoined && !this.#isJoining) this.#join();
+  }
+
+  /** For a message that does not need the router. It still keeps its place if a new copy takes the actor before its turn. */
+  enterAlone(job: JobView, told: MessageListener): void {
+    const { enter, hosting } = this.#options;
+    const tripOf = (): Trip | undefined => (hosting.membership.isAlone ? undefined : this.#tripOf(job, told));
+    enter(job, this.#following(told, tripOf));
+  }
+
+  #tripOf(job: JobView, told: MessageListener, seen?: number): Trip {
     const { kind = '', order, concurrent, rules } = job.entry.actor ?? {};
     const {
       key,
@@ -94,9 +110,7 @@ export class Router {
       this.#options.deadlocks.add(job, from, `${kind}/${key}`);
     // Messages to a run may arrive twice. Nobody else would repeat those to the list of runs, or keep their order.
     const repeats = isKeyed || (rules?.isOwn === true && concurrent === false) ? 3 : 0;
-    this.#line({ job, told, kind, key, pin, joins, name: `${kind}/${key}`, repeats });
-    this.#route(`${kind}/${key}`);
-    if (!this.#options.hosting.membership.hasJoined && !this.#isJoining) this.#join();
+    return { job, told, kind, key, pin, joins, name: `${kind}/${key}`, repeats, seen };
   }
 
   /** False: a message may go straight into its actor, since there is no other copy, no earlier message waits, and no pin is to be noted. */
@@ -130,7 +144,7 @@ export class Router {
   }
 
   heard(from: string, { id, say, args }: Word): void {
-    if (say === 'message') return this.#visit(from, id, args[0] as Task);
+    if (say === 'message') return this.#visit(from, id, args[0] as Task, args[1] as number | undefined);
     if (say === 'bye') return this.#left(from);
     const visit = visitWords.has(say) ? this.#guests.get(from)?.visits.get(id) : undefined;
     if (visit !== undefined) return (visit[say as 'abort'] as (...args: unknown[]) => void)(...args);
@@ -278,7 +292,10 @@ export class Router {
       else {
         earlierAt = to;
         trip.at = to;
-        trip.receipt = this.#send(to, trip.job.task.id, 'message', [trip.job.task]);
+        trip.receipt = this.#send(to, trip.job.task.id, 'message', [
+          trip.job.task,
+          this.#options.hosting.membership.position,
+        ]);
       }
     }
   }
@@ -287,7 +304,10 @@ export class Router {
   #placeOf(trip: Trip): Place {
     const { hosting, clock } = this.#options;
     const place = hosting.placeOf(trip, trip.joins);
-    return place !== 'here' && 'at' in place && clock.now() < this.#restsUntil ? { waitsFor: 'database' } : place;
+    if (place === 'here' || !('at' in place)) return place;
+    // With an older roll than its sender's, this node would send a visit back, and then take later ones.
+    const isBehind = (trip.seen ?? 0) > hosting.membership.position;
+    return isBehind || clock.now() < this.#restsUntil ? { waitsFor: 'database' } : place;
   }
 
   #wait(trip: Trip, place: Place): void {
@@ -306,25 +326,32 @@ export class Router {
 
   #enterHere(trip: Trip): void {
     const { job, told } = trip;
-    const { hosting, enter, leave } = this.#options;
+    const { hosting, enter } = this.#options;
     this.#end(trip);
     if (trip.pin !== undefined && job.entry.actor?.order === undefined) hosting.pin(trip.name);
+    const listener = this.#following(told, () => (job instanceof Visit ? undefined : trip));
+    try {
+      enter(job, listener);
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      listener.refuse(error);
+    }
+  }
+
+  /** Puts a message back in line if its actor leaves. Without a trip, its caller hears of that. */
+  #following(told: MessageListener, tripOf: () => Trip | undefined): MessageListener {
+    let isOver = false;
     const refuse = (error: ClusterError): void => {
-      if (job instanceof Visit || trip.joins || error.detail !== 'moved' || error.code !== 'maintenance')
-        return told.refuse(error);
+      if (isOver) return;
+      const trip = error.code === 'maintenance' && error.detail === 'moved' ? tripOf() : undefined;
+      if (trip === undefined || trip.joins) return told.refuse(error);
       // The actor is in the middle of a step, and would report the message as cancelled.
       isOver = true;
       this.#line(trip);
       this.#hold(trip.name);
-      void Promise.resolve().then(() => leave(job));
+      void Promise.resolve().then(() => this.#options.leave(trip.job));
     };
-    let isOver = false;
-    try {
-      enter(job, { turn: told.turn, refuse: (error) => isOver || refuse(error) });
-    } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      refuse(error);
-    }
+    return { turn: told.turn, refuse };
   }
 
   #refused(trip: Trip, refusal: Refused): void {
@@ -367,7 +394,7 @@ export class Router {
     return { code: 'unknown_job', text, detail: 'copy' };
   }
 
-  #visit(from: string, id: number, task: Task): void {
+  #visit(from: string, id: number, task: Task, seen: number | undefined): void {
     const { entryOf, nextTask, clock, leave, hosting } = this.#options;
     if (this.#isClosed) return;
     const entry = entryOf(task.job);
@@ -388,6 +415,6 @@ export class Router {
     };
     const visit: Visit = new Visit({ ...guest, entry, task: { ...task, id: nextTask() }, clock, tell, over });
     guest.visits.set(id, visit);
-    this.enter(visit, visit);
+    this.enter(visit, visit, seen);
   }
 }
