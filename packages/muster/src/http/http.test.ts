@@ -72,6 +72,17 @@ describe('fromRequest', () => {
     expect(signals[0]?.reason).toMatchObject({ code: 'cancelled', message: 'The HTTP client has gone.' });
   });
 
+  it('is aborted for an event of SvelteKit, although that never aborts a request whose body was read', async () => {
+    const request = new Request('http://localhost/');
+    const signals: AbortSignal[] = [];
+    const client = ask(await serve((req) => void signals.push(fromRequest({ request, platform: { req } }))));
+    await expect.poll(() => signals).toHaveLength(1);
+    client.destroy();
+    await expect.poll(() => signals[0]?.aborted).toBe(true);
+    // Its development server has no platform.
+    expect(fromRequest({ request, platform: undefined })).toBe(request.signal);
+  });
+
   it('leaves requests alone that were answered, on a connection that more come over', async () => {
     const requests: { signal: AbortSignal; res: ServerResponse }[] = [];
     const client = ask(await serve((req, res) => void requests.push({ signal: fromRequest(req), res })), 3);

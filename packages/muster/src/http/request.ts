@@ -11,11 +11,12 @@ interface WebRequest {
 
 type NodeRequest = IncomingMessage | Http2ServerRequest;
 
-/** A request of node:http, node:http2, Express, Fastify, Hono, Koa or the fetch standard, or the context of Hono or Koa. */
+/** A request of node:http, node:http2, Express, Fastify, Hono, Koa or the fetch standard, the context of Hono or Koa, or the event of SvelteKit. */
 export type HttpRequest =
   | NodeRequest
   | WebRequest
   | { readonly raw: NodeRequest | WebRequest }
+  | { readonly request: WebRequest; readonly platform?: unknown }
   | { readonly req: NodeRequest | { readonly raw: WebRequest } };
 
 /** The signal of each request, so that repeated calls return the same one. */
@@ -38,7 +39,7 @@ export function fromRequest(request: HttpRequest): AbortSignal {
   const raw = rawOf(request);
   if (raw === undefined)
     throw badOptions(
-      "fromRequest takes a request: node:http's, Express's or Fastify's, a Request of the fetch standard, or the context of Hono or Koa.",
+      "fromRequest takes a request: node:http's, Express's or Fastify's, a Request of the fetch standard, the context of Hono or Koa, or the event of SvelteKit.",
     );
   if (!('socket' in raw)) return raw.signal;
   const known = signals.get(raw);
@@ -53,10 +54,12 @@ export function fromRequest(request: HttpRequest): AbortSignal {
 /** The wrappers of Fastify and Koa have a `socket` too, but Node reports the end of a response only for its own request. */
 function rawOf(request: unknown): NodeRequest | WebRequest | undefined {
   if (!isObject(request)) return undefined;
-  const shape = request as Partial<Record<'socket' | 'signal' | 'raw' | 'req', unknown>>;
+  const shape = request as Partial<Record<'socket' | 'signal' | 'raw' | 'req' | 'platform' | 'request', unknown>>;
   const inner = 'httpVersion' in request ? undefined : (rawOf(shape.raw) ?? rawOf(shape.req));
   if (inner !== undefined) return inner;
-  return 'socket' in request || isObject(shape.signal) ? (request as NodeRequest | WebRequest) : undefined;
+  if ('socket' in request || isObject(shape.signal)) return request as NodeRequest | WebRequest;
+  // SvelteKit no longer aborts its own request once the body has been read. Its adapter for Node has the real one.
+  return rawOf(shape.platform) ?? rawOf(shape.request);
 }
 
 /** One of HTTP/2 has its connection to itself; none is left where it is over. */
