@@ -7,15 +7,19 @@ import type { Logger } from './log.ts';
 
 /** The options that mean the same for `Cluster.start` and `Cluster.local`. */
 export interface SharedOptions extends ReuseOptions {
-  /** Which of these nodes have a replica of which shard. */
+  /** The shards, and the nodes that have their replicas. The node of `Cluster.start` is `n1`. */
   readonly shards?: ShardMap | readonly Shard[];
-  /** Milliseconds for each request that has no `timeout` of its own, as in `connect`. Default: none. */
+  /** Milliseconds for each request that has no `timeout` of its own. Default: none. */
   readonly timeout?: number;
-  /** How many jobs of a lane each node runs and queues, and their limits. */
+  /**
+   * How many jobs of a lane a node runs (`concurrency`, default 64) and lets wait (`queue`), and their `limits`.
+   * @example
+   * lanes: { images: { concurrency: 4, limits: { memory: 512 * 2 ** 20 } } }
+   */
   readonly lanes?: Readonly<Record<string, LaneOptions>>;
   /** Names of the environment variables that jobs see. Default: all variables of this process. */
   readonly env?: readonly string[];
-  /** Bytes for stored objects on each node. Default 1 GiB. */
+  /** Bytes that a node has for results by key and other stored objects. Default 1 GiB. */
   readonly objectBudget?: number;
   /**
    * False: this copy of the service runs no queued jobs and hosts no actors, as for a web process beside workers. It still adds jobs, calls
@@ -29,13 +33,13 @@ export interface SharedOptions extends ReuseOptions {
    */
   readonly plainActors?: 'shared' | 'separate' | undefined;
   /**
-   * Gets the warnings and errors of the nodes, and `ctx.log` at the level `info`. It has pino's interface. Default: warnings and errors go to
+   * Gets Muster's warnings and errors, and `ctx.log` at the level `info`. It has pino's interface. Default: warnings and errors go to
    * standard error.
    * @example
    * logger: app.log
    */
   readonly logger?: Logger;
-  /** Changes to the constants of the protocol, for nodes and service alike. */
+  /** Changes to the constants of the protocol, such as `{ lease: 2_000 }`. */
   readonly constants?: Partial<Constants>;
 }
 

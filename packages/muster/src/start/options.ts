@@ -6,7 +6,7 @@ import { sharedRules } from '../managed/options.ts';
 /** Options of `Cluster.start`. */
 export interface StartOptions extends SharedOptions {
   /**
-   * The PostgreSQL in which queues, actors and runs keep their state, so that the service can have several copies. The key of page tokens
+   * The PostgreSQL in which queues, actors and workflows keep their state, so that the service can have several copies. The key of page tokens
    * is there too. It needs the package `pg`.
    * Different services in one database each need their own `schema`. Default: none, and state is in `dataDir`.
    * @example
@@ -15,6 +15,7 @@ export interface StartOptions extends SharedOptions {
   readonly database?:
     | string
     | {
+        /** Such as `postgres://user@host/database`. */
         readonly url: string;
         /** Default `muster`. */
         readonly schema?: string;
@@ -30,7 +31,7 @@ export interface StartOptions extends SharedOptions {
   readonly dataDir?: string | URL | undefined;
   /** For tests: state begins empty and ends with the cluster, whatever `database` and `dataDir` say. Default: false. */
   readonly temporary?: boolean | undefined;
-  /** An error of a job keeps its HTTP status, as in `connect`. Default: true. */
+  /** An error of a job keeps its HTTP `status`, so that your web framework answers with it. Default: true. */
   readonly httpErrors?: boolean;
   /** The working directory of jobs. Default: that of this process. */
   readonly directory?: string | URL;

@@ -14,10 +14,10 @@ import type { Started } from './started.ts';
  * spinning job harms nothing else. They end with `close()`, with an `await using` scope, or with your process, however that ends. The module
  * may be TypeScript; if there is no `jobs.js`, `jobs.ts` is taken.
  *
- * A job gets `ctx` as its second argument. If its second parameter cannot be that, a call of it does not compile.
+ * A job gets `ctx` as its second argument. TypeScript refuses calls of a job that expects something else there.
  *
  * Jobs get the directory, environment, preloads and standard output of this process. A call whose process crashes fails with `executor_lost`.
- * It runs once more if its job is `idempotent`, or as often as `retry: { executor_lost }` says. The state of queues, actors and runs
+ * It runs once more if its job is `idempotent`, or as often as `retry: { executor_lost }` says. The state of queues, actors and workflows
  * lasts: see `dataDir` and `database`.
  * @example
  * const cluster = await Cluster.start<typeof jobs>(new URL('jobs.js', import.meta.url));
