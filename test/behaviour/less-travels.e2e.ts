@@ -153,7 +153,7 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
     },
   );
 
-  it('joins 44 small tables in any order', { timeout: 600_000 }, async () => {
+  it('joins 44 small tables in any order, wherever they meet', { timeout: 600_000 }, async () => {
     const all = [...Array(44).keys()];
     const dice = new Dice(1);
     const shuffled = <Item>(items: Item[]): Item[] =>
@@ -167,12 +167,24 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
     const table = (at: number, shard: number): string =>
       `CREATE TABLE t${at} AS FROM (VALUES ${rows[at]?.join()}) AS t(a${at}, b${at}) WHERE ${at % 2 === 1} OR [${shardOf.join()}][a${at}] = ${shard}`;
     await shop.write((shard) => all.map((at) => table(at, shard)).join(';'));
+    const ways = [
+      onShards,
+      { without: ['all'] },
+      { without: ['small'], alwaysExchanges: true },
+      { ...onShards, small: all.slice(1).map((at) => `t${at}`) },
+    ];
     for (let round = 0; round < 6; round += 1) {
       const links = shuffled(all).flatMap((at, place, order) => (place > 0 ? `a${at} = b${order[place - 1]}` : []));
       const from = shuffled(all).map((at) => `t${at}`);
       const text = `SELECT count(*) AS n FROM ${from.join()} WHERE a2 = 4 AND ${shuffled(links).join(' AND ')}`;
-      expect(await shop.rows(text, { tables: 'chain', ...onShards })).toEqual([{ n: 1n }]);
+      for (const way of round === 1 ? ways : [onShards])
+        expect(await shop.rows(text, { tables: 'chain', ...way })).toEqual([{ n: 1n }]);
     }
+  });
+
+  it('sends no column whose name occurs only after that of another table', async () => {
+    const { plan } = await planOf(shop, 'SELECT sum(a.d), max(B.s) FROM a JOIN b ON a.n = b.k', { without: ['small'] });
+    expect(plan.queries.map(({ sql }) => sql)).toEqual(['SELECT n, d FROM a AS a', 'SELECT k, s FROM b AS b']);
   });
 
   it('plans entries of WITH that each read the one before twice', async () => {

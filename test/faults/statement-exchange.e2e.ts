@@ -98,9 +98,10 @@ describe('An exchange among three nodes', () => {
       enums: alike("ENUM('b', 'a', 'c')", 'VARCHAR', "'a', 'b', 'c'"),
       zeros: alike('DOUBLE', 'DOUBLE', "'0.0', '-0.0', 'nan', '-nan', NULL"),
       intervals: alike('INTERVAL', 'INTERVAL', "'1 month', '30 days', '720 hours', '1 day', '24 hours'"),
+      cases: ["['a', 'A', 'b'][i % 3 + 1] COLLATE nocase", "['A', 'B'][i % 2 + 1]"],
+      labels: ["['A', 'B'][i % 2 + 1]::ENUM('B', 'A')", "['a', 'A', 'b'][i % 3 + 1] COLLATE nocase"],
     };
     const others = {
-      cases: ["['a', 'A', 'b'][i % 3 + 1] COLLATE nocase", "['A', 'B'][i % 2 + 1]"],
       zones: alike('DATE', 'TIMESTAMPTZ', "'2024-01-01', '2024-01-02', '1999-12-31'"),
       digits: ['i % 3', "'0' || i % 3"],
       variants: ['(i % 3)::VARIANT', '(i % 3)::DOUBLE::VARIANT'],
@@ -122,6 +123,45 @@ describe('An exchange among three nodes', () => {
 
     it.each(Object.keys(others))('answers too where a hash would tell them apart: %s', async (name) => {
       for (const text of textsFor(name)) await expectSame(shop, { text }, { ...always, ...onPair });
+    });
+  });
+
+  describe('with keys that have a collation', () => {
+    const collations = ['NOCASE', 'noaccent', 'nfc', 'nocase.noaccent', 'noaccent.nocase', 'de', 'tr.nocase'];
+    // Both spellings of é, letters whose other case has an accent or is longer, and a hyphen that languages ignore.
+    const letters = `['e', 'E', 'é', 'É', 'e\u0301', 'i', 'I', 'İ', 'ß', 'ẞ', '\u00ad', '']`;
+    const rowsOf = (salt: number): string => {
+      const [first, second] = [0, 1].map((at) => `${letters}[(hash(i, ${salt + at}) % 12)::INTEGER + 1]`);
+      const columns = collations.map((name) => `plain COLLATE ${name} AS "${name}"`);
+      return `SELECT i, ${first} || ${second} AS plain, ${columns.join()} FROM range(200) AS r(i)`;
+    };
+    const exchangesOf = async (text: string) => (await planOf(shop, text, { ...always, ...onPair })).exchanges;
+    beforeAll(() => fill(shop, { x: rowsOf(0), y: rowsOf(2) }), 120_000);
+
+    it.each(collations)('lets them meet: %s', async (name) => {
+      for (const text of [
+        `SELECT count(*), sum(x.i * y.i) FROM x JOIN y ON x.plain = y."${name}"`,
+        `SELECT median(i) FROM x GROUP BY "${name}"`,
+      ])
+        expect(await exchangesOf(text)).not.toEqual([]);
+    });
+
+    it.each([
+      'SELECT count(DISTINCT nocase) FROM x',
+      'SELECT i, rank() OVER (PARTITION BY noaccent ORDER BY i) FROM x',
+      'SELECT count(*) FROM x WHERE plain IN (SELECT nocase FROM y WHERE i < 9)',
+      'SELECT count(*) FROM x JOIN y USING (i) GROUP BY x.nocase || y.plain',
+      'SELECT lower(min(x.nocase)), lower(max(y.nocase)) FROM x JOIN y USING (i) WHERE length(x.nocase) = 2',
+    ])('keeps the collation of what the buckets send: %s', async (text) => {
+      expect(await exchangesOf(text)).not.toEqual([]);
+    });
+
+    it.each([
+      'SELECT count(*) FROM x JOIN y ON x.nocase = y.plain JOIN x AS z ON y.plain = z.noaccent',
+      'SELECT count(DISTINCT own) FROM (SELECT [x.nocase] AS own FROM x JOIN y USING (i))',
+      'SELECT lower(arg_max(y.nocase, y.nocase)) FROM x JOIN y USING (i) WHERE x.i < 50',
+    ])('answers too where two collations meet, or one lies inside a value: %s', async (text) => {
+      await expectSame(shop, { text }, { ...always, ...onPair });
     });
   });
 
@@ -170,6 +210,13 @@ describe('An exchange among three nodes', () => {
       await expect(
         shop.rows('SELECT median(n) FROM x GROUP BY tenant LIMIT 1', { ...onPair, maxBytes: 1e6 }),
       ).rejects.toThrow(/too many rows have the same value of "tenant"/);
+    });
+
+    it('explains a statement that it refuses', async () => {
+      const text = 'SELECT count(*), sum(xor(x.n, y.n)) FROM x JOIN y ON x.id + 1 = y.id + 1';
+      const rows = shop.ask({ text }, { ...bounded, explain: true });
+      await expect(rows.toArray()).rejects.toMatchObject({ detail: 'maxBytes' });
+      expect(String(rows.plan)).toMatch(/not exchanged: no join.*declined partial aggregates: it joins sharded/s);
     });
 
     it('sends the rows through the service if the nodes have no room for parts', async () => {

@@ -10,7 +10,7 @@ import { KeptChecks } from './duckdb-checks.ts';
 import { bindingOf } from './duckdb-parameters.ts';
 import { batchesOf, columnsOf } from './duckdb-values.ts';
 import { clone, type FileOptions, inFiles, publish, rightsOf, setRights, watchFile } from './files.ts';
-import { load } from './load-duckdb.ts';
+import { freesSoon, load } from './load-duckdb.ts';
 import { codeOf, sql, type Sql, subquery } from './statement.ts';
 
 type Settings = Readonly<Record<string, string>>;
@@ -29,7 +29,7 @@ interface Instance {
 }
 
 function instanceOf(path: string, settings: Settings = {}): Instance {
-  const all = { threads: '1', autoinstall_known_extensions: 'false', ...settings };
+  const all = { threads: '1', autoinstall_known_extensions: 'false', ...freesSoon, ...settings };
   return { opened: load().then((api) => api.DuckDBInstance.create(path, all)), users: 0 };
 }
 

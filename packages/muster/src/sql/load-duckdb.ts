@@ -3,6 +3,9 @@ import type * as Api from '@duckdb/node-api';
 import { importPeer } from '@muster/backends';
 import { badOptions } from '@muster/base';
 
+/** By default, DuckDB keeps up to 512 MiB that it has freed, and the next job of the process adds its own to that. */
+export const freesSoon = { allocator_bulk_deallocation_flush_threshold: '16MB' };
+
 /** No file with public types may export this, since they would then need the optional package. */
 export async function load(): Promise<typeof Api> {
   const api = required() ?? (await importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api')));

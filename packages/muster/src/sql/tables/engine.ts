@@ -4,7 +4,7 @@ import type * as Api from '@duckdb/node-api';
 import { badOptions, LruCache, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { parametersOf } from '../duckdb-parameters.ts';
-import { load } from '../load-duckdb.ts';
+import { freesSoon, load } from '../load-duckdb.ts';
 import type { Sql } from '../statement.ts';
 import { type FunctionRow, Functions, functionsQuery } from './functions.ts';
 import type { Bound, Typed } from './messages.ts';
@@ -14,6 +14,9 @@ export type Settings = Readonly<Record<string, string>>;
 
 /** How long an idle process keeps what statements have opened, in ms. */
 export const warmMs = 60_000;
+
+/** With its default for rows, DuckDB holds a whole part in memory while it divides that into buckets. */
+const frugal: Settings = { ...freesSoon, partitioned_write_flush_threshold: '8192' };
 
 /** They do not change within a process. */
 let functions: Functions | undefined;
@@ -32,7 +35,8 @@ export class Engine {
 
   /** `isSealed`: it can open only the temporary files of this process, and no setting can be changed. */
   static of(ctx: JobContext, settings: Settings, { isSealed }: { isSealed: boolean }): Promise<Engine> {
-    const open = (): Promise<Engine> => Engine.open(ctx, settings, isSealed ? { allowedPaths: [] } : {});
+    const open = (): Promise<Engine> =>
+      Engine.open(ctx, { ...frugal, ...settings }, isSealed ? { allowedPaths: [] } : {});
     return ctx.local(`muster/sql ${JSON.stringify([settings, isSealed])}`, open, { warmMs });
   }
 

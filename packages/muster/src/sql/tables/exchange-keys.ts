@@ -87,9 +87,7 @@ function originOf(found: Column | undefined, names: Names): Origin | undefined {
   if (query !== undefined) return originOf(names.resultsOf(query)?.[at]?.column, names);
   const table = names.tables.get(source.from.table_name ?? '');
   const column = table?.columns[at];
-  return table && column && !column.collation && !/VARIANT|UNION|GEOMETRY/.test(column.type)
-    ? { table: table.name, column }
-    : undefined;
+  return table && column && !/VARIANT|UNION|GEOMETRY/.test(column.type) ? { table: table.name, column } : undefined;
 }
 
 const ofTable = (table: string, list: readonly Origin[]): Keys =>
@@ -112,7 +110,8 @@ function joined(pair: readonly Origin[], all: readonly (readonly Origin[])[]): K
 /** Whether SQL compares them in the type of their UNION. Among three types, `a = b` and `b = c` may round differently. */
 function areComparable(origins: readonly Origin[]): boolean {
   const types = new Set(origins.map(({ column }) => column.type));
-  return types.size <= 2 && new Set(Array.from(types, familyOf)).size === 1;
+  const collations = new Set(origins.flatMap(({ column }) => column.collation ?? []));
+  return collations.size <= 1 && types.size <= 2 && new Set(Array.from(types, familyOf)).size === 1;
 }
 
 function familyOf(type: string): string {

@@ -10,7 +10,7 @@ import { bucketColumn, inputName } from './parts.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { cast, noRows, type Table } from './schema.ts';
 import { gathered } from './splits.ts';
-import { folded } from './tree.ts';
+import { folded, quoted } from './tree.ts';
 
 export interface Replanning {
   readonly session: Session;
@@ -33,6 +33,8 @@ export interface Key {
   readonly columns: readonly Typed[];
   /** Undefined: each column has its own. */
   readonly type: string | undefined;
+  /** Of any column that they meet. */
+  readonly collation: string | undefined;
   /** Equal for inputs that meet. */
   readonly domain: string;
   /** It serves only a join, in which a null has no partner. */
@@ -138,11 +140,12 @@ async function keysOf(
     const all = [...keys.values()].flat();
     const [common] =
       keys.size > 1 ? await session.describe(all.map((column) => noRows([column])).join(' UNION ALL ')) : [];
+    const collation = common && all.find((column) => column.collation)?.collation;
     for (const [view, columns] of keys) {
       const isGrouped = proposals.some(
         (other) => other.size === 1 && columns.every((column) => other.get(view)?.includes(column)),
       );
-      found.set(view, { columns, type: common?.type, domain: `exchange ${at}`, spreadsNulls: !isGrouped });
+      found.set(view, { columns, type: common?.type, collation, domain: `exchange ${at}`, spreadsNulls: !isGrouped });
     }
   }
   return inputs.map(({ view }) => found.get(view));
@@ -170,6 +173,7 @@ async function replan(
     shards,
     without,
     splitsJoins,
+    keepsCollations: true,
   }).rewritten(results);
   for (const { sql, fragment } of plan?.fetches ?? [])
     if (fragment.shards === undefined && (await proposalsIn(sql, inputs, session)).length > 0) return plan;
@@ -177,10 +181,27 @@ async function replan(
 }
 
 /** The query that gives each row of an input its bucket. DuckDB's tables use the plain hash, whose last bits must not all be alike. */
-export function splitOf({ sent }: Fetch, { columns, type, spreadsNulls }: Key, buckets: number): string {
-  const values = columns.map((column) => cast(gathered(sent.indexOf(column.name)), column));
-  const met = values.map((value) => (type === undefined ? value : cast(value, { type })));
+export function splitOf({ sent }: Fetch, { columns, type, collation, spreadsNulls }: Key, buckets: number): string {
+  const met = columns.map((column) => {
+    const value = cast(gathered(sent.indexOf(column.name)), { type: column.type });
+    return comparedAs(type === undefined ? value : cast(value, { type }), collation ?? column.collation);
+  });
   const hash = `hash(hash(${met.join(', ')}))`;
   const place = spreadsNulls ? `if(${met[0]} IS NULL, (row_number() OVER ())::UBIGINT, ${hash})` : hash;
   return `SELECT *, (${place} % ${buckets})::USMALLINT AS ${bucketColumn} FROM ${inputName(0)}`;
+}
+
+const foldings = new Map([
+  ['nocase', 'lower'],
+  ['noaccent', 'strip_accents'],
+]);
+
+/** What DuckDB compares in place of a text, since its hash ignores collations. It folds from the right, and then applies a language. */
+function comparedAs(text: string, collation = ''): string {
+  const names = [...new Set(folded(collation).split('.'))].filter((name) => !/^(binary|c|posix|)$/.test(name));
+  const others = names.filter((name) => !foldings.has(name));
+  return [
+    ...names.toReversed().flatMap((name) => foldings.get(name) ?? []),
+    ...others.map((name) => (name === 'nfc' ? 'nfc_normalize' : `collate_${name.replace('icu_', '')}`)),
+  ].reduce((value, name) => `${quoted(name)}(${value})`, text);
 }

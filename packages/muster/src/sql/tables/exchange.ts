@@ -12,9 +12,10 @@ import type { Engine } from './engine.ts';
 import { type Replanning, splitOf, type Step, stepsFor } from './exchange-plan.ts';
 import type { Gathered, Shards } from './gather.ts';
 import type { Exchanged, Explanation, Kept, LastRequest, Made, Part, Task } from './messages.ts';
-import { bytesOf, inputName, keep, rowsOf } from './parts.ts';
+import { bytesOf, entryOf, inputName, keep } from './parts.ts';
 import { spreadOver } from './placement.ts';
 import type { Plan } from './plan.ts';
+import { largeBytes, manyTables } from './small-tables.ts';
 import { isSelect, quoted } from './tree.ts';
 
 /** Fewer bytes are not worth two more rounds of jobs. */
@@ -204,10 +205,11 @@ class Exchange {
     shares: ReadonlyMap<string, number[][]>,
   ): Promise<Gathered[]> {
     const tasks = inputs.map((parts) => {
-      const tables = views.map(
-        (view, at) =>
-          `${quoted(view.view)} AS NOT MATERIALIZED (${rowsOf(view, parts[at]?.length ? inputName(at) : undefined)})`,
-      );
+      const tables = views.map((view, at) => {
+        const own = parts[at] ?? [];
+        const isReadFirst = views.length >= manyTables && bytesOf(own) < largeBytes;
+        return entryOf(view, own.length > 0 ? inputName(at) : undefined, isReadFirst);
+      });
       const keys = parts.map((some) => some.map(({ key }) => key));
       return plan.fetches.map(({ fragment: { text, values } }): Task => ({
         inputs: keys,

@@ -18,11 +18,13 @@ import { check } from './guard.ts';
 import { runInPlace } from './in-place.ts';
 import {
   type Description,
+  type Explanation,
+  failed,
   type Fragment,
   type LastRequest,
   overBudget,
   PartsLost,
-  type Rows,
+  type Reply,
   Stale,
   type Typed,
 } from './messages.ts';
@@ -30,11 +32,15 @@ import { bytesOf, readParts, rowsOf } from './parts.ts';
 import { isTrusted, type Plan, Planner, tentative } from './plan.ts';
 import { batchesOf } from './results.ts';
 import { digestOf } from './schema.ts';
-import { joinedBytes, largeBytes, planWithSmall, smallAmong, withSent } from './small-tables.ts';
+import { joinedBytes, largeBytes, manyTables, planWithSmall, smallAmong, withSent } from './small-tables.ts';
 import { maxSentBytes } from './storage.ts';
-import { quoted } from './tree.ts';
+import { isTable, nodesIn, quoted } from './tree.ts';
 
-type Planned = Plan & { readonly columns: readonly Typed[]; readonly mayExchange: boolean };
+interface Planned extends Plan {
+  readonly columns: readonly Typed[];
+  readonly mayExchange: boolean;
+  readonly hasManyTables: boolean;
+}
 
 // What this process has found out. Each shard checks that its description still holds before it runs a fragment.
 const descriptions = new LruCache<string, readonly Description[]>(2 ** 22, 2 ** 22);
@@ -46,13 +52,13 @@ export async function* lastStage(
   declaration: Declaration,
   request: LastRequest,
   ctx: JobContext,
-): AsyncGenerator<Rows, void> {
+): AsyncGenerator<Reply, void> {
   const asked = { declaration, request, parsed: await parse(declaration, numbered(request), ctx), ctx };
   const reason = yield* runInPlace(asked);
   if (reason !== undefined) yield* runOnShards(asked, reason);
 }
 
-async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, void> {
+async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply, void> {
   const { declaration, parsed, ctx } = asked;
   let { request } = asked;
   const shards = new Shards(declaration, request, ctx);
@@ -72,6 +78,18 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, 
     if (!isTrusted(session)) warnOfVersion(session, ctx);
     let plan: Planned | undefined;
     let ready: Ready;
+    const explain = ({ plan: { last }, queries, exchanges }: Stage, notExchanged?: string): Explanation | undefined =>
+      request.explain
+        ? {
+            way: 'shards',
+            reason,
+            queries,
+            exchanges,
+            notExchanged,
+            declined: [...failures, ...(plan?.declined ?? [])],
+            last: { node: ctx.node, sql: last.text },
+          }
+        : undefined;
     try {
       const small = request.small ?? smallAmong(parsed.tables, described, declaration, shards.maxBytes);
       const situation = { ...asked, request, small, described, engine, session, isPlain: fault !== undefined };
@@ -88,59 +106,48 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Rows, 
       }
       const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
       const isFault = error instanceof ClusterError && error.detail === 'sql' && plan?.isPlain === false;
-      if (tries >= maxTries + shards.losses + failures.length || !(mayBeOutdated || isFault))
-        throw error instanceof ClusterError && error.code === 'limit'
-          ? (fault ?? error)
-          : withAdvice(error, parsed.tables, described);
+      if (tries >= maxTries + shards.losses + failures.length || !(mayBeOutdated || isFault)) {
+        if (!(error instanceof ClusterError && error.code === 'limit'))
+          throw withAdvice(error, parsed.tables, described);
+        if (plan === undefined || error.detail !== 'maxBytes') throw fault ?? error;
+        const why = plan.mayExchange ? error.text : 'no join, group or window has a key that an exchange can use';
+        return yield { ...failed(fault ?? error), explanation: explain(stageOf(plan, []), why), isLast: true };
+      }
       if (isFault) failures.push({ rewrite: 'all', reason: error.message });
       if (isFault) fault = error;
       continue;
     }
     const { columns } = plan;
-    const { stage, files, notExchanged } = ready;
-    const { fetches, last } = stage.plan;
-    const views = fetches.map((fetch, at) => [
-      quoted(fetch.view),
-      rowsOf(fetch, files[at]?.length ? readParts(files[at]) : undefined),
-    ]);
-    // Views cost a statement each, but leave the user's own text as it is.
-    if (plan.isPlain) for (const [name, rows] of views) await session.run(`CREATE TEMP VIEW ${name} AS ${rows}`);
-    const ctes = plan.isPlain
-      ? ''
-      : views.map(([name, rows], at) => `${name} AS ${mannerOf(stage, at)} (${rows})`).join(', ');
-    const text =
-      ctes === ''
-        ? last.text
-        : last.text.replace(
-            /^(?:WITH( RECURSIVE)? )?/,
-            (own, recursive = '') => `WITH${recursive} ${ctes}${own ? ',' : ''} `,
-          );
-    const { queries, exchanges } = stage;
+    const { stage, notExchanged } = ready;
+    const { last } = stage.plan;
+    const text = await withRowsOf(ready, plan.hasManyTables, session);
     // The next statement learns whether the sizes of its tables have changed.
-    if (parsed.tables.length > 1 && bytesOf(queries.flatMap((each) => each.shards)) >= largeBytes)
+    if (parsed.tables.length > 1 && bytesOf(stage.queries.flatMap((each) => each.shards)) >= largeBytes)
       descriptions.delete(key);
-    const declined = [...failures, ...plan.declined];
-    const explanation = request.explain
-      ? {
-          way: 'shards' as const,
-          reason,
-          queries,
-          exchanges,
-          notExchanged,
-          declined,
-          last: { node: ctx.node, sql: last.text },
-        }
-      : undefined;
+    const explanation = explain(stage, notExchanged);
     return yield* batchesOf(session.api, await session.stream({ ...last, text }), { columns, explanation }, ctx);
   }
 }
 
-/**
- * From twelve tables on, DuckDB orders joins greedily. Its estimates for small Parquet files then make cross products seem cheap, and
- * 44 tables of ten rows give billions. It does not err so with rows that it has read first.
- */
-const mannerOf = (stage: Stage, at: number): string =>
-  stage.fetched.length >= 12 && (sizesOf(stage)[at] as number) < largeBytes ? 'MATERIALIZED' : 'NOT MATERIALIZED';
+/** Lets the last stage read the rows that have come. Returns its text. */
+async function withRowsOf({ stage, files }: Ready, hasManyTables: boolean, session: Session): Promise<string> {
+  const { fetches, last, isPlain } = stage.plan;
+  const sizes = sizesOf(stage);
+  const ctes: string[] = [];
+  for (const [at, fetch] of fetches.entries()) {
+    const name = quoted(fetch.view);
+    const rows = rowsOf(fetch, files[at]?.length ? readParts(files[at]) : undefined);
+    if (hasManyTables && (sizes[at] as number) < largeBytes) await session.run(`CREATE TEMP TABLE ${name} AS ${rows}`);
+    // Views cost a statement each, but leave the user's own text as it is.
+    else if (isPlain) await session.run(`CREATE TEMP VIEW ${name} AS ${rows}`);
+    else ctes.push(`${name} AS NOT MATERIALIZED (${rows})`);
+  }
+  if (ctes.length === 0) return last.text;
+  return last.text.replace(
+    /^(?:WITH( RECURSIVE)? )?/,
+    (own, recursive = '') => `WITH${recursive} ${ctes.join(', ')}${own ? ',' : ''} `,
+  );
+}
 
 function warnOfVersion({ api }: Session, ctx: JobContext): void {
   ctx.log(
@@ -259,5 +266,10 @@ async function makePlan(situation: Situation): Promise<Planned> {
   } catch (error) {
     plan = { ...plan, declined: [...plan.declined, { rewrite: 'small table', reason: reasonOf(error) }] };
   }
-  return { ...plan, columns, mayExchange: !without.includes('exchange') && (await mayExchange(plan, session)) };
+  return {
+    ...plan,
+    columns,
+    mayExchange: !without.includes('exchange') && (await mayExchange(plan, session)),
+    hasManyTables: nodesIn(tree).filter(isTable).length >= manyTables,
+  };
 }

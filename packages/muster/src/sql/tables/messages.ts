@@ -272,6 +272,8 @@ export interface Failed {
   readonly text: string;
   readonly detail: string | undefined;
   readonly cause: unknown;
+  /** Of a statement that would gather too much. */
+  readonly explanation?: Explanation | undefined;
 }
 
 /** `isLast` ends a job, and `isDone` an earlier shard of its group. A replica that takes over begins again with `written`. */

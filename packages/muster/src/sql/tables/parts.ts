@@ -38,8 +38,12 @@ export function rowsOf({ columns, sent }: View, from: string | undefined): strin
 }
 
 /** A query in which the view of a fetch has the rows of `from`. */
-export const withRows = (text: string, fetch: View, from: string | undefined): string =>
-  `WITH ${quoted(fetch.view)} AS NOT MATERIALIZED (${rowsOf(fetch, from)}) FROM (${text}\n)`;
+export const withRows = (text: string, fetch: View, from: string | undefined, isReadFirst = false): string =>
+  `WITH ${entryOf(fetch, from, isReadFirst)} FROM (${text}\n)`;
+
+/** The same as an entry of WITH. */
+export const entryOf = (fetch: View, from: string | undefined, isReadFirst: boolean): string =>
+  `${quoted(fetch.view)} AS ${isReadFirst ? '' : 'NOT '}MATERIALIZED (${rowsOf(fetch, from)})`;
 
 /** Hands a temporary file to the node. @throws if the node has no room for it, or the service is too old to remove it */
 export async function keep(ctx: JobContext, path: string, budget: number): Promise<Kept> {

@@ -22,6 +22,7 @@ import { Names, type Scope, type Source } from './names.ts';
 import { inputName, type View, withRows } from './parts.ts';
 import { conditionsOf, filteredBy, type Placed, readsOf, usesIn } from './reads.ts';
 import { asUnified, cast, type Table, travelling } from './schema.ts';
+import { withCollations } from './shard-data.ts';
 import { allGathered, gathered, type Split, splitGroups, splitJoin, splitTop } from './splits.ts';
 import { equated, isGrouped, type Knowledge, ofQuery, spreadOf } from './spread.ts';
 import type { Cte, Expression, From, Node, Query, Select } from './tree.ts';
@@ -58,6 +59,8 @@ export const isTrusted = ({ api }: Session): boolean => api.version().startsWith
 const maxSteps = 1_000;
 const outOfSteps = `planning has taken ${maxSteps} steps`;
 
+const losesCollation = 'computed columns would lose their collation on the way';
+
 export interface Planning {
   readonly session: Session;
   /** It has the declared tables. */
@@ -69,6 +72,8 @@ export interface Planning {
   readonly without: readonly Rewrite[];
   /** Whether shards may send joined rows that they cannot reduce. */
   readonly splitsJoins?: boolean;
+  /** Whether the first half of a query may read columns that have a collation. */
+  readonly keepsCollations?: boolean;
   /** The tables that are in SQLite or PostgreSQL. */
   readonly foreign?: readonly string[];
 }
@@ -209,7 +214,8 @@ export class Planner {
       const last = await this.#attempt(rewrite, query, async () => {
         const split = make();
         need(!split.isTentative || this.#allows('aggregates'), 'the shards send the rows instead');
-        this.#needPortable(split.shards);
+        // The state of an aggregate has no collation.
+        this.#needPortable(split.shards, this.#planning.keepsCollations && !split.isTentative);
         const { view, columns, last } = await this.#halves(split, results);
         const fetch = await this.#fetch(view, columns, columns, split.shards, split.only);
         const delegation = await this.#delegationOf(split.shards, fetch);
@@ -249,7 +255,8 @@ export class Planner {
     const types = await this.#describe(split.shards);
     need(types, 'DuckDB does not accept the half for the shards');
     const view = this.#nextView();
-    const columns = types.map(({ type }, at) => ({ name: gathered(at), type }));
+    const plain = types.map(({ type }, at) => ({ name: gathered(at), type }));
+    const columns = this.#isCollated(split.shards) ? await this.#withCollations(split.shards, plain) : plain;
     this.#planning.binder.declare(view, columns);
     const last = await split.last(tree.table(view), columns);
     need(haveSameTypes(await this.#describe(last), results), 'the halves do not give the same types');
@@ -359,17 +366,28 @@ export class Planner {
     });
   }
 
-  #needPortable(query: Query): void {
-    const closed = this.#closed(query);
-    const nodes = tree.nodesIn(closed);
-    const isCollated = usesIn(closed).some(({ from, reads }) =>
+  #needPortable(query: Query, keepsCollations = false): void {
+    const nodes = tree.nodesIn(this.#closed(query));
+    need(
+      !this.#hasDefaultCollation && nodes.every((node) => node.class !== 'COLLATE'),
+      'it has COLLATE, or a default collation',
+    );
+    need(keepsCollations || !this.#isCollated(query), losesCollation);
+    this.#needSameEverywhere(nodes);
+  }
+
+  #isCollated(query: Query): boolean {
+    return usesIn(this.#closed(query)).some(({ from, reads }) =>
       this.#names.tables.get(from.table_name)?.columns.some((column) => column.collation && reads(column)),
     );
-    need(
-      !isCollated && !this.#hasDefaultCollation && nodes.every((node) => node.class !== 'COLLATE'),
-      'computed columns would lose their collation on the way',
-    );
-    this.#needSameEverywhere(nodes);
+  }
+
+  async #withCollations(query: Query, columns: readonly Typed[]): Promise<Typed[]> {
+    const { text } = await this.#session.print(this.#closed(query), this.#planning.statement.values);
+    await this.#planning.binder.flush();
+    const found = await withCollations(this.#session, 'its result', columns, `(${text})`).catch(() => undefined);
+    need(found, losesCollation);
+    return found;
   }
 
   #needSameEverywhere(nodes: readonly Expression[]): void {

@@ -88,7 +88,7 @@ export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
     return this.#source.columns;
   }
 
-  /** With `explain`, once the first read has returned. */
+  /** With `explain`, once the first read has returned, or has been refused for `maxBytes`. */
   get plan(): QueryPlan | undefined {
     return this.#source.plan;
   }
@@ -160,6 +160,7 @@ class Statement<Row> implements RowSource<Row> {
       if (reply?.is !== 'failed') return reply;
       // The node has too many jobs that wait for others. A job may be one of those itself, but a service can wait.
       const mayWait = reply.detail === 'parents' && this.columns.length === 0 && this.#cluster.nodes !== undefined;
+      this.plan = planOf(reply.explanation) ?? this.plan;
       if (!mayWait) throw errorOf(reply);
       void this.#replies?.return?.();
       await pause(turnMs, { clock: systemClock });
@@ -228,11 +229,8 @@ class Statement<Row> implements RowSource<Row> {
       names.add(unique);
       return { name: unique, type };
     });
-    if (explanation === undefined) return;
-    // An older node knows only one way.
-    const plan = { ...explanation, way: (explanation as Partial<Explanation>).way ?? 'shards' };
-    this.plan = Object.defineProperty(plan, 'toString', { value: () => printed(plan) });
-    if (typeof this.#options.explain === 'function') this.#options.explain(this.plan);
+    this.plan = planOf(explanation);
+    if (this.plan && typeof this.#options.explain === 'function') this.#options.explain(this.plan);
   }
 
   #rowOf(values: readonly unknown[]): Row {
@@ -245,6 +243,13 @@ class Statement<Row> implements RowSource<Row> {
     }
     return row as Row;
   }
+}
+
+function planOf(explanation: Explanation | undefined): QueryPlan | undefined {
+  if (explanation === undefined) return undefined;
+  // An older node knows only one way.
+  const plan = { ...explanation, way: (explanation as Partial<Explanation>).way ?? 'shards' };
+  return Object.defineProperty(plan, 'toString', { value: () => printed(plan) });
 }
 
 function printed({ way, reason, queries, exchanges = [], notExchanged, declined = [], last }: Explanation): string {

@@ -25,7 +25,7 @@ export interface Use {
   readonly reads: (column: Typed) => boolean;
 }
 
-/** A column counts as read if its name occurs anywhere in the SELECT that has the table. */
+/** A column counts as read if its name occurs anywhere in the SELECT that has the table, except after another table's. */
 export function usesIn(tree: Query): Use[] {
   const nodes = nodesIn(tree);
   const tested = new Set(nodes.map((node) => node.subquery_type === 'EXISTS' && node.subquery?.node));
@@ -53,8 +53,13 @@ export function usesIn(tree: Query): Use[] {
     const names = new Set(inner.flatMap(namesIn).map(folded));
     const asValues = new Set(inner.flatMap(wholeRowsIn).map(folded));
     return tables.map((from) => {
+      const alias = folded(from.alias || from.table_name);
       const isWhole = readsAll || Boolean(from.column_name_alias?.length) || asValues.has(folded(from.alias ?? ''));
-      return { from, query, reads: ({ name }) => isWhole || names.has(folded(name)) };
+      return {
+        from,
+        query,
+        reads: ({ name }) => isWhole || names.has(folded(name)) || names.has(`${alias}.${folded(name)}`),
+      };
     });
   });
 }
@@ -63,8 +68,14 @@ export function usesIn(tree: Query): Use[] {
 const receiversOf = (node: Expression): readonly string[] =>
   node.function_name ? (node.qualified_name?.path.slice(0, -1) ?? []) : [];
 
-const namesIn = (node: Expression): readonly string[] =>
-  isJoin(node) ? node.using_columns : [...(node.column_names ?? []), ...receiversOf(node), node.relation_name ?? ''];
+function namesIn(node: Expression): readonly string[] {
+  if (isJoin(node)) return node.using_columns;
+  const path = node.column_names ?? [];
+  // In `x.y`, x may also be a struct.
+  return path.length === 2
+    ? [path[0] as string, path.join('.')]
+    : [...path, ...receiversOf(node), node.relation_name ?? ''];
+}
 
 const wholeRowsIn = (node: Expression): readonly string[] => [
   ...(node.column_names?.slice(-1) ?? []),

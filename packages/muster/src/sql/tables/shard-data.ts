@@ -220,8 +220,13 @@ async function planOf(
 }
 
 /** Only a plan shows the collations of a view's columns. */
-async function withCollations(session: Session, table: string, columns: readonly Typed[]): Promise<Typed[]> {
-  const [plan, json] = await planOf(session, `FROM ${quoted(table)} WHERE false`, true);
+export async function withCollations(
+  session: Session,
+  table: string,
+  columns: readonly Typed[],
+  from: string = quoted(table),
+): Promise<Typed[]> {
+  const [plan, json] = await planOf(session, `FROM ${from} WHERE false`, true);
   const types = plan?.return_types ?? plan?.expressions?.map((expression) => expression.return_type);
   if (types?.length !== columns.length)
     throw new ClusterError('unavailable', `DuckDB does not tell the collations of "${table}": ${json.slice(0, 200)}`);

@@ -14,6 +14,12 @@ import { maxCountedBytes, maxSentBytes } from './storage.ts';
 /** Fewer bytes reach the last stage sooner than a small table reaches the shards. */
 export const largeBytes = 2 ** 20;
 
+/**
+ * From so many tables on, DuckDB orders joins greedily. Its estimates for small Parquet files then make cross products seem cheap, and
+ * 44 tables of ten rows give billions. So it must read those files first.
+ */
+export const manyTables = 12;
+
 const maxSharedBytes = 2 ** 25;
 
 const tableSizes = (names: readonly string[], shards: readonly Description[], declaration: Declaration): number[] =>
@@ -96,10 +102,11 @@ export async function planWithSmall(
 export function withSent(fetch: Fetch, sent: readonly Fetch[], files: readonly (readonly string[])[]): Fragment {
   const inputs: Uint8Array[][] = [];
   let { text, reads: own } = fetch.fragment;
+  const isReadFirst = own.length >= manyTables;
   for (const [at, table] of sent.entries()) {
     if (!reads(fetch, table.view)) continue;
     const parts = files[at]?.map((file) => readFileSync(file)) ?? [];
-    text = withRows(text, table, parts.length > 0 ? inputName(inputs.push(parts) - 1) : undefined);
+    text = withRows(text, table, parts.length > 0 ? inputName(inputs.push(parts) - 1) : undefined, isReadFirst);
     own = own.filter((read) => read.table !== table.view);
   }
   return { ...fetch.fragment, text, reads: own, inputs };
