@@ -30,6 +30,10 @@ describe.each([
     expect(await burst(cluster, kind, 'service')).toEqual(inOrder);
   });
 
+  it('may exceed 16 MB if that caller is a job', async () => {
+    expect(await cluster.call('burst', { kind: 'plain', key: 'large', sizes: [20_000_000] })).toEqual([0]);
+  });
+
   it('are in order if that caller is a job', async () => {
     const below16MB = sizes.map((size) => Math.min(size, 15_000_000));
     expect(await cluster.call('burst', { kind: 'plain', key: 'job', sizes: below16MB })).toEqual(inOrder);

@@ -39,6 +39,7 @@ export const capabilities: Readonly<
     | 'child-casts'
     | 'kept-files'
     | 'start-defaults'
+    | 'large-casts'
     | 'second-secret'
     | 'deep-values',
     string
@@ -81,6 +82,7 @@ export const capabilities: Readonly<
   'child-casts': 'Says, or reads, which casts a job has asked for: `isChild` in `cast`.',
   'kept-files': 'Keeps files of a job until its `kill`, or sends that when its parent ends (section 4.1).',
   'start-defaults': 'Says, or reads, whether a node has `--defaults start`: `defaults` in `session-accepted`.',
+  'large-casts': 'Reads a `cast` above `message` also if it has added fields (section 3).',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -1,6 +1,6 @@
 import { ProtocolError } from '@muster/base';
 import { describe, expect, it } from 'vitest';
-import { firstBuild } from '../capabilities.ts';
+import { firstBuild, ownBuild } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Message } from '../message/message.ts';
 import { readFrame } from './frame.ts';
@@ -411,6 +411,22 @@ describe('rule 14: the queues for a peer that does not read are limited', () => 
   it('and a message that is too large is rejected before it is sent', () => {
     const { link, channel } = talk({ table: { message: 1_000 } });
     expect(() => channel.send(rows(1_000))).toThrow(expect.objectContaining({ code: 'not_serializable' }));
+    expect(link.said).toEqual([]);
+  });
+});
+
+describe('A cast of more than 16 MiB with added fields', () => {
+  const args = Buffer.alloc(17 * KiB * KiB);
+  const cast: Message = { type: 'cast', job: 'box.put', timeLeft: 0, priority: 1, args, parts: [], isChild: true };
+
+  it('is sent to a worker that reads it', () => {
+    expect(() => talk().channel.send(cast)).not.toThrow();
+  });
+
+  it('is rejected if the worker would close the link for it', () => {
+    const capabilities = ownBuild.capabilities.filter((name) => name !== 'large-casts');
+    const { link, channel } = talk({ build: { ...ownBuild, capabilities } });
+    expect(() => channel.send(cast)).toThrow(expect.objectContaining({ code: 'not_serializable' }));
     expect(link.said).toEqual([]);
   });
 });

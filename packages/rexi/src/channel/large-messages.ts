@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
 import { defaults, largeMessage, type Constants } from '../constants.ts';
+import { tagOf } from '../message/codec.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Peer } from '../seams.ts';
 import { sizeOf } from './pending.ts';
@@ -27,5 +28,5 @@ export function expectFits(parts: readonly Uint8Array[], message: number, larges
 
 /** Whether the message that begins with these bytes may exceed `message`. */
 export function mayBeLarge(start: Uint8Array | undefined): boolean {
-  return carriers.has(start?.[0]);
+  return carriers.has(tagOf(start));
 }
