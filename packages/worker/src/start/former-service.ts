@@ -1,5 +1,4 @@
 // A node may take over from a service of `Cluster.start`. It warns of what that service has left, and of copies that still run.
-import type { PostgresOptions } from '@muster/backends/postgres';
 import type { Clock } from '@muster/base';
 import { orUndefined, pause, retry, within } from '@muster/base';
 import { defaultFolder, holdsState, movedFile, nodeId } from '@muster/base/files';
@@ -10,6 +9,8 @@ import type { Actors } from '../actor/agent/actors.ts';
 import type { RollEntry } from '../actor/agent/copies/roll.ts';
 import { rollLog } from '../actor/agent/copies/roll.ts';
 import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
+import type { Stored } from '../actor/agent/journal/existing-store.ts';
+import { existingStore } from '../actor/agent/journal/existing-store.ts';
 import { newestOf, withLog } from '../actor/agent/journal/whole-log.ts';
 import { snapshotLog } from '../actor/agent/snapshots/log-snapshots.ts';
 import { hasSnapshots } from '../actor/define/actor-rules.ts';
@@ -32,7 +33,7 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
   void tree.ended.then(() => ending.abort());
   const folder = unusedFolder(options);
   if (folder !== undefined) warnOfFolder(folder, logs, log);
-  const stored = existingStore(options, logs);
+  const stored = existingStore(logs, options.logs, options.defaults !== undefined);
   if (logs.isShared && !options.snapshotsInLogs && kinds.some(hasSnapshots)) {
     const wasMoved = folder !== undefined && existsSync(join(folder, movedFile));
     const patience = { ...waits, backoff: { first: lookMs, max: 60_000 }, isTemporary: () => true };
@@ -57,22 +58,6 @@ export function warnOfService(options: NodeOptions, tree: NodeTree<readonly Exte
 
 function unanswered(): never {
   throw new Error(`no answer within ${lookMs} ms`);
-}
-
-/** Resolves with undefined while there is no store to look at. */
-type Stored = () => Promise<LogStore | undefined>;
-
-/** Opening a store creates its table or stream, which a migration or a restore may be about to do. */
-function existingStore({ logs: config, defaults }: NodeOptions, logs: ActorLogs): Stored {
-  let exists = defaults !== undefined || config?.kind === 'redis' ? true : undefined;
-  return async () => {
-    if (config?.kind === 'postgres' && !logs.isOpen) {
-      const { PostgresConnection } = await import('@muster/backends/postgres');
-      const user = { kind: 'postgres log', table: { name: 'records', columns: '' } };
-      exists ??= await PostgresConnection.finds(config as unknown as PostgresOptions, user);
-    }
-    return exists || logs.isOpen ? logs.unchecked() : undefined;
-  };
 }
 
 /**
