@@ -90,7 +90,7 @@ describe('The program in', () => {
       string,
       string,
     ];
-    const args = ['--tls-ca', ca, '--tls-cert', cert, '--tls-key', key];
+    const args = ['--defaults', 'start', '--tls-ca', ca, '--tls-cert', cert, '--tls-key', key];
     const { address } = await lab.node('tls', { jobs: printed.path('packages/muster/README.md', 'jobs.mjs'), args });
     expect(address).toMatch(/^wss:/);
     expect(await outputOf('docs/guides/beyond-one-machine.md', 'main.ts', address)).toEqual(['3']);

@@ -153,7 +153,9 @@ describe('The program in', () => {
   });
 
   it('the guide to nodes calls a job on nodes that somebody has started', async () => {
-    expect(await outputOf('docs/guides/run-nodes.md', 'main.ts', ...addresses)).toEqual(['3']);
+    const jobs = printed.path('packages/muster/README.md', 'jobs.mjs');
+    const { address } = await lab.node('c', { jobs, args: ['--defaults', 'start'] });
+    expect(await outputOf('docs/guides/run-nodes.md', 'main.ts', address)).toEqual(['3']);
   });
 
   it('the guide to the dashboard shows it among the pages of a service', async () => {
