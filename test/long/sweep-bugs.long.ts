@@ -128,7 +128,7 @@ describe.concurrent('muster chaos', () => {
 
   it('fails with --strict if no fault has hit a chosen job', async ({ expect }) => {
     const { errors } = await sweep({ flags: ['--strict', '--only', 'leaks,kill-node@chrage'] });
-    expect(errors).toContain('All trials of @chrage were skipped');
+    expect(errors).toContain('All trials of @chrage,kill,kill-both were skipped');
   });
 
   it('repeats no job whose repetition at its end is skipped', async ({ expect }) => {

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { Child, eachLine } from '../process/child.ts';
 import type { Within } from '../process/namespaces.ts';
 import type { ProcessFacts } from '../process/machine.ts';
-import { childrenOf, descriptorsOf, processesWith } from '../process/machine.ts';
+import { childrenOf, openFilesOf, processesWith } from '../process/machine.ts';
 import type { Spawn } from '../process/subreapers.ts';
 import { until } from '../process/wait.ts';
 
@@ -161,9 +161,10 @@ export class NodeProcess extends Child {
     return childrenOf(this.pid).flatMap(({ pid, command }) => (isExecutor(command) ? [pid] : []));
   }
 
-  /** Number of the agent's open descriptors, without those for executors, which change all the time. */
+  /** Number of the agent's open descriptors, without those for executors, which change all the time, and the copy of its build, which it opens late. */
   get descriptors(): number {
-    return (descriptorsOf(this.pid) ?? 0) - perExecutor * this.executors.length;
+    const own = openFilesOf(this.pid).filter((file) => !/\/build\.bin( \(deleted\))?$/.test(file));
+    return own.length - perExecutor * this.executors.length;
   }
 
   /** The pid of the reaper. */

@@ -113,6 +113,12 @@ export function descriptorsOf(pid: number): number | undefined {
   return orUndefined(() => readdirSync(`/proc/${pid}/fd`).length);
 }
 
+/** What the descriptors of a process lead to. Empty: the process is gone, or belongs to someone else. */
+export function openFilesOf(pid: number): string[] {
+  const descriptors = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
+  return descriptors.flatMap((fd) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`)) ?? []);
+}
+
 /** An environment variable of a process. Undefined: it is not set, or the process is gone. */
 export function variableOf(pid: number, name: string): string | undefined {
   const lines = read(`/proc/${pid}/environ`)?.split('\0');
@@ -143,8 +149,7 @@ export function socketsOn(ports: ReadonlySet<number>): string[] {
 
 /** The number of TCP ports on which a process listens. */
 export function listenersOf(pid: number): number {
-  const descriptors = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
-  const own = new Set(descriptors.map((fd) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`))));
+  const own = new Set(openFilesOf(pid));
   const table = `${read('/proc/net/tcp')}${read('/proc/net/tcp6')}`;
   return [...table.matchAll(/ 0A(?: +\S+){5} +(\d+)/g)].filter(([, inode]) => own.has(`socket:[${inode}]`)).length;
 }
