@@ -375,6 +375,11 @@ describe('The router of actors', { timeout: 120_000 }, () => {
     expect(await simulate(each, { hasOld: true })).toEqual([]);
   });
 
+  it('lets no message pass one that the former copy of its actor has still to send back', async () => {
+    // In this run, a copy sends two messages back one by one, while a third waits.
+    expect(await simulate(9, { hasOld: true })).toEqual([]);
+  });
+
   it('fails no call that was made after an outage, however late the other copy reports it', async () => {
     expect(await afterOutage()).toEqual(['ok']);
     expect(await afterOutage('breaks-for-each-outage')).toContain('executor_lost');

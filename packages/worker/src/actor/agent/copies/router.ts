@@ -272,25 +272,25 @@ export class Router {
 
   /** No message passes an earlier one that waits, or that another node may still send back. */
   #route(name: string): void {
-    let earlierAt: string | undefined;
+    const earlierAt = new Set<string>();
     let blocked: { readonly trip: Trip; readonly place: Place } | undefined;
     for (const trip of [...(this.#lines.get(name) ?? [])]) {
       if (trip.at !== undefined || !this.#trips.has(trip.job.task.id)) {
-        earlierAt ??= trip.at;
+        if (trip.at !== undefined) earlierAt.add(trip.at);
         continue;
       }
       // Finding a place takes digests, and a burst must leave time for the renewal that it waits for.
       const isAlike = blocked?.trip.joins === trip.joins && blocked.trip.pin === trip.pin;
       const place = isAlike && blocked ? blocked.place : this.#placeOf(trip);
       const to = place === 'here' ? place : 'at' in place ? place.at : undefined;
-      const isBehind = !trip.joins && (blocked !== undefined || (earlierAt ?? to) !== to);
+      const isBehind = !trip.joins && (blocked !== undefined || [...earlierAt].some((at) => at !== to));
       if (to === undefined || isBehind || this.#known.get(to) === true) {
         blocked = { trip, place };
         this.#wait(trip, place);
       } else if (to === 'here') this.#enterHere(trip);
       else if (trip.job instanceof Visit) this.#fail(trip, elsewhere);
       else {
-        earlierAt = to;
+        earlierAt.add(to);
         trip.at = to;
         trip.receipt = this.#send(to, trip.job.task.id, 'message', [
           trip.job.task,
