@@ -123,7 +123,7 @@ describe('Calls of a job that has had children', () => {
         await node.run();
         expect([node.failures, node.left, node.begun.length]).toEqual([[], 0, count * depth]);
       }),
-      { numRuns: rounds(40, 3) },
+      { numRuns: rounds(40, 3), examples: [[{ count: 17, depth: 3, width: 1, ms: 3_000, loads: 1_500 }]] },
     );
   }, 120_000);
 

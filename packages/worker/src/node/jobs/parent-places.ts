@@ -173,7 +173,8 @@ export class ParentPlaces {
     const taken = room.waiting + [...this.#parents].filter((job) => !isWaiting(job)).length;
     const size = Math.min(room.most, this.#sizeOf(calls));
     const needed = calls.running.size * size;
-    if (taken + size > room.most || (needed >= leastPlaces && room.isMemoryShort)) return false;
+    // Calls that have begun may not have made all their parents yet.
+    if (Math.max(taken, needed) + size > room.most || (needed >= leastPlaces && room.isMemoryShort)) return false;
     const areMany = [...calls.running].filter(isWaiting).length >= leastWaiting;
     const usual = (1 - reserve) * room.most;
     const isCrowded = needed >= usual || (areMany && (taken >= usual || this.#waitingChildren.size > 0));
