@@ -26,3 +26,24 @@ it.each([
   });
   expect(takers).toEqual(expected);
 });
+
+it.each([
+  ['waits for a newer snapshot that is on its way', { at: 2, hasLeft: true }, 2],
+  ['does not wait for one that has left long ago', { at: 2, hasLeft: false }, 1],
+  ['does not wait for the one that it has', { at: 1, hasLeft: true }, 1],
+])('An actor whose node is back with a snapshot from a backup %s', async (_, given, expected) => {
+  const home = { name: 'a', address: 'a', state: 'up', jobs };
+  const held = [
+    { state: 'own', at: 1 },
+    { state: 'arrived', at: 2 },
+  ];
+  let latest;
+  await new SnapshotMoves({
+    clock: systemClock,
+    nodes: () => [home, { name: 'b', address: 'b', state: 'draining', jobs }],
+    async ask({ name }) {
+      return name === 'a' ? { store: name, ...(latest = held.shift()) } : { store: name, state: 'given', ...given };
+    },
+  }).bring({ kind: 'counter', key: 'one' }, () => home, false);
+  expect(latest).toMatchObject({ at: expected });
+});

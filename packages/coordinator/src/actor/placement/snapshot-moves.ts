@@ -90,6 +90,7 @@ export class SnapshotMoves {
     if (running.length > 0 || (isBehind && heard.every(({ state }) => state !== 'arrived'))) return false;
     const all = [own, ...heard.filter(({ store }) => store !== own.store)];
     const best = bestOf(own, all);
+    if (best !== undefined && all.some((each) => hasSentNewer(each, best))) return false;
     if (best === undefined && !heard.some(holds) && !(await this.#fallBack(name, own, all))) return false;
     for (const { node } of all.filter((each) => holds(each) && each.store !== own.store && each.store !== best?.store))
       await ask(node, name, { do: 'give' });
@@ -208,6 +209,11 @@ function bestOf(own: Heard, all: readonly Heard[]): Heard | undefined {
   const isMakeshift = (other: Heard): boolean =>
     other !== own && other.state === 'own' && other.node.state !== 'draining' && holds(own) && own.state !== 'shared';
   return all.filter((each) => holds(each) && !isMakeshift(each)).sort(newestFirst)[0];
+}
+
+/** No node holds a snapshot while it is on its way, and one that was restored from a backup may hold an older one. */
+function hasSentNewer(sender: Heard, than: Heard): boolean {
+  return sender.state === 'given' && sender.hasLeft === true && newestFirst(sender, than) < 0;
 }
 
 function holds({ state }: Heard): boolean {
