@@ -1,4 +1,5 @@
 import { systemClock } from '@muster/base';
+import type { SnapshotAnswer } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
 import { expect, it } from 'vitest';
 import { SnapshotMoves } from './snapshot-moves.ts';
@@ -33,7 +34,7 @@ it.each([
   ['does not wait for the one that it has', { at: 1, hasLeft: true }, 1],
 ])('An actor whose node is back with a snapshot from a backup %s', async (_, given, expected) => {
   const home = { name: 'a', address: 'a', state: 'up', jobs };
-  const held = [
+  const held: Pick<SnapshotAnswer, 'state' | 'at'>[] = [
     { state: 'own', at: 1 },
     { state: 'arrived', at: 2 },
   ];
