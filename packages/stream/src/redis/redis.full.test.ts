@@ -75,8 +75,10 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     const slow = await events.subscribe('slow', { group: 'a' });
     await events.publish('slow', messages(1, 2), { producer: 'one' });
     await take(slow, 1);
-    (await forget('slow')).close();
-    await expect.poll(() => command(server, 'KEYS', 'muster:{slow}:alive:*'), { timeout: 30_000 }).toHaveLength(1);
+    // Without its key, the reader would be dead for a moment. Only a sign of life lets the key expire again.
+    const [alive = ''] = await command<string[]>(server, 'KEYS', 'muster:{slow}:alive:*');
+    expect(await command(server, 'PERSIST', alive)).toBe(1);
+    await expect.poll(() => command<number>(server, 'PTTL', alive), { timeout: 30_000 }).toBeGreaterThan(0);
     expect(bytesOf(await take(await events.subscribe('slow', { group: 'a' }), 1))).toEqual([2]);
   });
 
