@@ -1,6 +1,8 @@
 import type { ChaosMatchers } from '@muster/testkit/chaos';
 import { chaosLab, chaosMatchers, failureOf, until } from '@muster/testkit/chaos';
+import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { jobsFile } from '../harness/worker.ts';
@@ -55,5 +57,19 @@ describe('A chaos lab', () => {
     const lab = await chaosLab({ ...usual, nodes: 1, constants });
     await lab.killAll('n1', 'reaper of n1');
     expect((await failureOf(lab.close())).message).toMatch(/The lab has leftovers: file .*executors-/);
+  });
+
+  it('finds a link that a node still holds, but not the sockets of another program that got its port', async () => {
+    await using lab = await chaosLab({ ...usual, nodes: 1, coordinator: false });
+    const node = lab.node('n1');
+    const link = connect(node.port, '127.0.0.1');
+    await expect.poll(() => lab.leftovers(), { timeout: 10_000 }).toEqual([expect.stringMatching(/^socket .* 01$/)]);
+    link.destroy();
+
+    lab.drain('n1');
+    await node.gone('the node');
+    const stranger = createServer().listen(node.port, '127.0.0.1');
+    await once(stranger, 'listening');
+    await expect(lab.close().finally(() => stranger.close())).resolves.toBeUndefined();
   });
 });

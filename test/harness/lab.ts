@@ -214,7 +214,7 @@ export class Lab {
     return 1 + 2 * (this.#links(port) + through);
   }
 
-  /** A port that a node has left free may go to anybody on this machine, whose sockets are no leftovers of ours. */
+  /** A port that a node has left free may go to another lab of this process, whose sockets are no leftovers of ours. */
   #release({ port }: Worker): void {
     if (socketsOn(new Set([port])).length === 0) this.ports.delete(port);
   }

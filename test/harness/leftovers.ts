@@ -21,7 +21,7 @@ export function leftovers(lab: Started): string[] {
   const processes = [...new Set([...marked, ...lab.isKnownAlive()])].map(
     (pid) => `process ${pid} ${processOf(pid)?.command}`,
   );
-  const sockets = socketsOn(lab.ports).map((socket) => `socket ${socket}`);
+  const sockets = socketsOn(lab.ports, [process.pid, ...marked]).map((socket) => `socket ${socket}`);
   const files = filesBelow(lab.temporary).map((file) => `file ${file}`);
   const scratch = lab.workers.flatMap(scratchOf).map((dir) => `directory ${dir}`);
   return [...processes, ...sockets, ...files, ...scratch];

@@ -36,14 +36,14 @@ export function leftovers(lab: Started, pids: readonly number[]): string[] {
   const reapers = [...lab.reapers].filter((pid) => pid !== 0 && isAlive(pid) && !expected.has(pid));
   const strays = pids.filter((pid) => !expected.has(pid) && isAlive(pid));
   const processes = [...new Set([...strays, ...reapers])].map((pid) => `process ${pid} ${processOf(pid)?.command}`);
-  return [...processes, ...(coordinators.length > 0 ? [] : sockets(lab, agents.length > 0)), ...files(lab)];
+  return [...processes, ...(coordinators.length > 0 ? [] : sockets(lab, pids, agents.length > 0)), ...files(lab)];
 }
 
 /** Without coordinators there are no links, so a running node only has its listening socket. */
-function sockets(lab: Started, running: boolean): string[] {
+function sockets(lab: Started, pids: readonly number[], running: boolean): string[] {
   const ports = new Set(Array.from(lab.proxies.values(), ({ target }) => target));
   const listens = / 0A$/;
-  return socketsOn(ports).flatMap((socket) => (running && listens.test(socket) ? [] : [`socket ${socket}`]));
+  return socketsOn(ports, pids).flatMap((socket) => (running && listens.test(socket) ? [] : [`socket ${socket}`]));
 }
 
 function files(lab: Started): string[] {

@@ -136,12 +136,17 @@ export function residentOf(pid: number): number {
   return Number(pages ?? 0) * 4_096;
 }
 
-/** Sockets that listen on or are connected to one of these ports, without those in TIME_WAIT. */
-export function socketsOn(ports: ReadonlySet<number>): string[] {
+/**
+ * Sockets that listen on or are connected to one of these ports, without those in TIME_WAIT.
+ * @param holders Only the sockets of these processes count: a port that has become free may go to any program. Default: all.
+ */
+export function socketsOn(ports: ReadonlySet<number>, holders?: readonly number[]): string[] {
+  const held = holders && new Set(holders.flatMap(openFilesOf));
   const lines = ['/proc/net/tcp', '/proc/net/tcp6'].flatMap((file) => (read(file) ?? '').split('\n').slice(1));
   const timeWait = '06';
   return lines.flatMap((line) => {
-    const [, local = '', remote = '', state = ''] = line.trim().split(/\s+/);
+    const [, local = '', remote = '', state = '', ...more] = line.trim().split(/\s+/);
+    if (held?.has(`socket:[${more[5]}]`) === false) return [];
     const ours = [local, remote].some((address) => ports.has(Number.parseInt(address.slice(-4), 16)));
     return ours && state !== timeWait ? [`${local} ${remote} ${state}`] : [];
   });
