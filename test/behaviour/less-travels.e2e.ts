@@ -88,9 +88,22 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
     expect((await planOf(shop, selective)).rows).toBeLessThan(300);
   });
 
+  it.each(['tables', 'files'])('ends each time that a shard of %s fails while it writes its rows', async (tables) => {
+    // The error comes just behind the first row group of Parquet, which has 122,880 rows.
+    const late = `SELECT median(x) FROM (SELECT if(i < 130_000, hash(i), ('row ' || i)::INT) AS x
+      FROM (SELECT unnest(range(200_000)) AS i FROM sales WHERE i = 0))`;
+    for (let round = 0; round < 10; round += 1)
+      await expect(shop.rows(late, { ...onShards, tables, timeout: 20_000 })).rejects.toThrow(/convert string 'row/);
+  });
+
   it('asks the shard of a key at once', async () => {
     const { text } = await planOf(shop, 'SELECT count(*) FROM a JOIN c USING (n) WHERE a.k = 3', { small: ['c'] });
     expect(text).toContain('declined small table: only some keys of the large table are read');
+  });
+
+  it('gives shards no threads that write in the background, since those can deadlock after a failure', async () => {
+    await shop.write(() => "CREATE OR REPLACE TABLE none AS SELECT current_setting('async_threads')::INT AS n");
+    expect(await shop.rows('SELECT max(n) AS n FROM none', onShards)).toEqual([{ n: 0 }]);
   });
 
   it('learns that a table has become large', async () => {

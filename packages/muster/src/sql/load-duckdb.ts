@@ -3,8 +3,13 @@ import type * as Api from '@duckdb/node-api';
 import { importPeer } from '@muster/backends';
 import { badOptions } from '@muster/base';
 
-/** By default, DuckDB keeps up to 512 MiB that it has freed, and the next job of the process adds its own to that. */
-export const freesSoon = { allocator_bulk_deallocation_flush_threshold: '16MB' };
+/** For each DuckDB that may write the rows of a shard or an exchange. */
+export const forWriting = {
+  // By default, DuckDB keeps up to 512 MiB that it has freed, and the next job of the process adds its own to that.
+  allocator_bulk_deallocation_flush_threshold: '16MB',
+  // DuckDB 2.0.0 deadlocks if a COPY fails or is interrupted while one of these threads writes its file (duckdb/duckdb#27398).
+  async_threads: '0',
+};
 
 /** No file with public types may export this, since they would then need the optional package. */
 export async function load(): Promise<typeof Api> {

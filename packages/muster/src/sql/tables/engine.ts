@@ -4,7 +4,7 @@ import type * as Api from '@duckdb/node-api';
 import { badOptions, LruCache, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { parametersOf } from '../duckdb-parameters.ts';
-import { freesSoon, load } from '../load-duckdb.ts';
+import { forWriting, load } from '../load-duckdb.ts';
 import type { Sql } from '../statement.ts';
 import { type FunctionRow, Functions, functionsQuery } from './functions.ts';
 import type { Bound, Typed } from './messages.ts';
@@ -16,7 +16,7 @@ export type Settings = Readonly<Record<string, string>>;
 export const warmMs = 60_000;
 
 /** With its default for rows, DuckDB holds a whole part in memory while it divides that into buckets. */
-const frugal: Settings = { ...freesSoon, partitioned_write_flush_threshold: '8192' };
+const frugal: Settings = { ...forWriting, partitioned_write_flush_threshold: '8192' };
 
 /** They do not change within a process. */
 let functions: Functions | undefined;
