@@ -106,6 +106,12 @@ describe('A statement over shards in DuckDB, of which one is empty', () => {
     expect(await shop.rows('SELECT max(n) AS n FROM none', onShards)).toEqual([{ n: 0 }]);
   });
 
+  it('lets a shard read Parquet in a recursive query without those threads', { timeout: 60_000 }, async () => {
+    const steps = `SELECT 0::BIGINT AS n UNION SELECT i FROM steps JOIN '${shop.folder}/sales-*.parquet' ON i = n + 1 AND n < 3`;
+    await shop.write(() => `CREATE OR REPLACE TABLE none AS WITH RECURSIVE steps AS (${steps}) FROM steps`);
+    expect(await shop.rows('SELECT max(n) AS n FROM none', onShards)).toEqual([{ n: 3n }]);
+  });
+
   it('learns that a table has become large', async () => {
     const text = 'SELECT count(DISTINCT region), sum(x % 7) FROM none JOIN shops USING (shop)';
     const grow = (count: number) =>

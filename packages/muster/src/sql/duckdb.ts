@@ -10,13 +10,13 @@ import { KeptChecks } from './duckdb-checks.ts';
 import { bindingOf } from './duckdb-parameters.ts';
 import { batchesOf, columnsOf } from './duckdb-values.ts';
 import { clone, type FileOptions, inFiles, publish, rightsOf, setRights, watchFile } from './files.ts';
-import { forWriting, load } from './load-duckdb.ts';
+import { load, settingsForWriting } from './load-duckdb.ts';
 import { codeOf, sql, type Sql, subquery } from './statement.ts';
 
 type Settings = Readonly<Record<string, string>>;
 
 interface DuckDbOptions extends FileOptions {
-  /** DuckDB's settings for each open file, such as `memory_limit`. Default: one thread, since shards run side by side, and no `async_threads`, with which a failed `COPY` can deadlock. */
+  /** DuckDB's settings for each open file, such as `memory_limit`. Default: one thread, since shards run side by side, and in DuckDB 2.0 no `async_threads`, with which a failed `COPY` can deadlock. */
   readonly settings?: Settings;
 }
 
@@ -29,8 +29,9 @@ interface Instance {
 }
 
 function instanceOf(path: string, settings: Settings = {}): Instance {
-  const all = { threads: '1', autoinstall_known_extensions: 'false', ...forWriting, ...settings };
-  return { opened: load().then((api) => api.DuckDBInstance.create(path, all)), users: 0 };
+  const own = { threads: '1', autoinstall_known_extensions: 'false', ...settings };
+  const opened = load().then((api) => api.DuckDBInstance.create(path, { ...settingsForWriting(api), ...own }));
+  return { opened, users: 0 };
 }
 
 /** Shards in DuckDB files, through `@duckdb/node-api` 2. Each job that writes copies its shard's file, so write in large batches. */

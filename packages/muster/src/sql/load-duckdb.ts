@@ -3,13 +3,19 @@ import type * as Api from '@duckdb/node-api';
 import { importPeer } from '@muster/backends';
 import { badOptions } from '@muster/base';
 
-/** For each DuckDB that may write the rows of a shard or an exchange. */
-export const forWriting = {
-  // By default, DuckDB keeps up to 512 MiB that it has freed, and the next job of the process adds its own to that.
-  allocator_bulk_deallocation_flush_threshold: '16MB',
-  // DuckDB 2.0.0 deadlocks if a COPY fails or is interrupted while one of these threads writes its file (duckdb/duckdb#27398).
-  async_threads: '0',
-};
+/** By default, DuckDB keeps up to 512 MiB that it has freed, and the next job of the process adds its own to that. */
+const freesSoon = { allocator_bulk_deallocation_flush_threshold: '16MB' };
+
+/**
+ * DuckDB 2.0 deadlocks if a COPY fails or is interrupted while a background thread writes its file (duckdb/duckdb#27398). Without those
+ * threads, scans must read for themselves too: a recursive query would wait for a read that nobody runs.
+ */
+const synchronous = { async_threads: '0', debug_physical_table_scan_execution_strategy: 'SYNCHRONOUS' };
+
+/** The settings of each DuckDB that may write the rows of a shard or an exchange. Other versions may not know a debug setting. */
+export function settingsForWriting(api: Pick<typeof Api, 'version'>): Readonly<Record<string, string>> {
+  return { ...freesSoon, ...(api.version().startsWith('v2.0.') && synchronous) };
+}
 
 /** No file with public types may export this, since they would then need the optional package. */
 export async function load(): Promise<typeof Api> {

@@ -4,7 +4,7 @@ import type * as Api from '@duckdb/node-api';
 import { badOptions, LruCache, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { parametersOf } from '../duckdb-parameters.ts';
-import { forWriting, load } from '../load-duckdb.ts';
+import { load, settingsForWriting } from '../load-duckdb.ts';
 import type { Sql } from '../statement.ts';
 import { type FunctionRow, Functions, functionsQuery } from './functions.ts';
 import type { Bound, Typed } from './messages.ts';
@@ -16,7 +16,7 @@ export type Settings = Readonly<Record<string, string>>;
 export const warmMs = 60_000;
 
 /** With its default for rows, DuckDB holds a whole part in memory while it divides that into buckets. */
-const frugal: Settings = { ...forWriting, partitioned_write_flush_threshold: '8192' };
+const frugal: Settings = { partitioned_write_flush_threshold: '8192' };
 
 /** They do not change within a process. */
 let functions: Functions | undefined;
@@ -35,8 +35,10 @@ export class Engine {
 
   /** `isSealed`: it can open only the temporary files of this process, and no setting can be changed. */
   static of(ctx: JobContext, settings: Settings, { isSealed }: { isSealed: boolean }): Promise<Engine> {
-    const open = (): Promise<Engine> =>
-      Engine.open(ctx, { ...frugal, ...settings }, isSealed ? { allowedPaths: [] } : {});
+    const open = async (): Promise<Engine> => {
+      const all = { ...settingsForWriting(await load()), ...frugal, ...settings };
+      return Engine.open(ctx, all, isSealed ? { allowedPaths: [] } : {});
+    };
     return ctx.local(`muster/sql ${JSON.stringify([settings, isSealed])}`, open, { warmMs });
   }
 
