@@ -126,6 +126,26 @@ describe('A statement on the only node', () => {
     expect([rows, plan?.reason ?? plan?.way]).toEqual([[{ n: 1_250_000n, m: 7 }], 'one executor']);
   });
 
+  it.each([
+    ['first(n)', 2],
+    ['string_agg(n::VARCHAR)', '2,3,10'],
+    ['(SELECT LIST(n) FROM sales)', [2, 3, 10]],
+    ['last_value(n) OVER ()', 10],
+  ])('uses one thread for %s, whose value depends on the order of the rows', async (value, x) => {
+    const { rows, plan } = await site.ask(cluster, `SELECT ${value} AS x FROM sales LIMIT 1`);
+    expect([rows, plan?.last.threads]).toEqual([[{ x }], 1]);
+  });
+
+  it('takes the last row of the last shard for last()', async () => {
+    const { rows, plan } = await site.ask(cluster, 'SELECT last(n) AS n FROM sales');
+    expect([rows, plan?.reason]).toEqual([[{ n: 10 }], 'last() has no ORDER BY']);
+  });
+
+  it.each(['last(n ORDER BY n)', 'row_number() OVER (ORDER BY n)'])('uses all processors for %s', async (value) => {
+    const { plan } = await site.ask(cluster, `SELECT ${value} FROM sales`);
+    expect(plan?.last.threads).toBeGreaterThanOrEqual(Math.min(2, availableParallelism()));
+  });
+
   it("keeps to the user's threads and memory_limit", async () => {
     const { plan } = await site.ask(cluster, 'FROM sales', { tables: 'bounded' });
     expect(plan?.last.threads).toBe(3);

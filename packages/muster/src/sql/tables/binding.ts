@@ -7,6 +7,7 @@ import { Binder } from './binder.ts';
 import { readsClock } from './clock.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
+import { unorderedCalls } from './functions.ts';
 import { check } from './guard.ts';
 import type { Bound, Description, LastRequest, TableFacts, Typed } from './messages.ts';
 import { type Table, unified } from './schema.ts';
@@ -16,6 +17,7 @@ interface Parsed {
   readonly tree: Query;
   readonly tables: readonly string[];
   readonly readsClock: boolean;
+  readonly unorderedCalls: readonly string[];
 }
 
 export interface Asked {
@@ -39,7 +41,12 @@ export async function parse({ id, settings, tables }: Declaration, text: string,
   if (parsed === undefined) {
     using session = await (await Engine.of(ctx, settings, { isSealed: false })).connect();
     const tree = await session.parse(text);
-    parsed = { tree, tables: check(tree, [...tables.keys()]).tables, readsClock: readsClock(tree) };
+    parsed = {
+      tree,
+      tables: check(tree, [...tables.keys()]).tables,
+      readsClock: readsClock(tree),
+      unorderedCalls: unorderedCalls(tree),
+    };
     statements.set(id + text, parsed, 100 + text.length);
   }
   return parsed;

@@ -27,7 +27,7 @@ export interface TablesOptions {
   readonly maxBytes?: number;
   /** How many bytes of Parquet a node keeps on disk for other nodes, for all statements together. Further rows pass through the service. Default 16 GiB. */
   readonly maxDiskBytes?: number;
-  /** DuckDB's settings for the last stage, and for shards that are no DuckDB databases, such as `memory_limit`. Default: UTC, and one thread unless a statement runs on the only node with its data. */
+  /** DuckDB's settings for the last stage, and for shards that are no DuckDB databases, such as `memory_limit`. Default: UTC, and one thread unless a statement runs on the only node with its data and does not depend on the order of rows. */
   readonly settings?: Readonly<Record<string, string>>;
 }
 

@@ -1,5 +1,5 @@
 // What the rewrites must know about DuckDB's own functions.
-import { type Expression, folded } from './tree.ts';
+import { type Expression, folded, nodesIn, type Query } from './tree.ts';
 
 export const functionsQuery = `SELECT DISTINCT function_name AS name, function_type AS type, macro_definition AS definition,
   coalesce(stability <> 'CONSISTENT', false) AS varies FROM duckdb_functions()`;
@@ -16,6 +16,18 @@ const alsoVarying = ['age', 'ago', 'alias', 'current_localtime', 'current_localt
 
 /** Functions that are written like columns. */
 const keywords = /^(current_(catalog|date|role|schema|time|timestamp|user)|localtime(stamp)?|(session_)?user)$/;
+
+/** Aggregates and window functions that tell in which order their rows have come. */
+const positional =
+  /^(first|last|list|(array_|string_|list)agg|group_concat|json_group_\w+|row_number|ntile|lag|lead|(first|last|nth)_value)$/;
+
+/** Those of them that it calls without an `ORDER BY`. With several threads, their values would differ from run to run. */
+export function unorderedCalls(tree: Query): string[] {
+  return nodesIn(tree)
+    .filter(({ order_bys: own, orders: ofWindow }) => !own?.orders?.length && !ofWindow?.length)
+    .map(({ function_name: name = '' }) => folded(name))
+    .filter((name) => positional.test(name));
+}
 
 export class Functions {
   readonly #all: ReadonlySet<string>;

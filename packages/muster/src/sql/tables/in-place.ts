@@ -119,6 +119,8 @@ async function prepare(asked: Attempt, opened: ShardData[]) {
   const shards = (needsShards ? (request.placement?.shards ?? []) : []).toSorted((a, b) => compareIds(a.id, b.id));
   if (request.without !== undefined) throw new Error('the request forbids it');
   if (dialect !== 'duckdb') throw new Error(`the shards are in ${dialect}`);
+  // The views are unions, of which DuckDB's `last` sees only the first branch. The rows that shards send are read in one scan.
+  if (parsed.unorderedCalls.includes('last')) throw new Error('last() has no ORDER BY');
   if (needsShards && (shards.length === 0 || !hasAll(ctx.node, shards)))
     throw new Error(`${ctx.node} is not known to have all shards`);
   const isAlone = needsShards ? shards.every(({ nodes }) => nodes.length === 1) : request.placement?.nodeCount === 1;
@@ -132,7 +134,8 @@ async function prepare(asked: Attempt, opened: ShardData[]) {
   const meaning = { ...declaration.settings, ...described[0]?.settings };
   const bounds = Object.entries(ofDatabase).filter(([name]) => resources.test(name));
   const settings = { ...Object.fromEntries(bounds), ...meaning };
-  const reader = await Reader.of(ctx, declaration.id, { settings, paths, isParallel: isAlone });
+  const isParallel = isAlone && parsed.unorderedCalls.length === 0;
+  const reader = await Reader.of(ctx, declaration.id, { settings, paths, isParallel });
   // A database has more than its declared tables, such as macros. So the statement must bind where none is attached.
   const empty = connections ? await Engine.of(ctx, meaning, { isSealed: true }) : reader.engine;
   using binding = await empty.connect();

@@ -21,6 +21,7 @@ export interface Expression extends Node {
   readonly filter?: Expression | null;
   readonly order_bys?: Modifier;
   readonly partitions?: readonly Expression[];
+  readonly orders?: Modifier['orders'];
   readonly left?: Expression;
   readonly right?: Expression;
   readonly input?: Expression;
