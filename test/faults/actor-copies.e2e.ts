@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { holding, lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
 import type { LocalOptions, StartOptions } from 'muster';
 import { Cluster } from 'muster';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { patient } from '../harness/lab.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 
@@ -254,18 +254,6 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     await b.close();
     expect(await callAll(c, 'tally', 'add')).toEqual(keys.map(() => 2));
     expect(said).toEqual([expect.stringMatching(/another copy.*plainActors.*memo, pass, tally/)]);
-  });
-
-  it('run a durable actor of Cluster.local in the copy that calls it, with MUSTER_COMPAT=0.4', async () => {
-    vi.stubEnv('MUSTER_COMPAT', '0.4');
-    onTestFinished(() => void vi.unstubAllEnvs());
-    const { local } = await service();
-    const a = await local('a', { nodes: 1 });
-    const b = await local('b', { nodes: 1 });
-    expect(new Set(await callAll(a, 'account', 'where'))).toEqual(new Set('a'));
-    expect(await callAll(a, 'account', 'add')).toEqual(keys.map(() => 1));
-    expect(await callAll(b, 'account', 'add')).toEqual(keys.map(() => 2));
-    expect(new Set(await callAll(b, 'account', 'where'))).toEqual(new Set('b'));
   });
 });
 

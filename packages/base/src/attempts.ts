@@ -8,12 +8,12 @@ export const delayAfter = (failures: number, first: number = 1_000): number =>
   backoffDelay({ first, max: 60_000 }, failures - 1);
 
 /** Whether the cluster has caused the error, as in a drain, a restart or a deployment. That counts no attempt. */
-export function isInterruption(error: unknown, excusesUnknownJobs: boolean = false): error is ClusterError {
+export function isInterruption(error: unknown): error is ClusterError {
   if (!(error instanceof ClusterError)) return false;
   // The data may have killed the process. But an actor refuses with `crashed` those messages that had not started.
   if (error.code === 'executor_lost') return error.detail === 'crashed';
   // The data may name a job that does not exist, or an actor whose `init` refuses it. No wait cures that, unless a deployment is under way.
-  if (error.code === 'unknown_job') return excusesUnknownJobs || error.detail === 'deployment';
+  if (error.code === 'unknown_job') return error.detail === 'deployment';
   return error.retryable && !(error.detail === 'gave up' && error.cause !== undefined);
 }
 

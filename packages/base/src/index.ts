@@ -5,7 +5,6 @@ export { authority, hostAndPort, isLoopback } from './authority.ts';
 export { CallerContext } from './caller-context.ts';
 export { badOptions, ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
-export { compatVariable, readCompat, type Compat } from './compat.ts';
 export { finiteMark } from './finite-mark.ts';
 export { fitting } from './fitting.ts';
 export { Heap } from './heap.ts';

@@ -1,4 +1,4 @@
-import { isInteger, isObject, readCompat, shown, systemClock, warn } from '@muster/base';
+import { isInteger, isObject, shown, systemClock, warn } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream, type Failures } from './batch-stream.ts';
 import { Claim, holderOf, partitionOf } from './claim.ts';
@@ -206,7 +206,6 @@ export class BatchClient {
       concurrency,
       backoff: options.backoff,
       isOrdered: ordered !== false,
-      excusesUnknownJobs: readCompat().excusesUnknownJobs,
       onWait: () => ordered ?? this.#warnOfWait(`stage "${task}"`),
       signal,
       work,

@@ -279,14 +279,3 @@ it('Without order, an outage stops the claims of a stream, and sets nothing asid
   await Promise.all([working, clock.pass(40_000)]);
   expect([done.size, [...refused]]).toEqual([30, [10, 11]]);
 });
-
-it('With MUSTER_COMPAT=0.4, a stage counts no attempt for a job that no node has', async () => {
-  vi.stubEnv('MUSTER_COMPAT', '0.4');
-  onTestFinished(() => void vi.unstubAllEnvs());
-  const { clock, batches, seconds } = await lab(4);
-  const stage = batches.stage('t', { ...quiet, size: 2 }, () => {
-    if (seconds() < 20) throw new ClusterError('unknown_job', 'No such job.');
-  });
-  await clock.pass(40_000);
-  expect(await stage).toEqual({ done: 4, dropped: 0, failed: 0 });
-});

@@ -35,7 +35,6 @@ export interface StageParts {
   readonly concurrency: number;
   readonly backoff: number | undefined;
   readonly isOrdered: boolean;
-  readonly excusesUnknownJobs: boolean;
   /** A row begins its backoff. */
   readonly onWait: () => unknown;
   readonly signal: AbortSignal | undefined;
@@ -205,7 +204,7 @@ export class Stage {
         return this.#settle(claim, await withoutGone(claim, meta, remaining, error), progress);
       if (!(error instanceof RowsFailed)) throw error;
       const { cause } = error;
-      const isExcused = isInterruption(cause, this.#parts.excusesUnknownJobs);
+      const isExcused = isInterruption(cause);
       // A drain has nothing to do with the rows, so a split would only break their order.
       if (isExcused && (count === 1 || round <= wholeRounds || cause.code === 'maintenance')) {
         await this.#parts.onError(cause, numbersFor(BatchMeta.rows(meta), meta.partition, undefined));

@@ -25,7 +25,7 @@ export { peerOf, tooOld } from './peer.ts';
 export type { Build, Capability } from './capabilities.ts';
 export { holdProcess, onAbort, systemClock, systemEntropy } from '@muster/base';
 export { placeOf, rendezvous, ringSize } from './key-hash.ts';
-export { formatsWritten, storedVersion } from './formats.ts';
+export { storedVersion } from './formats.ts';
 export { chance, spoil } from '#chance';
 export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';

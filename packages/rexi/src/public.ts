@@ -179,7 +179,6 @@ export {
   /** @deprecated */ fixed,
   /** @deprecated */ flag,
   /** @deprecated */ formatRoleKey,
-  /** @deprecated */ formatsWritten,
   /** @deprecated */ FrameMemory,
   /** @deprecated */ group,
   /** @deprecated */ holdProcess,

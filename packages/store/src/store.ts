@@ -1,6 +1,6 @@
 import type { StoreCodec } from './serial/store-codec.ts';
 import { ClusterError, systemClock, warnOfUnknown, type Clock } from '@muster/base';
-import { formatsWritten, type RefHook } from '@muster/rexi';
+import type { RefHook } from '@muster/rexi';
 import type { MaybePromise } from './backend/backend.ts';
 import { ByteCache } from './byte-cache.ts';
 import { ofCalls, type ByteStore, type CallOptions, type Connector, type PutOptions } from './connector.ts';
@@ -49,8 +49,6 @@ export interface StoreOptions {
   readonly named?: boolean | undefined;
   /** Its name in metrics. Default: its name. @internal */
   readonly measuredAs?: string | undefined;
-  /** The newest format version that it may write. Default: what `MUSTER_FORMATS` allows. @internal */
-  readonly formats?: number | undefined;
 }
 
 export interface GetOptions extends CallOptions {
@@ -60,7 +58,7 @@ export interface GetOptions extends CallOptions {
 
 const ofStores = [
   ...(['name', 'connector', 'codec', 'clock', 'cacheBytes'] as const),
-  ...(['values', 'compress', 'named', 'measuredAs', 'formats'] as const),
+  ...(['values', 'compress', 'named', 'measuredAs'] as const),
 ];
 const ofPuts = [...ofCalls, 'tags', 'announce'] as const;
 const ofGets = [...ofCalls, 'default'] as const;
@@ -105,7 +103,7 @@ export class Store implements Resolver {
   constructor(options: StoreOptions) {
     warnOfUnknown(options, ofStores, 'a Store');
     const { name, connector, codec = storeCodec, clock = systemClock } = options;
-    const { cacheBytes, values = 'fresh', compress, named = false, formats = formatsWritten() } = options;
+    const { cacheBytes, values = 'fresh', compress, named = false } = options;
     if (values !== 'fresh' && values !== 'frozen')
       throw new ClusterError('bad_options', `values must be 'fresh' or 'frozen'; got ${JSON.stringify(values)}.`);
     if (compress !== undefined) checkCompress(compress);
@@ -120,7 +118,7 @@ export class Store implements Resolver {
     this.hasOwnCodec = codec !== storeCodec;
     this.#compress = compress;
     // Objects in memory end with their process, and are always complete.
-    this.#seals = formats >= 2 && (connector as Partial<Connector>).capabilities?.durable === true;
+    this.#seals = (connector as Partial<Connector>).capabilities?.durable === true;
     this.#cache = new ByteCache(cacheBytes);
     this.#frozen = values === 'frozen' ? new WeakMap() : undefined;
     this.#fetches = new SingleFlight(clock);

@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Lab, next } from '../test/lab.ts';
 import { dispatch, type StreamConsumer, type StreamConsumerOptions, type StreamEvent } from './index.ts';
 
@@ -199,32 +199,5 @@ describe.each(['loop', 'retry', 'dispatch'] as const)('In a %s of an ordered con
 
   it('also without a backoff', async () => {
     expect(await callsOf(way, 1, { ordered: true, backoff: 0 })).toBe('1@0 2@0 3@0 3@0 4@0 5@0 6@0');
-  });
-});
-
-describe('With MUSTER_COMPAT=0.4', () => {
-  beforeEach(() => void vi.stubEnv('MUSTER_COMPAT', '0.4'));
-  afterEach(() => void vi.unstubAllEnvs());
-
-  it('later events of a loop wait behind a failed one, unless its consumer has ordered: false', async () => {
-    warnings();
-    expect(await callsOf('loop', 5, {})).toBe('1@0 2@0 3@0 3@1 3@3 3@7 3@15 4@15 5@15 6@15');
-    expect(await callsOf('loop', 2, { ordered: false })).toBe('1@0 2@0 3@0 3@0 4@0 5@0 6@0 3@3');
-  });
-
-  it('a dispatch without a key keeps no order', async () => {
-    expect(await callsOf('dispatch', 1, {})).toBe('1@0 2@0 3@0 4@0 5@0 6@0 3@1');
-  });
-
-  it.each(['retry', 'dispatch'] as const)('a %s counts no attempt for a job that no node has', async (way) => {
-    warnings();
-    const lab = new Lab();
-    await lab.fill(1);
-    const attempts: number[] = [];
-    const work: Work = async ({ attempt }) => {
-      if (attempts.push(attempt) < 3) throw new ClusterError('unknown_job', 'No such job.');
-    };
-    await lab.within(4_000, ways[way](await lab.consumer({ attempts: 1 }), work, lab));
-    expect(attempts).toEqual([1, 1, 1]);
   });
 });

@@ -59,7 +59,6 @@ const nodeColumns: readonly Column<NodeRow>[] = [
   { head: 'LOG', of: (row) => ('error' in row ? '' : row.value.logLevel) },
   { head: 'VERSION', of: (row) => ('error' in row ? '' : (row.value.version ?? firstVersion)) },
   { head: 'COORDINATORS', of: (row) => ('error' in row ? '' : coordinatorsOf(row.value)) },
-  { head: 'FORMATS', of: fact(({ formats = 1 }) => formats), right: true },
   { head: 'UP', of: (row) => ('error' in row ? '' : duration(row.value.uptime)), right: true },
   { head: 'RELEASE', of: (row) => ('error' in row ? '' : (row.value.release ?? 'unknown')) },
 ];

@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the nodes */
-import { ClusterError, orUndefined, readCompat } from '@muster/base';
+import { ClusterError, orUndefined } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { Supervisor } from '@muster/worker';
@@ -76,8 +76,6 @@ class ChildNodes implements ManagedNodes {
 
   async start(): Promise<void> {
     const { jobs, nodes: count = 1, dataDir, snapshots, variables: env, work } = this.#settings;
-    const needsRouting = work === false || this.#settings.plainActors === 'shared';
-    const routesActors = !readCompat().actorsFollowCaller || needsRouting;
     const { path: temporary, secret } = this.#directory;
     this.#directory.write('secret', secret);
     for (const [name, text] of storeFiles(this.#settings)) this.#directory.write(name, text);
@@ -97,8 +95,7 @@ class ChildNodes implements ManagedNodes {
       const neighbours = JSON.stringify({ service: process.pid, count, index, file: join(temporary, 'load') });
       // One warning is enough.
       const { plainActors = index > 0 ? 'separate' : undefined } = this.#settings;
-      const args = [...flags, '--local-nodes', neighbours];
-      if (routesActors) args.push('--copies', JSON.stringify({ work, plainActors }));
+      const args = [...flags, '--local-nodes', neighbours, '--copies', JSON.stringify({ work, plainActors })];
       this.#setups.push({
         id,
         dataDir: join(kept ?? temporary, id),

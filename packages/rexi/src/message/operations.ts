@@ -257,8 +257,6 @@ export interface NodeFacts {
     readonly { readonly job: string; readonly failed: number; readonly runs: number }[] | undefined;
   /** Coordinators that have a link to it, by the versions of their builds. */
   readonly coordinators?: Readonly<Record<string, number>> | undefined;
-  /** The newest generation of stored formats that it writes; undefined: it is of the first release, and knows no other than 1. */
-  readonly formats?: number | undefined;
   /** What is wrong with it, in sentences. Undefined: it is of an older build, as for the next three. */
   readonly troubles?: readonly string[] | undefined;
   /** Jobs since it began: succeeded and failed attempts. Cancelled and refused ones do not count, nor Muster's own. */

@@ -3,18 +3,16 @@ import { MemoryConnector } from '../connectors/memory.ts';
 import { Store } from '../store.ts';
 import { pattern } from '../testing/pattern.ts';
 
-/** What a store keeps, and what another build finds there. */
-function setup(formats?: number) {
+function setup(durable = true) {
   const connector = new MemoryConnector();
-  Object.defineProperty(connector, 'capabilities', { value: { ...connector.capabilities, durable: true } });
-  const open = (): Store => new Store({ name: 'it', connector, formats, cacheBytes: 0 });
-  return { connector, store: open() };
+  Object.defineProperty(connector, 'capabilities', { value: { ...connector.capabilities, durable } });
+  return { connector, store: new Store({ name: 'it', connector, cacheBytes: 0 }) };
 }
 
 const values = ['a line of text', new Float64Array(10).fill(1.5), { n: 1 }, [1, 2, 3]];
 
-it('Values of format version 2 contain their length and checksum, and damaged ones are rejected', async () => {
-  const { connector, store } = setup(2);
+it('Values in a durable store contain their length and checksum, and damaged ones are rejected', async () => {
+  const { connector, store } = setup();
   for (const value of values) {
     const ref = await store.put(value);
     expect(await ref.get()).toEqual(value);
@@ -28,14 +26,19 @@ it('Values of format version 2 contain their length and checksum, and damaged on
   }
 });
 
-it('Raw bytes stay raw, and other values are stored in the released format until the operator allows a newer one', async () => {
-  const [newer, usual] = [setup(2), setup()];
-  const raw = await newer.store.put(pattern(100));
-  expect(await newer.connector.get(raw.key)).toEqual(pattern(100));
+it('Raw bytes stay raw in a durable store', async () => {
+  const { connector, store } = setup();
+  const raw = await store.put(pattern(100));
+  expect(await connector.get(raw.key)).toEqual(pattern(100));
+});
+
+it('A store in memory writes no checksums, and a durable store reads values that have none', async () => {
+  const inMemory = setup(false);
+  const durable = setup();
   for (const value of values) {
-    const bytes = await usual.connector.get((await usual.store.put(value)).key);
+    const bytes = await inMemory.connector.get((await inMemory.store.put(value)).key);
     expect(bytes?.[3]).toBe(1);
-    const beside = await newer.connector.put(bytes ?? pattern(0));
-    expect(await newer.store.get(beside)).toEqual(value);
+    const key = await durable.connector.put(bytes ?? pattern(0));
+    expect(await durable.store.get(key)).toEqual(value);
   }
 });

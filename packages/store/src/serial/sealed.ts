@@ -4,8 +4,8 @@ import { storedVersion } from '@muster/rexi';
 import { headerBytes, isRaw } from './form.ts';
 
 /*
- * The second generation of formats puts the length and checksum of an object before it, so that a store which has lost a part is found
- * out. Raw bytes stay as they are.
+ * A durable store puts the length and checksum of an object before it, so that a lost or changed part is noticed.
+ * Raw bytes stay as they are.
  *
  *     sealed object = c1 'M' 'S' 02  00 00 00 00  length  crc32  object        two numbers of 32 bits, little-endian
  */

@@ -12,13 +12,11 @@ import {
   isObject,
   messageOf,
   pause,
-  readCompat,
   spacedWarnings,
   systemClock,
   untilAborted,
   whenAborted,
   type Clock,
-  type Compat,
   type Rule,
   type Rules,
   type SpacedWarnings,
@@ -207,7 +205,6 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #figures: ReceivedFigures;
   readonly #clock: Clock;
   readonly #attempts: number;
-  readonly #excusesUnknownJobs: boolean;
   /** Whether later events pass a failed one while others succeed. */
   readonly #mayPass: boolean;
   /** Most events that this consumer has at a time without having acknowledged them. */
@@ -246,7 +243,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     checkTopic(given.topic);
     warnOfAsync(given.filter, 'StreamConsumer');
     const options = { ...snapshotOf(given, rules), from: plainCopy(given.from) };
-    const consumer = new StreamConsumer<T>(options, readCompat(), await subscribed(options));
+    const consumer = new StreamConsumer<T>(options, await subscribed(options));
     const { signal } = options;
     const forget = whenAborted(signal, () => {
       consumer.#intake.fail(cancelledBy(signal, wasAborted));
@@ -256,7 +253,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     return consumer;
   }
 
-  private constructor(options: StreamConsumerOptions, compat: Compat, subscription: Subscription) {
+  private constructor(options: StreamConsumerOptions, subscription: Subscription) {
     const {
       subscriber,
       topic,
@@ -266,14 +263,13 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       clock = systemClock,
       window = defaultWindow,
       attempts = 5,
-      ordered = compat.holdsEvents,
+      ordered = false,
     } = options;
     const figures = receivedFigures(topic);
     this.#options = options;
     this.#subscription = subscription;
     this.#clock = clock;
     this.#attempts = attempts;
-    this.#excusesUnknownJobs = compat.excusesUnknownJobs;
     this.#mayPass = !ordered;
     this.#figures = figures;
     this.window = window;
@@ -612,7 +608,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   #excuses(error: unknown): boolean {
-    if (!isInterruption(error, this.#excusesUnknownJobs)) return false;
+    if (!isInterruption(error)) return false;
     // A node may also stay away, and then nothing ends the wait.
     if (error.code === 'unknown_job') this.#warn(`Events of "${this.topic}" wait for their job`, error.message);
     return true;

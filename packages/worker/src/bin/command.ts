@@ -1,5 +1,5 @@
 import { messageOf } from '@muster/base';
-import { ClusterError, constants, formatsWritten, ownBuild } from '@muster/rexi';
+import { ClusterError, constants, ownBuild } from '@muster/rexi';
 import { isStoreFile, readStoreFile } from '@muster/store';
 import { text } from 'node:stream/consumers';
 // oxlint-disable-next-line no-restricted-imports -- signals come in real time
@@ -49,7 +49,6 @@ async function obey(signals: Signals): Promise<void> {
   const options = readOptions(process.argv.slice(2));
   if (options.only !== undefined) return console.log(await informationFor(options));
   loadEnvFiles(options['env-file']);
-  formatsWritten(); // Reports an unsupported setting before anything is stored.
   const output = new Output(options);
   const terminal = new Terminal();
   const node = await start(options, output);

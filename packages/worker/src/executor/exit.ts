@@ -29,8 +29,6 @@ const looks = { quiet: 3, ms: 4 };
 
 /** Ends an executor as Node ends a program that has nothing left to do. Its own sockets would keep Node from ever noticing that. */
 export class Exit {
-  /** Whether it ends without the listeners of `exit` and `beforeExit`. Hooks run in any case. */
-  skipsListeners = false;
   readonly #options: ExitOptions;
   #hasBegun = false;
   #hasExported = false;
@@ -75,7 +73,7 @@ export class Exit {
   async run(ms: number, isReady: () => boolean = () => true): Promise<void> {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
-    const { clock, kill, warn, exiting } = this.#options;
+    const { clock, kill, warn } = this.#options;
     // Also if a hook calls `process.exit`: the agent may not be there to end what is left.
     events.on('exit', kill);
     outside(holdProcess); // Its socket may be closed.
@@ -90,8 +88,7 @@ export class Exit {
     if (isDone !== true) warn(`${what} cut off after ${Math.round(left)} ms.`);
     try {
       events.off('exit', kill).on('exit', kill); // Behind those that were added meanwhile.
-      if (this.skipsListeners) exiting();
-      else process.exit(0);
+      process.exit(0);
     } finally {
       kill();
     }
@@ -100,7 +97,7 @@ export class Exit {
   /** Waits for the promises of hooks and listeners, and for what listeners have begun without returning one. */
   async #finish(): Promise<true> {
     const before = process.getActiveResourcesInfo();
-    const listeners = this.skipsListeners ? [] : events.rawListeners('beforeExit');
+    const listeners = events.rawListeners('beforeExit');
     events.removeAllListeners('beforeExit');
     const exportSpans = (): Promise<void> => flushSpans().finally(() => (this.#hasExported = true));
     await Promise.all([this.#call([exportSpans]), this.#runHooks(), this.#call(listeners)]);

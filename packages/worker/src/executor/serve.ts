@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
 import { onOtherBuild, readMemory } from '@muster/base';
 import type { Reader } from '@muster/rexi';
-import { formatsWritten, largeMemory, onJobWaits, replaceBallast, spoil, systemClock } from '@muster/rexi';
+import { largeMemory, onJobWaits, replaceBallast, spoil, systemClock } from '@muster/rexi';
 import { resolved } from '../imprint/imprint.ts';
 import { importJobs, loadAsBefore, releaseNameOf } from '../imprint/load.ts';
 import type { TakeOptions } from '../imprint/take.ts';
@@ -222,7 +222,6 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
     let blocking: BlockingRequests | undefined;
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
     keepCompiled();
-    formatsWritten(); // Reads the environment now, so that no job seems to have read it.
     const unread = anew && hasLoadedDotenv() ? findUnreadEnv(process.env) : undefined;
     leftovers.setBaseline();
     await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers }, loadModule);
@@ -338,7 +337,6 @@ export function serve(
     if (message.type === 'flush') return flush(message.hooksMs);
     if (message.type !== 'init') return backlog.handle(message);
     setGrace((graceMs = message.graceMs ?? 0));
-    exit.skipsListeners = message.skipsExitListeners === true;
     dataDirWarning = message.dataDirWarning;
     codecs = codecsFor(message.understands);
     void load(message, watching, loadModule, directories.workIn);

@@ -29,25 +29,6 @@ it("Fetching an object for an executor ends at the executor's deadline", async (
   await expect(answer).rejects.toMatchObject({ code: 'timeout', key });
 });
 
-it('With awaitsHeldResults, a drain waits for a result that was read until it is dropped', async () => {
-  const clock = virtualClock();
-  const entropy = seededEntropy('objects');
-  const identity = newIdentity('worker', 'here', entropy);
-  const rest = { address: 'memory:here', constants: constants(), transport: {} as Transport, secret: Buffer.of() };
-  const objects = new Objects({ identity, clock, entropy, awaitsHeldResults: true, ...rest });
-  objects.table.put({ job: 1, session: 's/1' }, Buffer.of(1));
-  const key = Buffer.from(objects.list()[0]?.key ?? '');
-  await objects.operate({} as Job, 'get', key);
-  const { signal } = new AbortController();
-  let isOver = false;
-  void objects.handOver({ quiet: Promise.resolve(), late: signal, deadline: signal }).finally(() => (isOver = true));
-  await clock.pass(20_000);
-  expect(isOver).toBe(false);
-  await objects.operate({ session: { incarnation: 's', number: 1 } } as Job, 'evict', key);
-  await clock.pass(100);
-  expect(isOver).toBe(true);
-});
-
 it('A drain waits for an unread result, and for 5 s after the last read of the others', async () => {
   const [clock, entropy] = [virtualClock(), seededEntropy('objects')];
   const identity = newIdentity('worker', 'here', entropy);

@@ -36,8 +36,6 @@ export interface ObjectsOptions {
   readonly secret: Uint8Array;
   /** Maximum bytes of stored objects. Default 1 GiB. */
   readonly budget?: number;
-  /** A drain also waits for objects that have been read. Default: no. */
-  readonly awaitsHeldResults?: boolean;
   /** Other copies of the service have nodes of the same names. Default: no. */
   readonly hasCopies?: boolean;
 }
@@ -210,9 +208,9 @@ export class Objects implements HandOver {
   /** Keys name the node that holds the object, so objects cannot move. The node stays until they are dropped, or have been read. */
   async handOver({ quiet, deadline }: Draining): Promise<void> {
     await quiet;
-    const { clock, awaitsHeldResults = false } = this.#options;
+    const { clock } = this.#options;
     const held = (): number => this.table.stats().objects;
-    const isNeeded = (): boolean => (awaitsHeldResults ? held() > 0 : clock.now() < this.table.lastRead() + rereadMs);
+    const isNeeded = (): boolean => clock.now() < this.table.lastRead() + rereadMs;
     const lends = (): boolean => this.#files.count > 0 && clock.now() < this.#files.usedAt + rereadMs;
     while (!deadline.aborted && (this.#reading || isNeeded() || lends()))
       await pause(pollMs, { clock, signal: deadline });

@@ -1,5 +1,5 @@
 import { channel } from 'node:diagnostics_channel';
-import { messageOf, readCompat, within, type Compat } from '@muster/base';
+import { messageOf, within } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Keyring, Link, Listener, Refusal, Transport } from '@muster/rexi';
 import {
   ClusterError,
@@ -56,7 +56,6 @@ export interface NodeParts {
   readonly metrics: Registry;
   readonly entropy: Entropy;
   readonly keyring: Keyring;
-  readonly compat: Compat;
 }
 
 /** What a node is put together with. */
@@ -87,7 +86,6 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   readonly log: Log;
   readonly #options: CoreOptions;
   readonly #assembly: Assembly<Extensions>;
-  readonly #compat: Compat = readCompat();
   readonly #clock: Clock;
   readonly #entropy: Entropy;
   readonly #transport: Transport;
@@ -382,7 +380,6 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       constants: this.constants,
       transport: this.#transport,
       secret: this.#keys.keyring.first,
-      awaitsHeldResults: this.#compat.awaitsHeldResults,
       ...(budget !== undefined && { budget }),
     });
     channel('muster:objects').publish(objects); // A chaos lab lists them.
@@ -432,7 +429,6 @@ export class NodeTree<Extensions extends readonly Extension[]> {
         metrics: this.#registry,
         keyring: this.#keys.keyring,
         entropy: this.#entropy,
-        compat: this.#compat,
       });
       jobs.extensions.push(...this.extensions);
       await this.#prepare();

@@ -15,11 +15,11 @@ describe('the environment of jobs', () => {
     });
   });
 
-  it('has exactly the variables that were named, and the formats that may be stored', () => {
-    const ofNode = { DATABASE_URL: 'postgres://db', CLUSTER: secret, PATH: '/bin', MUSTER_FORMATS: '1' };
+  it('has exactly the variables that were named, and those of a chaos lab', () => {
+    const ofNode = { DATABASE_URL: 'postgres://db', CLUSTER: secret, PATH: '/bin', MUSTER_CHAOS_BEGAN: '1' };
     const seen = (names: string[]): unknown => environmentOfJobs(ofNode, '/app', { names, secrets: [secret] });
-    expect(seen([])).toEqual({ MUSTER_FORMATS: '1' });
-    expect(seen(['CLUSTER', 'MISSING'])).toEqual({ CLUSTER: secret, MUSTER_FORMATS: '1' });
+    expect(seen([])).toEqual({ MUSTER_CHAOS_BEGAN: '1' });
+    expect(seen(['CLUSTER', 'MISSING'])).toEqual({ CLUSTER: secret, MUSTER_CHAOS_BEGAN: '1' });
   });
 
   it.each([

@@ -1,6 +1,5 @@
 import { resolve, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { compatVariable } from '@muster/base';
 import { looksLikeRoleKey, secretsIn } from '@muster/rexi';
 
 /** Which variables of the node's environment its jobs see. */
@@ -11,8 +10,8 @@ export interface EnvironmentRules {
   readonly secrets?: readonly string[] | undefined;
 }
 
-/** What the operator has chosen for Muster also holds for the stores, consumers and stages of jobs, even if no other variable reaches them. */
-const always = ['MUSTER_FORMATS', 'MUSTER_CHAOS_DATA', 'MUSTER_CHAOS_BEGAN', compatVariable];
+/** A chaos lab keeps jobs away from real data with these, even if no other variable reaches them. */
+const always = ['MUSTER_CHAOS_DATA', 'MUSTER_CHAOS_BEGAN'];
 
 /**
  * Options that open a port for a debugger. The node has taken that port, or waits for its own debugger. `--node-options` can open

@@ -49,8 +49,6 @@ export interface LaunchOptions extends ReuseOptions {
    * with two processors, three starts at once would delay the executor's.
    */
   readonly meanwhile?: () => void;
-  /** Executors run no listeners of `exit` and `beforeExit`. @internal */
-  readonly skipsExitListeners?: boolean;
   /** The node runs inside a service. Its `dataDir` is then temporary, and is removed when the service ends. @internal */
   readonly service?: ServiceOptions;
 }
@@ -212,7 +210,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
-    const { node, jobs, service, leftovers, recycle, skipsExitListeners } = this.#options;
+    const { node, jobs, service, leftovers, recycle } = this.#options;
     const { dataDir } = service ?? this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
@@ -231,7 +229,6 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       anew,
       ...reuse,
       graceMs: service?.graceMs,
-      skipsExitListeners,
       dataDirWarning: service?.dataDirWarning,
     });
     if (executor.id === 1 && service !== undefined) this.#options.meanwhile?.();

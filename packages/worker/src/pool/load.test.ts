@@ -77,13 +77,6 @@ describe('A pool with two processors', () => {
     expect(machine.peak.processes).toBe(2);
   });
 
-  it('gives each job that computes a process if it may oversubscribe them', async () => {
-    const machine = await MachineBench.open({ oversubscribes: true });
-    machine.load(10, { computes: 30 });
-    await machine.pass(8_000);
-    expect(machine.peak.processes).toBeGreaterThanOrEqual(10);
-  });
-
   it('runs about twice as many jobs that compute for half of their time', async () => {
     const machine = await MachineBench.open();
     machine.load(32, { waits: 20, computes: 20 });

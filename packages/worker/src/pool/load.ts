@@ -27,8 +27,6 @@ export interface LoadOptions {
   readonly neighbours?: Neighbours | undefined;
   /** So many functions run at once for each processor, however little they need. Default: no limit. */
   readonly maxWaitingPerProcessor?: number | undefined;
-  /** Only jobs that may be short wait for a processor. Default: all do. */
-  readonly oversubscribes?: boolean;
   readonly waiters: Waiters;
   readonly warn: (line: string) => void;
   /** Waiting jobs may get executors now, or spares are missing. */
@@ -88,7 +86,7 @@ export class Load {
     const habit = this.#sendsAhead && job !== undefined ? this.#habitOf(name) : undefined;
     const pace = habit?.pace ?? 'long';
     waiter.pace = pace;
-    waiter.habit = pace === 'long' && this.#options.oversubscribes !== true ? habit : undefined;
+    waiter.habit = pace === 'long' ? habit : undefined;
     waiter.flow = `${incarnation} ${priority} ${make} ${job?.lane} ${pace === 'long' ? name : ''}`;
   }
 
@@ -176,10 +174,9 @@ export class Load {
     this.#runs.delete(slot);
   }
 
-  #delays({ wish, job, pace }: Waiter, all: Use, own: Use): boolean {
+  #delays({ wish, job }: Waiter, all: Use, own: Use): boolean {
     if (wish.name === undefined) return false;
-    const mayWait = pace !== 'long' || this.#options.oversubscribes !== true;
-    if (mayWait && own.processors >= slack && all.processors >= this.processors - slack) return true;
+    if (own.processors >= slack && all.processors >= this.processors - slack) return true;
     if (job === undefined || own.functions === 0 || all.functions < this.#maxFunctions) return false;
     this.#hint(wish.name);
     return true;

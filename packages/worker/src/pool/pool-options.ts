@@ -48,8 +48,6 @@ export interface PoolSettings extends Pick<ReuseOptions, 'leftovers'> {
   /** Default: only `limits` bound the pool. */
   readonly memory?: Memory | undefined;
   readonly maxWaitingPerProcessor?: number | undefined;
-  /** Only jobs that may be short wait for a processor. Default: all do. */
-  readonly oversubscribes?: boolean;
   /** Whether the service that has started this node has died. Default: no. */
   readonly isOrphaned?: (() => boolean) | undefined;
   /** Whether it outlives its clients, so that what their jobs have left must be ended for them. Default: no. */

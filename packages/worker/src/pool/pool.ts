@@ -1,4 +1,4 @@
-import { onAbort, readCompat } from '@muster/base';
+import { onAbort } from '@muster/base';
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type {
@@ -64,12 +64,11 @@ const unheard: Waiter['applicant'] = { granted: () => undefined, refused: () => 
  */
 export async function startPool(options: PoolOptions): Promise<Executors> {
   const { jobs, node, make = {}, clock = systemClock, metrics = new Registry() } = options;
-  const { oversubscribes, skipsExitListeners } = readCompat();
   const settings = { ...poolSettings(options), ...growthSettings(options), ...endSettings(options) };
   const tell = options.warn ?? toErrorStream();
   const warn = (line: string): void => tell(oneLine(line));
-  const launcher = await Launcher.open({ ...options, skipsExitListeners }, { clock, warn });
-  const pool = new Pool({ ...settings, jobs, node, make, clock, warn, metrics, oversubscribes }, launcher);
+  const launcher = await Launcher.open(options, { clock, warn });
+  const pool = new Pool({ ...settings, jobs, node, make, clock, warn, metrics }, launcher);
   try {
     await pool.open();
     return pool;

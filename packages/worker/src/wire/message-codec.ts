@@ -52,7 +52,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       maxJobs: atTheEnd(f64),
       maxMemory: atTheEnd(f64),
       graceMs: atTheEnd(f64),
-      skipsExitListeners: atTheEnd(flag),
+      reserved: atTheEnd(flag),
       dataDirWarning: atTheEnd(text),
     },
   },

@@ -98,8 +98,8 @@ export interface Init {
   readonly maxMemory?: number | undefined;
   /** How long jobs may take to end after the agent has died. Absent: not at all. */
   readonly graceMs?: number | undefined;
-  /** Whether it ends without the listeners of `exit` and `beforeExit`. */
-  readonly skipsExitListeners?: boolean | undefined;
+  /** Never set. It keeps the next field in its place, since an agent and its executors may be of different builds. */
+  readonly reserved?: boolean | undefined;
   /** It sends this warning when its jobs first keep files in `dataDir`. */
   readonly dataDirWarning?: string | undefined;
 }

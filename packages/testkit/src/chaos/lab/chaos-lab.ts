@@ -157,7 +157,7 @@ export class ChaosLab {
   /** The environment of all processes. */
   get env(): NodeJS.ProcessEnv {
     // Muster's own variables may lead to a real cluster.
-    const inherited = Object.entries(process.env).filter(([name]) => !/^MUSTER_(?!FORMATS$)/.test(name));
+    const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('MUSTER_'));
     return { ...Object.fromEntries(inherited), ...this.#wallClock, ...this.#options.env, TMPDIR: this.temporary };
   }
 

@@ -29,8 +29,6 @@ export interface ActorsOptions {
   readonly runsHere?: (kind: string, key: string) => boolean;
   /** Whether nodes that its coordinators do not know may start the same actors. */
   readonly isContested?: boolean;
-  /** Concurrent streams beyond `mailbox.size` wait, as concurrent calls do. Default: twice as many run, and no more wait. */
-  readonly queuesStreams?: boolean;
   /** Returns an unused task number of the agent. */
   readonly nextTask: () => number;
   /** Records an event of the node. */

@@ -25,10 +25,9 @@ const replaced =
 export async function openActors(node: Options, host: ActorsHost, parts: NodeParts): Promise<Actors> {
   const { id, dataDir, logs: config = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = node;
   const logs = new ActorLogs(id, config, { memory: fileMemory(dataDir, config), entropy: parts.entropy });
-  const { queuesStreams } = parts.compat;
   const snapshots = await openSnapshots(node, logs, parts.log);
   const snapshotsInLogs = snapshots instanceof LogSnapshots;
-  const options = { ...host, wallClock, logs, queuesStreams, snapshots, snapshotsInLogs };
+  const options = { ...host, wallClock, logs, snapshots, snapshotsInLogs };
   return (await actorsOfCopy(node, options, parts)) ?? new Actors(options);
 }
 

@@ -1,6 +1,6 @@
 /** The reports for operators and observers. They change nothing, and every list has a maximum length. */
 import type { FailureFacts, HoldFacts, JobFacts, NodeFacts, OperationAnswers, Peer, SessionFacts } from '@muster/rexi';
-import { featuresOfKinds, firstVersion, formatsWritten, mostListed, ownBuild, shownName } from '@muster/rexi';
+import { featuresOfKinds, firstVersion, mostListed, ownBuild, shownName } from '@muster/rexi';
 import type { JobEntry } from '../../contract/executor.ts';
 import { isShown } from '../../contract/own-jobs.ts';
 import type { Job } from '../jobs/job.ts';
@@ -36,7 +36,6 @@ export function nodeFacts(node: RequestedNode): NodeFacts {
     secrets: shell.secrets?.(),
     regressions: exits.regressions.found,
     coordinators: versionsOf(agent.peers.filter(({ role }) => role === 'coordinator')),
-    formats: formatsWritten(),
     troubles: [executors.trouble, ...names.map((lane) => lanes.watch?.trouble(lane))].filter(
       (one) => one !== undefined,
     ),

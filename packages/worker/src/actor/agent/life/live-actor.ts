@@ -145,7 +145,7 @@ export class LiveActor {
 
   enter(job: JobView, listener: MessageListener, joins: boolean = false): void {
     const { concurrent = false, order } = job.entry.actor ?? {};
-    const isListener = concurrent && order === undefined && job.entry.stream && this.#options.queuesStreams !== true;
+    const isListener = concurrent && order === undefined && job.entry.stream;
     const message = { job, ...listener, concurrent: concurrent && order === undefined, isListener };
     this.#messages.set(job, message);
     this.#checkExecutor();
