@@ -123,7 +123,7 @@ describe('A life whose log another node has taken', () => {
 
 it('A monitor hears of a crash only when the events before it are saved', async () => {
   const scene = new DurableScene();
-  const { ada } = await scene.start(bank().jobs);
+  const { ada } = await scene.start(bank({ throws: 'crash' }).jobs);
   await scene.outcome(ada.call('deposit', 100));
   const heard: string[] = [];
   void ada.monitor().down.then(({ reason }) => heard.push(reason));
@@ -150,7 +150,7 @@ describe('The log of an actor whose lives are shorter than snapshotMs', () => {
 
   it('gets shorter although each life crashes', async () => {
     const scene = new DurableScene();
-    const { ada } = await scene.start(bank({ restart: { maxRestarts: 1_000 } }).jobs);
+    const { ada } = await scene.start(bank({ throws: 'crash', restart: { maxRestarts: 1_000 } }).jobs);
     for (let life = 0; life < 100; life += 1) await scene.outcome(ada.call('fail', 1));
     expect(await scene.outcome(ada.call('read'))).toMatchObject({ balance: -100 });
     expect((await scene.logs.kinds('account/ada')).length).toBeLessThan(40);

@@ -200,7 +200,7 @@ describe('A message with an idempotency key', () => {
   });
 
   it('gets its error again if it had recorded events, and does not crash the actor again', async () => {
-    const { scene, ada, call, seen } = await bank();
+    const { scene, ada, call, seen } = await bank({ throws: 'crash' });
     await call('fail', 5, 'a');
     const again = await scene.world.run(ada.call('fail', 5, { idempotencyKey: 'a' }).catch((error: unknown) => error));
     expect(again).toMatchObject({ code: 'job_failed', cause: { name: 'RangeError', message: 'too much', amount: 5 } });

@@ -278,7 +278,9 @@ it('The next life of an actor is told if the other actor of such a link crashes 
   const exits: string[] = [];
   const trapExit = (_: Account, { key, reason }: { key: string; reason: string }) =>
     void exits.push(`${key} ${reason}`);
-  const { cluster, ada } = await scene.start(plain({ idleMs: 100, terminate: () => scene.sleep(1_000), trapExit }));
+  const { cluster, ada } = await scene.start(
+    plain({ throws: 'crash', idleMs: 100, terminate: () => scene.sleep(1_000), trapExit }),
+  );
   await scene.outcome(ada.call('deposit', 5));
   await scene.world.clock.pass(500);
   const bob = cluster.actor('account', 'bob');

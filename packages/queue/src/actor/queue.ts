@@ -105,6 +105,8 @@ function declare(options: QueueOptions, renamedTo: string | undefined): QueueDec
     [Symbol.for('muster.actor.claim')]: Math.min(Math.ceil(declared.settings.lease / 3), 5_000),
     // A caller that dies must not crash the queue of all others.
     finishMs: 30_000,
+    // An error in its own code may have damaged the state, which a restart reads from the log.
+    throws: 'crash',
     startMs: 300_000,
     snapshotMs: 5_000,
     init: (_: string, ctx: ActorContext) => new State(declared, ctx),

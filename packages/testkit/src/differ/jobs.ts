@@ -169,6 +169,10 @@ export const ledger: Actor<Book, typeof handlers> = actor({
   ...manner,
   init: (): Book => ({ all: [] }),
   handlers,
-  throws: 'reply',
 });
-export const fragile: Actor<Book, typeof handlers> = actor({ ...manner, init: (): Book => ({ all: [] }), handlers });
+export const fragile: Actor<Book, typeof handlers> = actor({
+  ...manner,
+  init: (): Book => ({ all: [] }),
+  handlers,
+  throws: 'crash',
+});

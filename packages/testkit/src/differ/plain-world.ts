@@ -302,7 +302,7 @@ class PlainActor implements Talker {
       for await (const row of answer as AsyncIterable<unknown>) rows.push(copyOf(row));
       return rows;
     } catch (error) {
-      if (throws !== 'reply') this.#state = undefined;
+      if (throws === 'crash') this.#state = undefined;
       throw asCallersSee(error);
     }
   }

@@ -6,6 +6,7 @@ const rules = rulesOf('tally', {
   mailbox: { size: 3 },
   restart: { maxRestarts: 2, withinMs: 4_000 },
   idleMs: 3_000,
+  throws: 'crash',
 });
 
 function message(steps: Script['steps'], concurrent = false): Script {

@@ -201,7 +201,7 @@ describe('an actor that crashes', () => {
     ['throws', 'exit job_failed'],
     ['dies', 'exit executor_lost it died'],
   ])('fails the message (%s), which is not run again, and begins anew for those that wait', async (how, end) => {
-    const b = new Bench();
+    const b = new Bench({ throws: 'crash' });
     await b.ask(how, 1);
     await b.ask('quick', 2);
     await b.clock.pass(10);
@@ -217,7 +217,7 @@ describe('an actor that crashes', () => {
   });
 
   it('fails those that wait where its kind says so', async () => {
-    const b = new Bench({ restart: { waiting: 'fail' } });
+    const b = new Bench({ throws: 'crash', restart: { waiting: 'fail' } });
     await b.ask('slow', 1);
     await b.ask('throws', 2);
     await b.ask('quick', 3);
@@ -225,15 +225,15 @@ describe('an actor that crashes', () => {
     expect([b.ends(2), b.ends(3), b.runs('quick')]).toEqual([['exit job_failed'], ['exit executor_lost crashed'], 0]);
   });
 
-  it('stays as it is after a throw where its kind says so', async () => {
-    const b = new Bench({ throws: 'reply' });
-    await b.ask('throws', 1);
-    await b.ask('quick', 2);
-    expect([b.ends(1), b.ends(2), b.lives]).toEqual([['exit job_failed'], ['reply done'], 1]);
+  it('is not one whose handlers only throw, however often', async () => {
+    const b = new Bench();
+    for (let counter = 1; counter <= 5; counter += 1) await b.ask('throws', counter);
+    await b.ask('quick', 6);
+    expect([b.ends(5), b.ends(6), b.lives]).toEqual([['exit job_failed'], ['reply done'], 1]);
   });
 
   it('too often is given up, with what waits; and is refused for a while', async () => {
-    const b = new Bench({ restart: { maxRestarts: 1, withinMs: 1_000 } });
+    const b = new Bench({ throws: 'crash', restart: { maxRestarts: 1, withinMs: 1_000 } });
     await b.ask('throws', 1);
     await b.ask('throws', 2);
     await b.ask('quick', 3);
@@ -246,7 +246,7 @@ describe('an actor that crashes', () => {
   });
 
   it('is begun anew by its next message where it is temporary', async () => {
-    const b = new Bench({ restart: { policy: 'temporary' } });
+    const b = new Bench({ throws: 'crash', restart: { policy: 'temporary' } });
     await b.ask('throws', 1);
     expect([b.lives, b.jobs.actors.all]).toEqual([1, []]);
     await b.ask('quick', 2);
@@ -351,7 +351,7 @@ describe('who watches an actor', () => {
     ['dies', { reason: 'crashed', cause: 'its executor died: it died' }],
     ['throws', { reason: 'crashed', cause: 'boom' }],
   ])('hears once that it has crashed (%s), though it begins anew', async (how, down) => {
-    const b = new Bench();
+    const b = new Bench({ throws: 'crash' });
     await b.ask('quick', 1);
     await b.ask('$down', 2);
     expect(b.told(2)).toEqual([]);
@@ -425,9 +425,9 @@ describe('an actor whose node reloads its jobs', () => {
   });
 
   it('has a mailbox and a supervisor by them, too', async () => {
-    const b = new Bench({ mailbox: { size: 2 }, restart: { maxRestarts: 1 } });
+    const b = new Bench({ throws: 'crash', mailbox: { size: 2 }, restart: { maxRestarts: 1 } });
     await b.ask('quick', 1);
-    b.rule({ mailbox: { size: 1 }, restart: { maxRestarts: 2 } });
+    b.rule({ throws: 'crash', mailbox: { size: 1 }, restart: { maxRestarts: 2 } });
     for (const counter of [2, 3, 4]) await b.ask('slow', counter);
     expect([3, 4].map((counter) => b.ends(counter))).toEqual([[], []]);
     await b.clock.pass(300);

@@ -45,7 +45,7 @@ export interface ActorManner {
     /** Whether waiting messages survive a crash. Default: `keep`. */
     readonly waiting?: 'keep' | 'fail';
   };
-  /** Whether an error in a handler crashes the actor (default), or only fails the message (default if it is durable without `apply`). */
+  /** `reply` (default): an error in a handler fails its message, and the actor keeps its state. `crash`: the actor restarts too. */
   readonly throws?: 'crash' | 'reply';
   /**
    * Time without messages in ms after which the actor ends. The next message restarts it. `never`: it stays. Default:
@@ -153,7 +153,7 @@ export function rulesOf(
     maxRestarts: restart.maxRestarts ?? 3,
     withinMs: restart.withinMs ?? 5_000,
     waiting: restart.waiting ?? 'keep',
-    throws: manner.throws ?? 'crash',
+    throws: manner.throws ?? 'reply',
     idleMs: idleMs === 'never' ? 0 : nonZero(idleMs),
     startMs: manner.startMs ?? 30_000,
     stopMs: manner.stopMs ?? 5_000,

@@ -71,8 +71,8 @@ export function storesState({ durable, apply }: ActorOptions<unknown, unknown, u
 function withSimpleDefaults(manner: ActorManner): ActorManner {
   const { limits = {} } = manner;
   const isAlone = ofProcesses.some((limit) => (limits as JobLimits)[limit] !== undefined);
-  const { isolation = isAlone ? 'exclusive' : 'shared', throws = 'reply' } = manner;
-  return { ...manner, isolation, throws };
+  const { isolation = isAlone ? 'exclusive' : 'shared' } = manner;
+  return { ...manner, isolation };
 }
 
 /** A longer name of a kind leaves no room for that of its subscriptions in the name of a job. */

@@ -190,7 +190,7 @@ describe('an actor that traps exits', () => {
   });
 
   it('crashes of what it throws there, whatever its kind says of handlers that throw', async () => {
-    const b = new Bench({ manner: { throws: 'reply' }, trap: { steps: [{ do: 'fail', message: 'bang' }] } });
+    const b = new Bench({ trap: { steps: [{ do: 'fail', message: 'bang' }] } });
     await b.link(1);
     await b.ask('$down', 2);
     await b.exit(3, 'crashed');
