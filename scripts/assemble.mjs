@@ -30,18 +30,10 @@ const names = [
   'own-actor',
   'base',
 ];
-/** Packages of the first release, which had a name of their own each. */
-const released = new Set(['store', 'worker', 'coordinator', 'rexi', 'testkit']);
 /** Entries that only the workspace uses. */
 const internal = new Set([
-  './rexi/core',
   './store/core',
-  './worker/core',
-  './coordinator/core',
-  './rexi/certificates',
-  './rexi/testing',
-  './worker/testing',
-  './coordinator/testing',
+  './testkit',
   './stream/topics',
   './batch/operator',
   './queue/runner',
@@ -118,16 +110,15 @@ const forRequire = (file) => file.replace('./lib/', './lib/types/');
 const handingOver = (file) => file.replace(/\.js$/, '.cjs');
 
 /**
- * How users import an entry: `./http`, `./store/file`. Undefined: they cannot. If a package has an entry `public`, they get that in place
- * of its main entry.
+ * How users import an entry: `./http`, `./store/file`. Undefined: they cannot. If an entry has another one named `public` below it, they
+ * get that in its place.
  */
 function entryOf(name, path) {
-  // The package `queue` has the first entry, and only nodes start the second.
-  if (name === 'muster') return path === './queue' || path === './runner' ? undefined : path;
-  if (descriptions.get(name).private) return undefined;
-  if ('./public' in descriptions.get(name).exports && ['.', './public'].includes(path))
-    return path === '.' ? undefined : `./${name}`;
-  const entry = `./${name}${path.slice(1)}`;
+  // The package `queue` has the first entry, nodes start the second, and the demo uses the third.
+  if (name === 'muster') return ['./queue', './runner', './node-process'].includes(path) ? undefined : path;
+  const description = descriptions.get(name);
+  if (description.private || `${path}/public` in description.exports) return undefined;
+  const entry = `./${name}${path.slice(1).replace(/\/public$/, '')}`;
   return internal.has(entry) ? undefined : entry;
 }
 
@@ -215,8 +206,8 @@ function places() {
   return found.set('msgpackr', './lib/msgpackr/index.js').set('msgpackr/pack', './lib/msgpackr/pack.js');
 }
 
-/** Writes lib/ below `to`, and the small packages with the names that were released in `compatible`. */
-export function assemble(compatible, to = root) {
+/** Writes lib/ below `to`. */
+export function assemble(to = root) {
   const write = (path, text) => {
     mkdirSync(dirname(join(to, path)), { recursive: true });
     writeFileSync(join(to, path), path.endsWith('.js') ? inAscii(text) : text);
@@ -251,7 +242,6 @@ export function assemble(compatible, to = root) {
   write('./lib/types/package.json', '{ "type": "commonjs" }\n');
   includeMsgpackr(write);
   includeCommonJs(write);
-  if (compatible !== undefined) keepNames(compatible);
 }
 
 /**
@@ -312,34 +302,6 @@ function bundled(declarations) {
   writeFileSync(draft, key + output);
   renameSync(draft, cache);
   return JSON.parse(output);
-}
-
-/** Programs of the first release import `@muster/store/server` and the like. */
-function keepNames(folder) {
-  for (const name of released) {
-    const { exports, license, engines, description } = descriptions.get(name);
-    const to = join(folder, name);
-    mkdirSync(to, { recursive: true });
-    const files = Object.keys(exports).flatMap((path) => entryOf(name, path)?.replace(`/${name}`, '') ?? []);
-    const fileOf = (path) => (path === '.' ? './index' : path);
-    for (const path of files) {
-      const text = `export * from 'muster/${name}${path.slice(1)}';\n`;
-      for (const ending of ['.js', '.d.ts']) writeFileSync(join(to, `${fileOf(path)}${ending}`), text);
-    }
-    const own = {
-      name: `@muster/${name}`,
-      version,
-      description: `${description} The same as muster/${name}.`,
-      license,
-      type: 'module',
-      engines,
-      exports: Object.fromEntries(
-        files.map((path) => [path, { types: `${fileOf(path)}.d.ts`, default: `${fileOf(path)}.js` }]),
-      ),
-      peerDependencies: { muster: version },
-    };
-    writeFileSync(join(to, 'package.json'), `${JSON.stringify(own, undefined, 2)}\n`);
-  }
 }
 
 /** The fields of the workspace's package.json that no longer agree with the packages. */

@@ -58,15 +58,14 @@ function withAugmentationsPlaced(code, chunks) {
   });
 }
 
-/** The names that an entry exports. The bundler forgets which are deprecated there, and which classes are exported only as types. */
+/** The names that an entry exports. The bundler forgets which classes are exported only as types. */
 function exportsOf(checker, file) {
   return namesIn(checker, file).map((symbol) => {
     const steps = [symbol];
     while (steps.at(-1).flags & ts.SymbolFlags.Alias) steps.push(checker.getImmediateAliasedSymbol(steps.at(-1)));
     const aliases = steps.slice(0, -1).flatMap(({ declarations }) => declarations);
     const isType = !(steps.at(-1).flags & ts.SymbolFlags.Value) || aliases.some(ts.isTypeOnlyImportOrExportDeclaration);
-    const comment = aliases.flatMap((alias) => ts.getJSDocDeprecatedTag(alias)?.parent.getText() ?? []).slice(0, 1);
-    return [...comment, ...(isType ? ['type'] : []), symbol.name].join(' ');
+    return isType ? `type ${symbol.name}` : symbol.name;
   });
 }
 
@@ -75,11 +74,9 @@ function exportsOf(checker, file) {
  * compiler looks only in entries that it has read.
  */
 const usedEntries = {
-  'muster-index': ['coordinator/public', 'queue/index', 'log/index', 'rexi/query/reduction/index', 'worker/jobs'],
-  'muster-jobs': ['worker/jobs'],
-  'muster-testing': ['worker/jobs'],
-  'muster-reduce-index': ['rexi/query/reduction/index'],
-  'engine-jobs': ['worker/jobs'],
+  'muster-index': ['queue/index', 'log/public', 'muster/reduce/index'],
+  'muster-testing': ['muster/jobs'],
+  'engine-jobs': ['muster/jobs'],
 };
 
 function importsOf(entry) {

@@ -128,7 +128,6 @@ const mayImport = {
     runner: [],
   },
   rexi: {
-    deprecated: [],
     failpoint: [],
     handshake: [],
     value: [],

@@ -23,7 +23,7 @@ export async function writeApi(out, scratch) {
   const app = await Application.bootstrapWithPlugins({ ...settings, plugin: [load], outputs }, []);
   app.renderer.defineRouter('paths', PathRouter);
   app.options.setValue('router', 'paths');
-  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, (context) => addUnexported(context, paths), 1_000);
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, (context) => addUnexported(context), 1_000);
   app.renderer.on(MarkdownPageEvent.END, (page) => void (page.contents = shortened(page.contents)));
   const project = app.converter.convert(
     paths.map(({ id }, at) => ({ displayName: id, program, sourceFile: program.getSourceFile(files[at]) })),
@@ -86,7 +86,7 @@ function programOf(files) {
   return ts.createProgram(files, options, host);
 }
 
-/** A module with those names of a path that are not deprecated. */
+/** A module with the names of a path. */
 function writeEntry({ id, types, names, page }, folder) {
   const from = (file) => JSON.stringify(join(root, file).replace(/\.d\.ts$/, '.js'));
   // `muster` exports the coordinator's class as a constant that also has `local`, of which TypeDoc would show no method.
@@ -94,7 +94,7 @@ function writeEntry({ id, types, names, page }, folder) {
   const lines = [`export { ${own.join(', ')} } from ${from(types)};`];
   if (id === 'muster')
     lines.push(
-      `export { Cluster } from ${from('packages/coordinator/dist/public.d.ts')};`,
+      `export { Cluster } from ${from('packages/coordinator/dist/index.d.ts')};`,
       `export { startCluster as "Cluster.start" } from ${from('packages/muster/dist/start/start-cluster.d.ts')};`,
       `export { localCluster as "Cluster.local" } from ${from('packages/muster/dist/local/local-cluster.d.ts')};`,
     );
@@ -105,11 +105,9 @@ function writeEntry({ id, types, names, page }, folder) {
 }
 
 /** Options, events, results and the like that a public signature names belong in the reference, even if no path exports their type. */
-function addUnexported(context, paths) {
-  const deprecated = new Set(paths.flatMap((path) => path.deprecated));
+function addUnexported(context) {
   const isWanted = ({ name }) =>
-    /(Options|Events|Policy|Limits|Result|Stats|Verbs|Sorting|SortField|RowReader)$/.test(name) &&
-    !deprecated.has(name);
+    /(Options|Events|Policy|Limits|Result|Stats|Verbs|Sorting|SortField|RowReader)$/.test(name);
   const { project, programs } = context;
   context.setActiveProgram(programs[0]);
   const seen = new Set();
@@ -136,7 +134,7 @@ function addType(context, { name, reflection, symbolId }, user) {
   context.converter.convertSymbol(context.withScope(module), context.checker.getSymbolAtLocation(declared.name));
 }
 
-/** Takes out what is deprecated, sorts, and gives the page its first lines. */
+/** Sorts, and gives the page its first lines. */
 function arrange(project, { id, readme, names }) {
   const module = project.getChildByName([id]);
   const byName = (a, b) => a.name.localeCompare(b.name, 'en');
@@ -178,7 +176,7 @@ function linksTo(reflections, words) {
 }
 
 function tidy(parent, order) {
-  const isShown = (child) => !child.isReference() && !child.isDeprecated();
+  const isShown = (child) => !child.isReference();
   parent.children = parent.children?.filter(isShown);
   for (const group of parent.groups ?? []) group.children = group.children.filter(isShown).toSorted(order);
   parent.groups = parent.groups?.filter((group) => group.children.length > 0);

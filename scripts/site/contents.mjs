@@ -17,13 +17,11 @@ export function publicPaths() {
   return lists.map((list) => {
     const [id, ...lines] = list.split('\n');
     const [, name, file] = /^\.\/lib\/(\w+)\/(.*)$/.exec(exports[id.replace('muster', '.')].types);
-    const names = lines.map((line) => /(\w+)( \(deprecated\))?$/.exec(line));
     return {
       id,
       types: `packages/${name}/dist/${file}`,
       readme: placeOf(`packages/${name}/README.md`),
-      names: names.flatMap(([, one, mark]) => (mark === undefined ? one : [])),
-      deprecated: names.flatMap(([, one, mark]) => (mark === undefined ? [] : one)),
+      names: lines.map((line) => line.split(' ').at(-1)),
       page: `api/${id.replaceAll('/', '-')}.md`,
     };
   });

@@ -11,7 +11,7 @@ export function installMuster(project: string): void {
   mkdirSync(muster, { recursive: true });
   for (const name of readdirSync(join(root, 'node_modules')))
     if (name !== 'muster' && name !== '.bin') symlinkSync(join(root, 'node_modules', name), join(modules, name));
-  assemble(undefined, muster);
+  assemble(muster);
   copyFileSync(join(root, 'package.json'), join(muster, 'package.json'));
   linkCommands(modules);
 }

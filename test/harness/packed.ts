@@ -40,25 +40,21 @@ export function packedIn(lab: Lab) {
     return `${stdout}${stderr}`;
   }
 
-  /** Puts what npm would pack of each folder into the project, under its name. Nothing is downloaded. */
-  async function install(folders: Readonly<Record<string, string>>): Promise<void> {
-    const words = ['pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, ...Object.values(folders)];
-    const packed = (await outputOf('npm', words)).trim().split('\n');
-    for (const [at, name] of Object.keys(folders).entries()) {
-      const to = join(modules, name);
-      mkdirSync(to, { recursive: true });
-      await outputOf('tar', ['-xzf', join(lab.dir, packed[at] ?? ''), '-C', to, '--strip-components=1']);
-    }
-  }
-
+  /** Puts what npm would pack into the project. Nothing is downloaded. */
   async function installPackage(): Promise<void> {
-    mkdirSync(project);
-    const compatible = join(lab.dir, 'compatible');
-    assemble(compatible);
-    await install({
-      muster: copyPackage(join(lab.dir, 'package')) as string,
-      '@muster/store': join(compatible, 'store'),
-    });
+    const to = join(modules, 'muster');
+    mkdirSync(to, { recursive: true });
+    assemble();
+    const folder = copyPackage(join(lab.dir, 'package')) as string;
+    const packed = await outputOf('npm', [
+      'pack',
+      '--ignore-scripts',
+      '--silent',
+      '--pack-destination',
+      lab.dir,
+      folder,
+    ]);
+    await outputOf('tar', ['-xzf', join(lab.dir, packed.trim()), '-C', to, '--strip-components=1']);
     linkDependencies(modules, '@types', '@msgpackr-extract', 'node-gyp-build-optional-packages');
     writeFileSync(join(project, 'package.json'), '{ "name": "service" }');
   }

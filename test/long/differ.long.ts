@@ -1,5 +1,5 @@
 import { rounds } from '@muster/rexi/testing';
-import { Differ, toldFailedSeed } from '@muster/testkit/differ';
+import { Differ, toldFailedSeed } from '@muster/testkit';
 import { expect, it } from 'vitest';
 
 /** The same programs each time, so that a failure comes from a change. `npm run differ` draws others. */

@@ -185,7 +185,7 @@ class App {
         env: { ...process.env, ...forRegistry },
       });
     const folder = join(this.dir, 'package');
-    assemble(undefined, folder);
+    assemble(folder);
     const description = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
     writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...description, scripts: undefined }));
     const { stdout } = await npm('pack', '--silent', '--pack-destination', this.dir, folder);

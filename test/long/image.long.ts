@@ -38,7 +38,7 @@ async function writeProject(): Promise<void> {
     `import { readFileSync } from 'node:fs';
     export const look = async () => [process.getuid(), readFileSync('next/prices.txt', 'utf8')];`,
   );
-  assemble(join(lab.dir, 'compatible'));
+  assemble();
   const tarball = await run('npm', 'pack', '--ignore-scripts', '--silent', copyPackage(join(lab.dir, 'package')));
   await run('npm', 'install', '--no-audit', '--package-lock-only', `./${tarball}`);
   await run('npm', 'ci', '--no-audit', '--omit=dev', `--cache=${join(base, 'cache')}`);

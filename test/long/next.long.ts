@@ -70,7 +70,7 @@ beforeAll(async () => {
   const npm = (...words: string[]): Promise<{ stdout: string }> =>
     promisify(execFile)('npm', words, { cwd: project, env: { ...process.env, ...lab.env, ...forRegistry } });
   const folder = join(lab.dir, 'package');
-  assemble(undefined, folder);
+  assemble(folder);
   const description = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...description, scripts: undefined }));
   const { stdout } = await npm('pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, folder);

@@ -54,14 +54,14 @@ describe('The site', () => {
 });
 
 describe('The API reference', () => {
-  it('has each name of each public path, unless it is deprecated', () => {
+  it('has each name of each public path', () => {
     for (const list of readPage('test/packaging/exports.txt').trim().split('\n\n')) {
       const [path = '', ...lines] = list.split('\n');
       const page = `/api/${path.replaceAll('/', '-')}.html`;
       // A name that several paths export stands on one page, and the others link to it.
       const [elsewhere = ''] = found(built.get(page)!, /<p>It also exports (.*?)<\/p>/g);
       const shown = new Set([...idsOf(page), ...found(elsewhere, /<code>(\w+)</g)]);
-      const wrong = lines.filter((line) => shown.has(found(line, /(\w+)( \(.*)?$/g)[0]!) === line.endsWith(')'));
+      const wrong = lines.filter((line) => !shown.has(found(line, /(\w+)$/g)[0]!));
       expect(wrong, path).toEqual([]);
     }
   });

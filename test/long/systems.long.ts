@@ -33,7 +33,7 @@ const descriptionOf = (folder: string) =>
 /** Makes a project that has installed the tarball with the npm of the system. */
 async function install(system: System, platform: Platform, dir: string): Promise<string> {
   const [project, packed] = [join(system.home, 'a project'), join(dir, 'package')];
-  assemble(undefined, packed);
+  assemble(packed);
   const { scripts: _, ...description } = descriptionOf('.');
   writeFileSync(join(packed, 'package.json'), JSON.stringify(description));
   mkdirSync(project);

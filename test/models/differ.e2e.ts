@@ -1,5 +1,5 @@
 import { rounds } from '@muster/rexi/testing';
-import { Differ } from '@muster/testkit/differ';
+import { Differ } from '@muster/testkit';
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

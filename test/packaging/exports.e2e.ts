@@ -16,7 +16,7 @@ const project = suiteFolder('muster-exports-');
 
 // Without its dependencies and the types of Node, which are three times as much to read.
 const folder = join(project, 'node_modules/muster');
-assemble(undefined, folder);
+assemble(folder);
 copyFileSync(join(root, 'package.json'), join(folder, 'package.json'));
 const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
   exports: Record<string, { types?: string }>;
@@ -95,11 +95,10 @@ const service = ts.createLanguageService({
 const program = service.getProgram()!;
 const checker = program.getTypeChecker();
 
-/** `name`, `type Name`, or `name (deprecated)`, as an editor sees it. */
+/** `name` or `type Name`, as an editor sees it. */
 function lineOf(symbol: TypeScript.Symbol): string {
   const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
-  const isDeprecated = [symbol, target].some(({ declarations = [] }) => declarations.some(ts.getJSDocDeprecatedTag));
-  return `  ${target.flags & ts.SymbolFlags.Value ? '' : 'type '}${symbol.name}${isDeprecated ? ' (deprecated)' : ''}\n`;
+  return `  ${target.flags & ts.SymbolFlags.Value ? '' : 'type '}${symbol.name}\n`;
 }
 
 it('Each public path has the names in exports.txt; after a change on purpose, run this test with -u', async () => {
@@ -117,7 +116,7 @@ const handWritten =
 it('An interface that users write by hand requires no more members than required-members.txt lists', () => {
   const found = paths.flatMap(({ file: types }) =>
     checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(types)!)!).flatMap((symbol) => {
-      if (!handWritten.test(symbol.name) || lineOf(symbol).includes('deprecated')) return [];
+      if (!handWritten.test(symbol.name)) return [];
       const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
       const members = checker.getDeclaredTypeOfSymbol(target).getProperties();
       const required = members.filter(({ flags }) => !(flags & ts.SymbolFlags.Optional));

@@ -41,7 +41,7 @@ export const child = (ctx: JobContext): Promise<unknown> => ctx.cluster.call('ad
 const imported = `
 import type {} from 'muster';
 import type { ObjectRef } from 'muster/store';
-import type { JobContext } from 'muster/worker/jobs';
+import type { JobContext } from 'muster/jobs';
 import { child, ref } from './required.cjs';
 declare module 'muster' { interface JobContext { tenant: string } }
 export const same: ObjectRef<number> = ref;
@@ -219,9 +219,7 @@ describe('The package that people install', () => {
     expect(names.filter((name) => !(name in { ...dependencies, ...peerDependencies }))).toEqual([]);
   });
 
-  it('has the commands, and one copy of what is imported by its released name', async () => {
-    const program = `import { ObjectRef } from 'muster/store'; import * as released from '@muster/store'; console.log(ObjectRef === released.ObjectRef);`;
-    expect(await outputOf(process.execPath, ['--input-type=module', '--eval', program])).toBe('true\n');
+  it('has the commands', async () => {
     const { bin, version } = packageOf() as { bin: Record<string, string>; version: string };
     const worker = join(modules, 'muster', bin['muster-worker'] ?? '');
     expect(await outputOf(process.execPath, [worker, '--version'])).toBe(`${version}\n`);

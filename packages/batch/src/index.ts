@@ -17,7 +17,7 @@ export { KeyedRows } from './keyed-rows.ts';
 export { BatchMeta } from './meta.ts';
 export { Room } from './room.ts';
 export type { ArrayName, Column, Columns, TypedArray } from './columns/column.ts';
-export { BatchError, batchCodes } from './errors.ts';
+export { BatchError } from './errors.ts';
 export type { BatchErrorCode } from './errors.ts';
 
 // Which rows a claim gets.
@@ -45,8 +45,6 @@ export type { CheckpointFacts } from './storage/checkpoint.ts';
 export { unit } from './storage/unit.ts';
 export { nodeUnits } from './storage/node-units.ts';
 export type { NodeUnitsOptions, UnitCluster, UnitPlace } from './storage/node-units.ts';
-export { SpreadBlocks } from './storage/spread-blocks.ts';
-export type { SpreadOptions } from './storage/spread-blocks.ts';
 export { registerStorage } from './storage/open-storage.ts';
 export type { OpenStorage, StorageConfig } from './storage/open-storage.ts';
 export type { BlockName, BlockStore, NamedBlock } from './storage/block-store.ts';

@@ -1,7 +1,8 @@
 import { virtualClock } from '@muster/rexi/testing';
 import * as arrow from 'apache-arrow';
 import { expect, it } from 'vitest';
-import { BatchClient, BatchMeta, fromArrow, memoryCatalog, SpreadBlocks, toArrow } from './index.ts';
+import { BatchClient, BatchMeta, fromArrow, memoryCatalog, toArrow } from './index.ts';
+import { SpreadBlocks } from './storage/spread-blocks.ts';
 import type { BlockStore, CatalogHandle } from './index.ts';
 
 /** A storage that can be down. `beforePut` runs once. */

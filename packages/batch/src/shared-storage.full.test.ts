@@ -1,7 +1,8 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { StoreError } from '@muster/store';
 import { expect, it, vi } from 'vitest';
-import { BatchClient, BatchMeta, memoryCatalog, SpreadBlocks } from './index.ts';
+import { BatchClient, BatchMeta, memoryCatalog } from './index.ts';
+import { SpreadBlocks } from './storage/spread-blocks.ts';
 import type { BlockStore, CatalogHandle } from './index.ts';
 
 /** `before.put` runs once, before the next write. */

@@ -17,7 +17,6 @@ export {
   RowStream,
   ScatterError,
   shardOf,
-  sharesOf,
   splitShard,
 } from '@muster/coordinator';
 export type {
@@ -68,7 +67,6 @@ export type {
   MoveProgress,
   NodeInfo,
   NodeQuestion,
-  NodeShare,
   NodeSource,
   NodeState,
   NoticeSource,
@@ -150,6 +148,3 @@ export type {
   SessionFacts,
   TlsOptions,
 } from '@muster/rexi';
-
-// What a request is done for.
-export { isTraceparent } from '@muster/rexi';

@@ -1,32 +1,4 @@
-export { StreamProducer } from './producer/stream-producer.ts';
-export type { SendOptions } from './producer/stream-producer.ts';
-export type { StreamProducerOptions } from './producer/options.ts';
-export type { Batch } from './producer/outbox.ts';
-export { StreamConsumer } from './consumer/stream-consumer.ts';
-export type { StreamConsumerOptions } from './consumer/stream-consumer.ts';
-export { consumerGroups } from './consumer/open-consumers.ts';
-export type { ConsumerGroup } from './consumer/open-consumers.ts';
-export { StreamEvent } from './consumer/stream-event.ts';
-export type { RetryOptions } from './consumer/stream-event.ts';
-export { deadLetterGroup, deadLetterTopic } from './consumer/dead-letters.ts';
-export type { DeadLetter } from './consumer/dead-letters.ts';
-export { dispatch } from './dispatch/dispatch.ts';
-export type { DispatchedJob, DispatchOptions, DispatchProgress } from './dispatch/dispatch.ts';
+export * from './public.ts';
 
-// For event systems.
-export { isDurable } from './events.ts';
-export type {
-  CloseOptions,
-  Delivery,
-  DurablePublisher,
-  From,
-  Message,
-  Publisher,
-  PublishOptions,
-  Subscriber,
-  SubscribeOptions,
-  Subscription,
-  TopicSettings,
-} from './events.ts';
-export { MemoryEvents } from './memory/memory-events.ts';
-export type { MemoryEventsOptions } from './memory/memory-events.ts';
+// For the dashboard.
+export { consumerGroups } from './consumer/open-consumers.ts';

@@ -1,19 +1,3 @@
-export { simulate } from './simulate.ts';
-export type { Mode, ScenarioName, SimulateOptions, SimulationResult } from './simulate.ts';
-export type { Fault, FaultKind } from './faults/fault.ts';
-export { faultKinds } from './faults/fault.ts';
-export { History } from './history/history.ts';
-export type { Facts, HistoryEvent } from './history/history.ts';
-export { check, invariants } from './checker/check.ts';
-export { Chronicle } from './checker/chronicle.ts';
-export type { FaultStory, GuardianStory, JobStory } from './checker/chronicle.ts';
-export type { Finding, Invariant, Violation } from './checker/violation.ts';
-export { plantedBugs } from './planted/planted.ts';
-export type { Planted } from './planted/breaking.ts';
-export { simJobs } from './scenario/jobs.ts';
-export type { SimRow } from './scenario/sim-row.ts';
-export { Caller } from './scenario/request.ts';
-export type { Asked, Reading } from './scenario/request.ts';
-export type { Life, Scenario } from './scenario/workload.ts';
-export type { SimCoordinator } from './machines/sim-coordinator.ts';
-export { Random } from './simulation/random.ts';
+// For the project's own tests: generated programs, each run on a cluster and in plain JavaScript.
+export { Differ } from './differ/differ.ts';
+export { toldFailedSeed } from './differ/story.ts';

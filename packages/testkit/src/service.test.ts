@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { simulate } from './index.ts';
+import { simulate } from './simulate.ts';
 
 const ends: string[] = [];
 const result = await simulate({

@@ -6,7 +6,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { NodeProcess } from 'muster/local';
+import { NodeProcess } from 'muster/node-process';
 import type { Order } from '../kill/second-coordinator.ts';
 import { Victims } from '../kill/victims.ts';
 import type { ServiceOrder } from '../queue/service.ts';

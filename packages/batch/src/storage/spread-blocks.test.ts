@@ -1,6 +1,7 @@
 import { MemoryConnector, StoreError } from '@muster/store';
 import { describe, expect, it, vi } from 'vitest';
-import { BatchClient, BatchMeta, memoryCatalog, SpreadBlocks, type BlockStore } from '../index.ts';
+import { BatchClient, BatchMeta, memoryCatalog, type BlockStore } from '../index.ts';
+import { SpreadBlocks } from './spread-blocks.ts';
 import { connectorBlocks } from './connector-blocks.ts';
 
 /** A unit that can be lost, and come back with what it had. */

@@ -3,7 +3,8 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { MemoryConnector, openConnector } from '@muster/store';
 import { describe, it } from 'vitest';
-import { SpreadBlocks, type BlockStore } from '../index.ts';
+import { type BlockStore } from '../index.ts';
+import { SpreadBlocks } from './spread-blocks.ts';
 import { storageSuite } from '../testing/index.ts';
 import { connectorBlocks } from './connector-blocks.ts';
 

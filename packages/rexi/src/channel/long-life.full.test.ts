@@ -11,7 +11,6 @@ import { Life } from '../testing/life.ts';
 import { FrameBuffers } from '../transport/fast/frame-buffers.ts';
 import { WsReader } from '../transport/fast/ws-reader.ts';
 import { Inbox } from './inbox.ts';
-import { LendingReads } from '../deprecated/lending-reads.ts';
 import { Outbox } from './outbox.ts';
 
 function messageOf(life: Life, counter: number): Message {
@@ -66,12 +65,11 @@ describe('Over a long life', { timeout: 60_000 }, () => {
           });
         }
       };
-      const sockets = life.list(2, () => new LendingReads(pass, () => true));
+      const memory = Buffer.alloc(2 ** 18);
       for (let n = 0; n < 8_000; n++) {
         const sizeOf = (): number => (n % 400 < 20 ? 45_000 + life.int(20_000) : 2 + life.size());
         messages = life.list(3, () => Buffer.alloc(sizeOf(), `${life.int(2 ** 30)}`));
-        const socket = life.pick(sockets);
-        socket.callback(Buffer.concat(messages).copy(socket.buffer()));
+        pass(memory.subarray(0, Buffer.concat(messages).copy(memory)));
         life.pick(wires).deliver(life.int(12));
       }
       for (const wire of wires) {

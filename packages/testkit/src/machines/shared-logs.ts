@@ -1,8 +1,7 @@
 import type { Clock, Entropy } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import type { LogStore } from '@muster/log';
-import { BackedLogs, LogError } from '@muster/log';
-import { MemoryBackend, readRecord } from '@muster/log/testing';
+import { BackedLogs, LogError, MemoryBackend, readRecord } from '@muster/log';
 import { entryKinds, readEntry } from '@muster/worker/testing';
 import type { History } from '../history/history.ts';
 import type { Random } from '../simulation/random.ts';

@@ -1,5 +1,5 @@
 import { internals as coordinator } from '@muster/coordinator/testing';
-import { MemoryBackend, readRecord } from '@muster/log/testing';
+import { MemoryBackend, readRecord } from '@muster/log';
 import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, override, swap } from './breaking.ts';

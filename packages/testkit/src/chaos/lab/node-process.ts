@@ -55,7 +55,7 @@ export interface NodeProcessOptions {
 
 /**
  * A `muster-worker` process for tests: they send it signals, put it into a network namespace, start another build, and read its
- * whole history. `muster/local` has another launcher, because programs need the opposite: nodes that ignore signals to the
+ * whole history. `Cluster.local` has another launcher, because programs need the opposite: nodes that ignore signals to the
  * program's process group, a limited history, and a process that ends although nodes run.
  */
 export class NodeProcess extends Child {

@@ -1,30 +1,25 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { constants } from '../constants.ts';
-import { readFrame } from '../channel/frame.ts';
-import { LendingReads } from './lending-reads.ts';
-import { Outbox } from '../channel/outbox.ts';
+import { readFrame } from './frame.ts';
+import { Outbox } from './outbox.ts';
 
 const KiB = 1024;
 
+/** All sockets read into this, so each read overwrites the one before. */
+const memory = Buffer.alloc(256 * KiB);
+
 /** A socket whose reads consist of messages, each filled with its number, which are passed on to an outbox. */
 function socket() {
-  let pass = (_chunk: Buffer): void => undefined;
-  const reads = new LendingReads(
-    (chunk) => pass(chunk),
-    () => true,
-  );
   let number = 0;
   return {
     /** Returns copies of the messages. */
     read(outbox: Outbox, sizes: readonly number[]): Buffer[] {
       const messages = sizes.map((size) => Buffer.alloc(size, (number += 1) % 200));
-      pass = (chunk) => {
-        let at = 0;
-        for (const size of sizes)
-          outbox.push('body', [chunk.subarray(at, at + 1), chunk.subarray(at + 1, (at += size))], { isBorrowed: true });
-      };
-      reads.callback(Buffer.concat(messages).copy(reads.buffer()));
+      Buffer.concat(messages).copy(memory);
+      let at = 0;
+      for (const size of sizes)
+        outbox.push('body', [memory.subarray(at, at + 1), memory.subarray(at + 1, (at += size))], { isBorrowed: true });
       return messages;
     },
   };

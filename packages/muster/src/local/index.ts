@@ -1,2 +1,0 @@
-export { NodeProcess } from '../managed/node-process.ts';
-export type { HistoryLine, NodeProcessOptions } from '../managed/node-process.ts';
