@@ -89,7 +89,7 @@ function programOf(files) {
 /** A module with the names of a path. */
 function writeEntry({ id, types, names, page }, folder) {
   const from = (file) => JSON.stringify(join(root, file).replace(/\.d\.ts$/, '.js'));
-  // `muster` exports the coordinator's class as a constant that also has `local`, of which TypeDoc would show no method.
+  // `muster` adds `start` and `local` to the coordinator's class. They get entries of their own.
   const own = id === 'muster' ? names.filter((name) => name !== 'Cluster') : names;
   const lines = [`export { ${own.join(', ')} } from ${from(types)};`];
   if (id === 'muster')

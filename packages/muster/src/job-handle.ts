@@ -24,8 +24,7 @@ type Callable<Kinds> = {
     : never;
 };
 
-/** A job's handle on its own cluster, `ctx.cluster`: what a coordinator's handle does with jobs and actors. */
-export interface JobHandle<Jobs> extends Pick<Cluster, Verb> {
+interface JobRequests<Jobs> extends Pick<Cluster, Verb> {
   /** The jobs of `typeof jobs`, by name. */
   // oxlint-disable-next-line typescript/no-explicit-any -- where nothing is known of the jobs, any may be asked for
   readonly jobs: unknown extends Jobs ? any : ClusterJobs<Jobs>;
@@ -43,6 +42,9 @@ export interface JobHandle<Jobs> extends Pick<Cluster, Verb> {
   ): Omit<ActorOf<A>, Exclude<keyof ActorHandle, 'kind' | 'key' | 'delete'>>;
 }
 
+// The worker declares the interface, but may not import the coordinator's types.
 declare module '@muster/worker/jobs' {
-  interface ClusterOfJob<Jobs> extends JobHandle<Jobs> {}
+  interface JobHandle<Jobs> extends JobRequests<Jobs> {}
 }
+
+export type { JobHandle } from '@muster/worker/jobs';

@@ -1,8 +1,7 @@
 /**
- * The cluster handle of a job, typed by `typeof jobs`. Its methods are those of a coordinator's handle, which this
- * package cannot import, so `muster/jobs` adds them.
+ * A job's handle on its own cluster, `ctx.cluster`, typed by `typeof jobs`. It sends requests to jobs and actors, as `Cluster` does.
  */
-export interface ClusterOfJob<Jobs> {
+export interface JobHandle<Jobs> {
   /** Only for type inference. Does not exist at run time. */
   readonly '~jobs'?: Jobs;
 }

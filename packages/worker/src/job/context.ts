@@ -1,6 +1,6 @@
 import type { Queued, Trace } from '@muster/rexi';
 import type { KeyLike, ObjectRef } from '@muster/store';
-import type { ClusterOfJob } from './cluster.ts';
+import type { JobHandle } from './cluster.ts';
 
 /** The store of the node on which a job runs. Calls fail once the job has ended. */
 export interface JobStore {
@@ -81,7 +81,7 @@ export interface JobContext<Jobs = any, Types extends ContextTypes = ContextType
    * @example
    * const counts = await Promise.all(texts.map((text) => ctx.cluster.jobs.countWords({ text })));
    */
-  readonly cluster: ClusterOfJob<Jobs>;
+  readonly cluster: JobHandle<Jobs>;
   /**
    * Sends a line to the caller's `onLog` and the node's log. Lines of more than 64 KiB are cut, and say so in the field `clipped`. If they come
    * faster than the caller reads, 256 lines (256 KiB) wait, and one line says how many others were dropped.
