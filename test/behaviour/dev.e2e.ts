@@ -225,7 +225,7 @@ describe('muster dev', () => {
       'jobs.mjs': `import { existsSync } from 'node:fs';
         import { setTimeout as sleep } from 'node:timers/promises';
         import { actor } from '${pathToFileURL(join(root, 'packages/muster/dist/jobs.js')).href}';
-        while (process.cwd().includes('/n2/') && !existsSync(new URL('go', import.meta.url))) await sleep(20);
+        while (process.env.MUSTER_EXECUTOR.startsWith('n2/') && !existsSync(new URL('go', import.meta.url))) await sleep(20);
         export const plain = actor({ init: () => ({ count: 0 }), restore: (_, state) => state, snapshotMs: 3_600_000, stopMs: 30_000,
           snapshot: (state) => sleep(2_000, state), handlers: { add: async (state) => (state.count += 1) } });`,
     });

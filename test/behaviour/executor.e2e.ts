@@ -28,7 +28,7 @@ async function borrow(...what: Parameters<Rig['run']>): Promise<Run> {
 }
 
 describe('an executor', () => {
-  it('runs a job in a process of its own, in a scratch directory and without the secrets of its node', async () => {
+  it('runs a job in a process of its own, in the directory of jobs and without the secrets of its node', async () => {
     vi.stubEnv('MUSTER_TEST_SECRET', 'not for jobs');
     onTestFinished(() => void vi.unstubAllEnvs());
     await using rig = await Rig.start({ secrets: ['not for jobs'] });

@@ -172,7 +172,10 @@ describe('What jobs print', () => {
 
   /** Runs such a program while an agent is loaded that prints as well. */
   async function run(args: readonly string[] = [], isRead = true): Promise<Child> {
-    writeFileSync(jobs, `export async function work() { console.log('from a job'); return 'done'; }`);
+    writeFileSync(
+      jobs,
+      `export async function work() { console.log('from a job'); console.error('to errors'); return 'done'; }`,
+    );
     writeFileSync(join(lab.dir, 'agent.cjs'), `process.stdout.write('${ofAgent}');`);
     const env = { ...lab.env, NODE_OPTIONS: `--require "${join(lab.dir, 'agent.cjs')}"` };
     const words = ['--input-type=module', '--eval', program, ...args];
@@ -185,12 +188,14 @@ describe('What jobs print', () => {
 
   it('is printed by the program, which no agent that prints can disturb', async () => {
     const { output, errors } = await run();
-    expect(output).toBe(`${ofAgent}done\n`);
-    expect(errors.replaceAll(ofAgent, '')).toBe('from a job\n');
+    expect([output.replaceAll(ofAgent, '').split('\n').toSorted(), errors]).toEqual([
+      ['', 'done', 'from a job'],
+      'to errors\n',
+    ]);
   });
 
   it('does not end a program whose error stream nobody reads', async () => {
-    expect(await run([], false)).toMatchObject({ output: `${ofAgent}done\n`, ending: { code: 0 } });
+    expect(await run([], false)).toMatchObject({ output: expect.stringContaining('done\n'), ending: { code: 0 } });
   });
 
   it('is not, if the program says so', async () => {

@@ -59,9 +59,14 @@ describe.each([1, 10])('a map in batches of %i', (batch) => {
     expect(runsIn(notes)).toBe('0 1 1 2 2 3');
   });
 
-  it('refuses to retry a job that is not idempotent', async () => {
-    const all = cluster.map('once', itemsOf(3), { batch, partial: true, retry: { job_failed: 1 } }).toArray();
-    await expect(all).rejects.toThrow('not declared idempotent');
+  it('runs no item of a job that is not idempotent again after a crash', async () => {
+    const notes = join(lab.dir, `once-${batch}`);
+    const items = [
+      { n: 0, notes },
+      { n: 1, notes, crash: true },
+    ];
+    const outcomes = await cluster.map('once', items, { batch, partial: true, concurrency: 1 }).toArray();
+    expect([outcomes[1]?.error?.code, runsIn(notes)]).toEqual(['executor_lost', '0 1']);
   });
 
   it('checks each item with the schema of the job', async () => {

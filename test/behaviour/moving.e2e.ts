@@ -4,7 +4,7 @@ import type { TestServer } from '@muster/rigs/servers';
 import { Cluster } from 'muster';
 import { copyFileSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { muster } from '../harness/command.ts';
 import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
@@ -56,17 +56,19 @@ async function stop(node: Worker): Promise<void> {
   await node.ended;
 }
 
-describe('With the defaults of Cluster.start on two nodes', { timeout: 120_000 }, () => {
+describe('On two nodes, as with Cluster.start,', { timeout: 120_000 }, () => {
   let addresses: string[] = [];
   let cluster: Cluster;
   beforeAll(async () => {
     const peers = join(lab.dir, 'peers');
     writeFileSync(peers, '');
     // At the end, each would wait for the other to take the queue's log.
-    const args = ['--defaults', 'start', '--peers', `file:${peers}`, '--set', 'drain=1000'];
-    addresses = (await lab.nodes(['a', 'b'], { jobs: projectWith(functions), args })).map(({ address }) => address);
+    const args = ['--peers', `file:${peers}`, '--set', 'drain=1000'];
+    addresses = (await lab.nodes(['a', 'b'], { jobs: projectWith(functions), args, isStrict: false })).map(
+      ({ address }) => address,
+    );
     writeFileSync(peers, addresses.join('\n'));
-    cluster = await lab.cluster(addresses, { defaults: 'start' });
+    cluster = await lab.cluster(addresses);
   }, 120_000);
 
   async function runsOf(run: (file: string) => Promise<unknown>): Promise<[number, unknown]> {
@@ -82,33 +84,17 @@ describe('With the defaults of Cluster.start on two nodes', { timeout: 120_000 }
     expect(await failureOf(cluster.call('missing'))).toMatchObject({ status: 404 });
   });
 
-  it('a job that crashes runs once, unless it is idempotent or its service lacks the option', async () => {
+  it('a job that crashes runs once, unless it is idempotent', async () => {
     expect(await runsOf((file) => cluster.call('crash', file))).toEqual([1, 'executor_lost']);
     expect(await runsOf((file) => cluster.call('repeatable', file))).toEqual([2, 'executor_lost']);
     expect(await runsOf((file) => cluster.call('repeatable', file, { node: 'a' }))).toEqual([2, 'executor_lost']);
-    const released = await lab.cluster(addresses);
-    expect(await runsOf((file) => released.call('crash', file))).toEqual([2, 'executor_lost']);
+    const asked = await lab.cluster(addresses, { defaults: 'start' });
+    expect(await runsOf((file) => asked.call('crash', file))).toEqual([1, 'executor_lost']);
   });
 
   it('so does the child of a queued job', async () => {
     const queued = async (file: string) => (await cluster.queue('mails').add('parent', file)).result();
     expect(await runsOf(queued)).toEqual([1, 'executor_lost']);
-  });
-
-  it('a service is warned once if only it or only the nodes have them, and a command is not', async () => {
-    const plain = await lab.node('plain', { jobs: projectWith('export const ping = () => 1;') });
-    using warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    const warningsOf = async (work: () => Promise<unknown>): Promise<number> => {
-      warned.mockClear();
-      await work();
-      return warned.mock.calls.filter(([text]) => String(text).includes('--defaults start')).length;
-    };
-    expect(await warningsOf(() => lab.cluster(addresses))).toBe(1);
-    expect(await warningsOf(() => lab.cluster([plain.address], { defaults: 'start' }))).toBe(1);
-    expect(await warningsOf(() => lab.cluster(addresses, { defaults: 'start' }))).toBe(0);
-    expect(await warningsOf(() => lab.cluster([plain.address]))).toBe(0);
-    const call = () => muster('call', 'directory', '--nodes', addresses.join(), '--secret', lab.secretFile);
-    expect(await warningsOf(async () => expect((await call()).ending).toEqual({ code: 0 }))).toBe(0);
   });
 });
 

@@ -25,7 +25,7 @@ const source = `
 
 const starts = {
   'Cluster.start': (jobs: string, options: object) => Cluster.start(jobs, options),
-  'Cluster.local': (jobs: string, options: object) => Cluster.local({ jobs, directory: '.', nodes: 1, ...options }),
+  'Cluster.local': (jobs: string, options: object) => Cluster.local({ jobs, nodes: 1, ...options }),
 };
 
 async function answerOf(server: Server): Promise<[number, string]> {

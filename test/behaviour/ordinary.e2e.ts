@@ -51,21 +51,10 @@ async function answer(name: string): Promise<void> {
 }
 
 describe('The working directory', () => {
-  it('is temporary by default, which the node says once of lost files and of .env, and in an ENOENT', async () => {
-    await logged(/Jobs lack variables of .*\.env/);
-    await cluster.call('save', 'june.csv');
-    await logged(/june\.csv.* temporary working directory/);
-    await expect(cluster.call('read', '.env')).rejects.toThrow(/ENOENT.*--directory/);
-  });
-
-  it('can be the folder of the project', async () => {
-    const other = await nodeInProject('b', '--directory', '.');
-    const there = await lab.cluster([other.address]);
-    expect(await there.call('variable')).toBe('hello');
-    await there.call('save', 'july.csv');
+  it('is that of the node, so dotenv finds its file, and what a job writes stays', async () => {
+    expect(await cluster.call('variable')).toBe('hello');
+    await cluster.call('save', 'july.csv');
     expect(readFileSync(join(lab.dir, 'july.csv'), 'utf8')).toBe('saved');
-    expect(await there.call('read', 'none').catch(String)).toMatch(/ENOENT(?!.*temporary)/);
-    expect(other.errors).not.toContain('working directory');
   });
 });
 

@@ -208,9 +208,7 @@ describe('With Cluster.start', slow, () => {
     );
     expect(printed).toBe(3);
     expect(warnings).toEqual([
-      expect.stringMatching(
-        /the job "leave" left 1 Timeout behind: it began at \S+jobs\.js:13\. .*clearTimeout.*'keep'/,
-      ),
+      expect.stringMatching(/the job "leave" left 1 Timeout behind: it began at \S+jobs\.js:13\. .*clearTimeout/),
       expect.stringMatching(/the job "archive" left a program behind: it began at \S+jobs\.js:17\. /),
     ]);
   });

@@ -199,7 +199,7 @@ describe('OpenTelemetry', { timeout: 120_000 }, () => {
       'local.js',
       `${api}
       import { Cluster } from 'muster';
-      const start = (execArgv) => Cluster.local({ jobs: 'jobs.js', directory: '.', nodes: 1, executors: 2, execArgv });
+      const start = (execArgv) => Cluster.local({ jobs: 'jobs.js', leftovers: 'kill', nodes: 1, executors: 2, execArgv });
       const plain = await start([]);
       await inSpan('plain', () => plain.jobs.parent());
       await plain.close();

@@ -242,10 +242,10 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
       .toEqual([warning, warning]);
   });
 
-  it('keep plain actors apart with Cluster.local, which says so once, unless an option chooses', async () => {
+  it('share plain actors with Cluster.local too, unless an option keeps them apart', async () => {
     const { local, said, file } = await service();
-    const a = await local('a', { dataDir: file('data') });
-    const [b, c] = [await local('b', { plainActors: 'shared' }), await local('c', { plainActors: 'shared', nodes: 1 })];
+    const a = await local('a', { dataDir: file('data'), plainActors: 'separate' });
+    const [b, c] = [await local('b', {}), await local('c', { nodes: 1 })];
     await keyAt(a, 'account', 'c');
     // Some may still be on their way to the newest copy.
     const places = async (copy: Cluster): Promise<string> => (await callAll(copy, 'account', 'where')).join();
@@ -253,7 +253,7 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
     for (const copy of [a, b]) expect(await callAll(copy, 'tally', 'add')).toEqual(keys.map(() => 1));
     await b.close();
     expect(await callAll(c, 'tally', 'add')).toEqual(keys.map(() => 2));
-    expect(said).toEqual([expect.stringMatching(/another copy.*plainActors.*memo, pass, tally/)]);
+    expect(said).toEqual([]);
   });
 });
 

@@ -177,14 +177,14 @@ describe('A job that', () => {
   it.each([
     ['prints without end', 'prints'],
     ['leaves a server behind', 'leavesServer'],
-    ['removes its directory', 'removesItsDirectory'],
+    ['removes the directory of its executor', 'removesItsDirectory'],
     ['goes to another directory', 'moves'],
     ['changes its environment', 'changesEnvironment'],
   ])('%s has its value, and the next one has what it needs', async (_what, name) => {
     const before = await cluster.call('surroundings');
     await cluster.call(name, { lines: 2_000 });
     const { cwd, ...after } = (await cluster.call('surroundings')) as Record<string, unknown>;
-    expect([cwd, after]).toEqual([expect.stringContaining('/executors-'), { changed: null, path: true }]);
+    expect([cwd, after]).toEqual([process.cwd(), { changed: null, path: true }]);
     expect(before).toMatchObject(after);
   });
 

@@ -38,7 +38,7 @@ function serve(project: Project, kind: string, code: string, options: object = {
   const file = project.service(code, options);
   const local = /Cluster\.start\((new URL\(.*?\)), (.*)\);/;
   const text = readFileSync(project.path(file), 'utf8');
-  project.write(file, text.replace(local, "Cluster.local({ jobs: $1, nodes: 1, directory: '.', ...$2 });"));
+  project.write(file, text.replace(local, 'Cluster.local({ jobs: $1, nodes: 1, ...$2 });'));
   return project.node([file]);
 }
 

@@ -13,6 +13,9 @@ afterAll(() => lab.close());
 /** The calls of the system that change a disk. One that stalls makes them wait, and their thread with them. */
 const changing = /^(?:mkdir|rmdir|unlink|rename|(?:sym)?link|p?write|f?chmod|f(?:data)?sync)|O_CREAT|O_TRUNC/;
 
+/** An executor gets its own directory as its last argument. */
+const scratchOf = (pid: number): string => readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').at(-2) ?? '';
+
 it.skipIf(lacks('strace'))(
   'The thread that keeps the leases of a node writes nothing but LMDB to its disk while executors come and go',
   async () => {
@@ -30,7 +33,7 @@ it.skipIf(lacks('strace'))(
     const account = (await lab.cluster([node.address])).actor('account', 'one');
     expect(await account.call('add', {})).toBe(1);
     const { pid } = (await account.call('read')) as { pid: number };
-    const scratch = realpathSync(`/proc/${pid}/cwd`);
+    const scratch = scratchOf(pid);
     expect([scratch.startsWith(dataDir), readdirSync(scratch)]).toEqual([true, []]);
     expect(await failureOf(account.call('dies'))).toMatchObject({ code: 'executor_lost' });
     await until('the directory of its executor is gone', () => !existsSync(scratch));
@@ -49,12 +52,11 @@ it('Executors that end while their disk stalls hold only one of the threads that
   const preload = `--import=${new URL('../fixtures/cluster/stalled-removal.mjs', import.meta.url).href}`;
   const env = { ...lab.env, THAWED: thawed };
   const node = await lab.node('b', {
-    args: ['--spares', '3', '--executors', '4'],
+    args: ['--spares', '3', '--executors', '4', '--node-options='],
     env,
     within: (command, words) => [command, [preload, ...words]],
   });
-  const scratchOf = (pid: number): string => realpathSync(`/proc/${pid}/cwd`);
-  const executors = await until('three executors work in their directories', () => {
+  const executors = await until('three executors have their directories', () => {
     const pids = childrenOf(node.pid).map(({ pid }) => pid);
     const found = pids.filter(
       (pid) => existsSync(`/proc/${pid}/cwd`) && /\/executors-[^/]+\/\d+$/.test(scratchOf(pid)),

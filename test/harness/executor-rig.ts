@@ -192,6 +192,8 @@ export class Rig implements AsyncDisposable {
       dataDir: data.path,
       // What a test does not use costs as much as what it does.
       spares: 0,
+      leftovers: 'kill',
+      directory: data.path,
       warn,
       ...options,
     });

@@ -43,6 +43,8 @@ export interface NodeOptions {
   readonly proxy?: Proxy;
   /** Constants that differ from the defaults. */
   readonly set?: Readonly<Record<string, number>>;
+  /** It kills what successful jobs leave behind, so that each leak shows at once. Default: true. */
+  readonly isStrict?: boolean;
   readonly jobs?: string;
   readonly dataDir?: string;
   /** In place of the lab's `env`. */
@@ -97,7 +99,7 @@ export class Lab {
   /** Starts a node without waiting for it. */
   launch(
     id: string,
-    { args = [], proxy, set = {}, dataDir = join(this.dir, `data-${id}`), ...given }: NodeOptions = {},
+    { args = [], proxy, set = {}, isStrict = true, dataDir = join(this.dir, `data-${id}`), ...given }: NodeOptions = {},
   ): Worker {
     const settings = Object.entries({ ...(this.#isPatient && patient), ...set }).flatMap(([name, value]) => [
       '--set',
@@ -106,7 +108,8 @@ export class Lab {
     const advertise = proxy === undefined ? [] : ['--advertise', proxy.authority];
     // Beside other tests, an executor with a lower priority would starve.
     const niceness = given.command === undefined && !args.includes('--niceness') ? ['--niceness', '0'] : [];
-    const all = [...this.#args, ...niceness, ...args, ...settings, ...advertise];
+    const strict = isStrict && given.command === undefined ? ['--leftovers', 'kill'] : [];
+    const all = [...this.#args, ...strict, ...niceness, ...args, ...settings, ...advertise];
     const env = { ...(given.command !== undefined && samePriority), ...(given.env ?? this.env) };
     const worker = new Worker({ id, secretFile: this.secretFile, dataDir, args: all, ...given, env });
     this.workers.push(worker);

@@ -190,6 +190,7 @@ export function jobsOf(id: string): Record<string, Script> {
     who: { steps: [{ do: 'end', value: id }] },
     shard: { steps: ({ shard }) => [{ do: 'end', value: (shard as { id: unknown } | undefined)?.id }] },
     slow: {
+      idempotent: true,
       steps: ({ args }) => [
         { do: 'wait', ms: Number(args ?? 1_000) },
         { do: 'end', value: id },
@@ -198,7 +199,7 @@ export function jobsOf(id: string): Record<string, Script> {
     throws: { steps: [{ do: 'fail', message: 'boom' }] },
     hang: { steps: [{ do: 'hang' }] },
     deaf: { steps: [{ do: 'hang' }], stops: Infinity },
-    dies: { steps: [{ do: 'die' }] },
+    dies: { idempotent: true, steps: [{ do: 'die' }] },
     count: { stream: true, steps: (call) => [{ do: 'rows', rows: numbers(call), batch: 2 }] },
     single: { stream: true, steps: (call) => [{ do: 'rows', rows: numbers(call) }] },
     says: { stream: true, steps: ({ args }) => [{ do: 'rows', rows: args as unknown[], batch: 2 }] },

@@ -34,8 +34,6 @@ export interface RunnerSetup {
   readonly advertise: readonly string[];
   /** With TLS: those of its addresses that its certificate has. */
   readonly certified?: readonly string[] | undefined;
-  /** See `connect`. */
-  readonly defaults?: 'start' | undefined;
   readonly dataDir: string;
   /** In base64. */
   readonly secret: string;

@@ -1,13 +1,12 @@
-/**
- * What `Cluster.start` does otherwise than `connect` and its nodes, whose own defaults are released. `defaults: 'start'` and `--defaults start`
- * ask them for the same.
- */
+/** The defaults that `Cluster.start`, `Cluster.local`, `connect`, `startNode` and the commands share. */
 export const startDefaults = {
+  /** Where jobs work: in the directory of their node. */
   directory: '.',
   leftovers: 'keep',
+  spares: 1,
   /** If the logs are on a server. */
   snapshotsInLogs: true,
+  /** If copies of a service share a database. */
+  plainActors: 'shared',
   httpErrors: true,
-  /** See `NodeOwner`. */
-  retriesCrashes: true,
 } as const;

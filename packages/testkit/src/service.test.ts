@@ -8,6 +8,7 @@ const result = await simulate({
   duration: 20_000,
   jobs: {
     resize: {
+      idempotent: true,
       steps: [
         { do: 'wait', ms: 300 },
         { do: 'end', value: 'smaller' },

@@ -25,6 +25,7 @@ export { moveSnapshots } from './actor/agent/archive/stored-snapshots.ts';
 // For processes that start nodes as their children.
 export type { WorkerFlag } from './bin/options.ts';
 export { ownerOf } from './pool/life.ts';
+export { hasPreloads, inheritedFlags, sortFlags, wordsOf } from './pool/node-flags.ts';
 export { checkReuse } from './contract/reuse.ts';
 export type { ReuseOptions } from './contract/reuse.ts';
 export { checkLimits } from './contract/limits.ts';

@@ -52,8 +52,9 @@ export interface RequestOptions {
    */
   readonly trace?: Trace;
   /**
-   * How many times a part is tried again after all its replicas have failed, by error code. The pauses grow from 50 ms to 0.5 s. The job
-   * must be declared `idempotent`. 0: not even on the next replica. Default: each replica once.
+   * How many more times a part is tried after an error, by its code, even if the job may have begun. The pauses grow from 50 ms to 0.5 s. A job that
+   * is `idempotent` or `resumable`, or reads a replica, tries every eligible node each time; 0 forbids even the next one. Default: any other
+   * job runs at most once.
    * @example
    * await cluster.jobs.resize({ image }, { retry: { overloaded: 3 } });
    */

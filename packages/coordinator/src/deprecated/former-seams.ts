@@ -6,11 +6,9 @@ export interface FormerSeams extends Pick<
   'warn' | 'findsCallers' | 'resharded' | 'willFinish' | 'finishing'
 > {
   /** @internal */
-  readonly restartsNodes?: boolean;
-  /** @internal */
   readonly hasOneNode?: boolean;
 }
 
-export function nodeOwnerIn({ hasOneNode = false, restartsNodes, ...hooks }: FormerSeams): NodeOwner {
-  return { ...hooks, retriesCrashes: hasOneNode, needsShardMap: !hasOneNode, repeatsOnNamedNode: !restartsNodes };
+export function nodeOwnerIn({ hasOneNode = false, ...hooks }: FormerSeams): NodeOwner {
+  return { ...hooks, needsShardMap: !hasOneNode };
 }

@@ -61,10 +61,7 @@ export interface ConnectOptions {
    * shards: [{ id: 0, nodes: ['a', 'b'] }, { id: 1, nodes: ['b', 'c'] }]
    */
   readonly shards?: ShardMap | readonly Shard[];
-  /**
-   * `'start'`: the defaults of `Cluster.start`. `httpErrors` is on, and a job whose process crashes runs again only if it is `idempotent`,
-   * `resumable` or has replicas, or the request has `retry`. Give the nodes `--defaults start` too. Default: any job then runs on another node.
-   */
+  /** Changes nothing: `connect` has the defaults of `Cluster.start`. */
   readonly defaults?: 'start';
   /** The name of this service in the nodes' logs, and in its certificate. Default `coordinator`. */
   readonly id?: string;
@@ -75,7 +72,7 @@ export interface ConnectOptions {
   readonly timeout?: number;
   /**
    * If a job throws an error with an HTTP `status` or `statusCode`, its `JobError` gets that status, `expose`, `headers`, and the bare
-   * message. So Express, Fastify, Koa and Nest answer as if the route had thrown it. Default: false.
+   * message. So Express, Fastify, Koa and Nest answer as if the route had thrown it. Default: true.
    */
   readonly httpErrors?: boolean;
   /** Maximum number of running and waiting requests. Further ones fail with `overloaded`. */

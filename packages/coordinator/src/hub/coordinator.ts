@@ -7,9 +7,9 @@ import {
   Keyring,
   largeLimits,
   newIdentity,
+  startDefaults,
   tooOld,
   ValueCodec,
-  startDefaults,
 } from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
 import { holdingHook, isHolding, lookingHook, refHook, routed, SoleRefs, storeCodec } from '@muster/store';
@@ -111,11 +111,10 @@ export class Coordinator {
     const { clock } = seams;
     const source = isNodeSource(options.nodes) ? options.nodes : undefined;
     this.#list = source === undefined ? checkNodes(options.nodes) : [];
-    const defaults = options.defaults && startDefaults;
-    this.options = defaults ? { ...options, httpErrors: options.httpErrors ?? defaults.httpErrors } : options;
+    this.options = { ...options, httpErrors: options.httpErrors ?? startDefaults.httpErrors };
     this.seams = seams;
     const { nodeOwner = nodeOwnerIn(seams) } = seams;
-    this.nodeOwner = defaults ? { ...nodeOwner, retriesCrashes: defaults.retriesCrashes } : nodeOwner;
+    this.nodeOwner = nodeOwner;
     this.warnOfJob = jobWarnings(nodeOwner.warn);
     this.callers = nodeOwner.findsCallers && new Callers(clock, () => this.incarnation);
     nodeOwner.findsCallers?.((ref) => this.callers?.of(ref));
@@ -322,12 +321,12 @@ export class Coordinator {
     });
   }
 
-  /** Whoever gives a `nodeOwner` has chosen both sides, or is no service. */
+  /** A node of 0.6 has other defaults unless it was asked for these. Commands, which give a `nodeOwner`, take any node. */
   #compareDefaults({ name, defaults, session }: ClusterNode): void {
-    if (defaults === this.options.defaults || this.seams.nodeOwner || this.#hasWarnedOfDefaults) return;
+    if (defaults === 'start' || this.seams.nodeOwner || this.#hasWarnedOfDefaults) return;
     if (!session.supports('start-defaults')) return;
     this.#hasWarnedOfDefaults = true;
-    const text = `Node ${name} and this service have different defaults. For those of Cluster.start, give nodes --defaults start, and connect() defaults: 'start'.`;
+    const text = `Node ${name} runs Muster 0.6 without --defaults start, so it discards the files that jobs write to relative paths. Upgrade it, or add that flag.`;
     warn(text, { code: 'MUSTER_DEFAULTS' });
   }
 

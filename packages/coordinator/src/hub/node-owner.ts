@@ -3,10 +3,6 @@ import type { ShardMap } from '../placement/shard-map.ts';
 
 /** What the code that has started the nodes of a coordinator asks of it, and wants to hear. @internal */
 export interface NodeOwner {
-  /** A job whose executor has crashed runs again if it is `idempotent` or has `retry`, also on a single node. Default: any job does, on other nodes. */
-  readonly retriesCrashes?: boolean;
-  /** A request that has named its node is sent again when that node is back. Default: yes. */
-  readonly repeatsOnNamedNode?: boolean;
   /** Requests of queued jobs over shards are refused while no node has stored a map. Default: yes. */
   readonly needsShardMap?: boolean;
   /** An error advises to give up the actors of a node that does not answer. Default: yes. */

@@ -109,9 +109,7 @@ class GroupsRequest implements RowSource<Group> {
     this.#began = clock.now();
     this.#now = () => clock.now() - this.#began;
     this.#explain = typeof explain === 'function' ? AsyncResource.bind(explain) : undefined;
-    this.#bundles = new ShardBundles(coordinator, job, spec.parts, (parts, partBuffer) =>
-      this.#start({ parts, partBuffer }),
-    );
+    this.#bundles = new ShardBundles(coordinator, spec, (parts, partBuffer) => this.#start({ parts, partBuffer }));
     this.#bundles.outputs.catch((error: unknown) => this.#finish(error));
     this.#groups = this.#batches();
     // Between two steps there is no request that would notice these.
@@ -275,6 +273,7 @@ class GroupsRequest implements RowSource<Group> {
       single: true,
       isChild: true,
       isNested: true,
+      isReducer: true,
       race: false,
       retry: undefined,
       messageTimeout: Infinity,

@@ -7,6 +7,7 @@ import type { ByKey, CallOptions, MapOptions, QuorumOptions, RetryPolicy } from 
 import { inlineUpToOf } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { asClusterError, exitError } from '../request/exit-error.ts';
+import { isRefusal, isRepeatable } from '../request/repeats.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
 import { ReleasePin } from '../session/release-pin.ts';
 import { callAt } from './call.ts';
@@ -25,7 +26,7 @@ export function mapItems(
   checkRequest('map', job, options);
   const pin = options.release === undefined ? undefined : new ReleasePin(options.release);
   const { retry: _, key, ...ofCalls } = { ...options, pin };
-  const { clock } = coordinator.current();
+  const { clock, members } = coordinator.current();
   const window = new MapWindow(coordinator, job, options);
   const send = key === undefined ? callAt : callShard;
   const hasListeners = (options.onProgress ?? options.onLog) !== undefined;
@@ -69,6 +70,7 @@ export function mapItems(
       const reply = await call(all, index, signal, retry, batchPart);
       return outcomesOf(coordinator, { job, trace: options.trace }, reply, all.length);
     },
+    mayRepeat: (error) => isRefusal(error) || isRepeatable({ job }, {}, members.jobs),
     pack: (item) => repeatable(() => withConversion(true, () => coordinator.codec.large().pack(item, 'args'))),
     unpack: (item) => coordinator.codec.large().unpack(item),
     closed: coordinator.closed,

@@ -4,7 +4,8 @@ import { parseObjectKey } from '@muster/store';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { Part } from '../request/part.ts';
-import type { PartBuffer } from '../request/request-spec.ts';
+import { isRepeatable } from '../request/repeats.ts';
+import type { PartBuffer, RequestSpec } from '../request/request-spec.ts';
 import type { Request } from '../request/request.ts';
 
 /** What the job of one part has left at its node. */
@@ -26,8 +27,7 @@ const drops = 10;
 /** The bundles of all parts of a request of `groups`. It has them made, made again when their node is lost, and dropped. */
 export class ShardBundles implements PartBuffer<Output> {
   readonly #coordinator: Coordinator;
-  readonly #job: string;
-  readonly #parts: readonly PartSpec[];
+  readonly #spec: RequestSpec<unknown>;
   readonly #ask: (parts: readonly PartSpec[], buffer: PartBuffer<Output>) => Request<Output>;
   readonly #unfinished: Map<object, Bundle[]> = new Map();
   /** Of all attempts. */
@@ -36,15 +36,13 @@ export class ShardBundles implements PartBuffer<Output> {
 
   constructor(
     coordinator: Coordinator,
-    job: string,
-    parts: readonly PartSpec[],
+    spec: RequestSpec<unknown>,
     ask: (parts: readonly PartSpec[], buffer: PartBuffer<Output>) => Request<Output>,
   ) {
     this.#coordinator = coordinator;
-    this.#job = job;
-    this.#parts = parts;
+    this.#spec = spec;
     this.#ask = ask;
-    this.#outputs = this.#made(parts);
+    this.#outputs = this.#made(spec.parts);
   }
 
   /** One for each part that has groups. */
@@ -69,10 +67,19 @@ export class ShardBundles implements PartBuffer<Output> {
     const exist = await Promise.all(keys.map(async (key) => !allDrain && resolver.exists(key, {}).catch(() => false)));
     if (!exist.includes(false)) return outputs;
     // Which of several overlapping parts answer is decided for all of them together.
-    const kept = this.#parts[0]?.range === undefined ? outputs.filter((_, at) => exist[at]) : [];
+    const kept = this.#spec.parts[0]?.range === undefined ? outputs.filter((_, at) => exist[at]) : [];
     const lost = outputs.filter((output) => !kept.includes(output));
+    for (const output of lost) this.#expectRepeatable(output);
     for (const { bundles } of lost) for (const { key } of bundles) void this.#drop(key);
-    return [...kept, ...(await this.#made(kept.length === 0 ? this.#parts : lost.map(({ part }) => part)))];
+    return [...kept, ...(await this.#made(kept.length === 0 ? this.#spec.parts : lost.map(({ part }) => part)))];
+  }
+
+  #expectRepeatable({ part, bundles: [{ key }] }: Output): void {
+    const { job, retry } = this.#spec;
+    if ((retry?.down ?? 0) > 0 || isRepeatable(this.#spec, part, this.#coordinator.current().members.jobs)) return;
+    const text =
+      'The groups of a part were lost with their node. Declare the job idempotent, so that it may run again.';
+    throw new ClusterError('down', text, { job, node: parseObjectKey(key).node, shard: part.shard });
   }
 
   async #made(parts: readonly PartSpec[]): Promise<Output[]> {
@@ -86,7 +93,7 @@ export class ShardBundles implements PartBuffer<Output> {
     const bundles = this.#unfinished.get(part) ?? [];
     this.#unfinished.set(part, bundles);
     for (const row of rows as BundleRow[]) {
-      if (isObject(row) && 'refused' in row) throw new ClusterError(row.code, row.refused, { job: this.#job });
+      if (isObject(row) && 'refused' in row) throw new ClusterError(row.code, row.refused, { job: this.#spec.job });
       if (!isObject(row) || !('bundle' in row)) throw this.#tooOld(part as Part);
       bundles.push(row.bundle);
       this.#keys.add(row.bundle.key);
@@ -124,6 +131,6 @@ export class ShardBundles implements PartBuffer<Output> {
 
   #tooOld({ attempt }: Part): ClusterError {
     const text = 'The node runs a version of Muster that cannot combine groups; upgrade it, or use reduce.';
-    return new ClusterError('version_mismatch', text, { job: this.#job, node: attempt?.node.name });
+    return new ClusterError('version_mismatch', text, { job: this.#spec.job, node: attempt?.node.name });
   }
 }

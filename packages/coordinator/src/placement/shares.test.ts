@@ -6,8 +6,8 @@ import type { Cluster } from '../api/cluster.ts';
 /** Two nodes. The first also has another job of the same name. */
 async function pair(first: Script, second: Script): Promise<{ world: InProcess; cluster: Cluster }> {
   const world = new InProcess();
-  await world.node('w1', { ...jobsOf('w1'), work: first });
-  await world.node('w2', { ...jobsOf('w2'), work: second });
+  await world.node('w1', { ...jobsOf('w1'), work: { idempotent: true, ...first } });
+  await world.node('w2', { ...jobsOf('w2'), work: { idempotent: true, ...second } });
   return { world, cluster: await world.connect() };
 }
 

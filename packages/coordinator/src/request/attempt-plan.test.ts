@@ -38,17 +38,19 @@ describe('The attempt plan of a part', () => {
     }
   });
 
-  it('with stopsAtCrash, repeats a crashed job only for a replica or as often as the caller says, and one of a lost node as ever', () => {
-    const after = (error: ClusterError, more: object): string[] => {
-      const part = new AttemptPlan({ nodes, race: false, stopsAtCrash: true, ...more });
-      part.begin(false);
+  it('replaces an attempt of a job that is not repeatable only if it has not begun, or as often as the caller says', () => {
+    const after = (error: ClusterError, more: object = {}, stream = false): string[] => {
+      const part = new AttemptPlan({ nodes, race: false, patient: true, ...more });
+      part.begin(stream, false, false);
       const first = words(part.failed(0, error));
       return first[0] === 'rest' ? [...words(part.rested()), ...words(part.failed(1, error))] : first;
     };
-    expect(after(lost, {})).toEqual(['fail executor_lost']);
+    const down = new ClusterError('down', 'down');
+    expect(after(lost)).toEqual(['fail executor_lost']);
     expect(after(lost, { retry: { executor_lost: 1 } })).toEqual(['cast 1 at n1', 'fail executor_lost']);
-    expect(after(lost, { sharded: true })).toEqual(['cast 1 at n1']);
-    expect(after(new ClusterError('down', 'down'), {})).toEqual(['cast 1 at n1']);
+    expect(after(down)).toEqual(['fail down']);
+    expect(after(down, {}, true)).toEqual(['cast 1 at n1']);
+    expect(after(new ClusterError('overloaded', 'full'))).toEqual(['cast 1 at n1']);
   });
 
   it.each(['unreachable', 'down', 'maintenance'] as const)(

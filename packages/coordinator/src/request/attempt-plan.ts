@@ -2,6 +2,7 @@ import type { ClusterError, ErrorCode } from '@muster/base';
 import { codes } from '@muster/base';
 import type { RetryPolicy } from '../contract/options.ts';
 import { retold } from './exit-error.ts';
+import { isRefusal } from './repeats.ts';
 
 /** What the shell has to do for one part. `ordinal` numbers the attempts of the part, from 0. */
 export type PlanEffect =
@@ -40,8 +41,6 @@ export interface AttemptPlanOptions {
   /** Never run two attempts at once, even if the first one is lost. Default: no. */
   readonly exclusive?: boolean;
   readonly retry?: RetryPolicy | undefined;
-  /** After a crash of its executor, a job without replicas runs only as often as `retry` says. Default: on each other node. */
-  readonly stopsAtCrash?: boolean | undefined;
   /** Those of the owned and borrowed objects that each attempt gets. Default: none. */
   readonly escorts?: readonly { readonly isPassedOn: boolean }[];
   /** Wait in one node's queue instead of asking another node: all nodes may be busy. Default: no. */
@@ -69,7 +68,7 @@ const first: readonly number[] = [0];
 /**
  * Decides which replicas are asked for one part of a request: pure. It asks one replica, and the next one if the first fails or is not
  * ready in time. The first attempt that is ready is started; the others are cancelled. A failed attempt is replaced until the
- * caller has a row of the part. A resumable job is always replaced.
+ * caller has a row of the part. A resumable job is always replaced. If the job is not repeatable, only `retry` replaces an attempt that may have begun.
  */
 export class AttemptPlan {
   readonly #options: AttemptPlanOptions;
@@ -83,6 +82,9 @@ export class AttemptPlan {
   #live: readonly number[] = none;
   #stream = false;
   #resumable = false;
+  #repeatable = true;
+  /** The error of an attempt that may have run a job that is not repeatable, until `retry` has allowed another one. */
+  #spentBy: ClusterError | undefined;
   #retried: { readonly [Code in ErrorCode]?: number } | undefined;
   #chosen: number | undefined;
   #handed = false;
@@ -124,10 +126,11 @@ export class AttemptPlan {
   }
 
   /** A generator reports that it is ready before it computes a row. A function just replies. */
-  begin(stream: boolean, resumable: boolean = false): PlanEffect[] {
+  begin(stream: boolean, resumable: boolean = false, repeatable: boolean = true): PlanEffect[] {
     this.#stream = stream;
     this.#resumable = resumable;
-    if (!this.#options.race) return this.#castNext();
+    this.#repeatable = repeatable;
+    if (!this.#options.race || !this.#mayOverlap) return this.#castNext();
     return this.#options.nodes.flatMap(() => this.#castNext());
   }
 
@@ -148,6 +151,9 @@ export class AttemptPlan {
     this.#cause ??= error;
     // One node that reloads is enough to hope for the job.
     if (this.#cause.code === error.code && error.detail === 'deployment') this.#cause = error;
+    // A generator computes nothing until it is chosen.
+    const mayHaveBegun = this.#stream ? this.#chosen === ordinal : !isRefusal(error);
+    if (mayHaveBegun && !this.#repeatable) this.#spentBy = error;
     if (this.#chosen === ordinal) this.#chosen = undefined;
     if (this.#isFinal(error)) return this.#fail(error, true);
     if (this.#handed && !this.#resumable)
@@ -179,7 +185,7 @@ export class AttemptPlan {
   /** Whether this error of the chosen attempt would end the part. */
   wouldEndWith(error: ClusterError): boolean {
     if (this.#isFinal(error) || (this.#handed && !this.#resumable) || this.#hasLostObjects(error)) return true;
-    if (this.#stopsAt(error)) return this.#live.length === 1 && !this.#mayRetry(error);
+    if (!this.#repeatable) return !this.#mayRetry(error);
     if ((this.#mayWait && away.has(error.code)) || this.#mayHaveMoved(error)) return false;
     const isAlone = this.#live.length === 1 && this.#untried.length === 0 && this.#away.length === 0;
     // After progress, every replica may be asked to resume.
@@ -257,7 +263,7 @@ export class AttemptPlan {
 
   #replace(error: ClusterError, ordinal: number): PlanEffect[] {
     if (this.#live.length > 0) return [];
-    if (this.#stopsAt(error)) return this.#retry(error, ordinal) ?? this.#fail(error);
+    if (this.#spentBy !== undefined) return this.#repeatIfAsked(this.#spentBy, ordinal);
     const next = this.#castNext();
     if (next.length > 0) return next;
     const follows = this.#options.moves === true && hasNotBegun(error);
@@ -265,9 +271,14 @@ export class AttemptPlan {
     return this.#mayHaveMoved(error) ? [{ do: 'look', error, ordinal }] : this.#lastResort(error, ordinal);
   }
 
-  #stopsAt({ code }: ClusterError): boolean {
-    const { stopsAtCrash, sharded } = this.#options;
-    return code === 'executor_lost' && stopsAtCrash === true && sharded !== true && !this.#resumable;
+  #repeatIfAsked(error: ClusterError, ordinal: number): PlanEffect[] {
+    this.#spentBy = undefined;
+    return this.#retry(error, ordinal) ?? this.#fail(error, true);
+  }
+
+  /** Whether several attempts may be under way at once. Each attempt of a function runs it. */
+  get #mayOverlap(): boolean {
+    return this.#stream || this.#repeatable;
   }
 
   /** A job that has thrown is not run again because of a new map. */
@@ -332,7 +343,7 @@ export class AttemptPlan {
     this.#live = ordinal === 0 ? first : [...this.#live, ordinal];
     this.#nodes = ordinal === 0 ? [node] : [...this.#nodes, node];
     const { race, hedged = false, exclusive = false, patient = false } = this.#options;
-    const mayBeLate = this.#stream || (hedged && ordinal === 0);
+    const mayBeLate = this.#stream || (hedged && ordinal === 0 && this.#mayOverlap);
     const more = mayBeLate && !race && !exclusive && !patient && this.#untried.length > 0;
     const cast = { do: 'cast', ordinal, node } as const;
     return more ? [cast, { do: 'arm' }] : [cast];

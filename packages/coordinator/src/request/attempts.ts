@@ -32,6 +32,7 @@ import { maySpill } from './request-spec.ts';
 import { asClusterError, givesRows, lacksConnection } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 import { PendingCast, PendingCasts } from './pending-casts.ts';
+import { isRepeatable } from './repeats.ts';
 import type { GatherStats, RequestSpec } from './request-spec.ts';
 import type { RequestSpans } from './spans.ts';
 
@@ -169,7 +170,8 @@ export class Attempts {
   /** Begins the part of a function whose first cast has left already. */
   inherit(part: Part, { node, counter, at, release }: SentCast): PartAttempt {
     this.#hasCast = true;
-    part.plan.begin(false); // It asks for that cast alone.
+    const repeatable = isRepeatable(this.#spec, part.spec, this.#incarnation.members.jobs);
+    part.plan.begin(false, false, repeatable); // It asks for that cast alone.
     const attempt = new Attempt(this.#common, { part, node, ordinal: 0 }, at);
     attempt.release = release;
     attempt.counter = counter;

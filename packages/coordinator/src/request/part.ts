@@ -9,7 +9,7 @@ import { listOf } from './attempt.ts';
 import type { RequestSpec } from './request-spec.ts';
 
 /** How the attempts of a part may run. */
-type AttemptRules = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry' | 'stopsAtCrash' | 'escorts'> & {
+type AttemptRules = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry' | 'escorts'> & {
   readonly args?: Uint8Array;
 };
 
@@ -113,7 +113,6 @@ export class Part {
       exclusive: exclusive || isHeld,
       escorts: this.escorts,
       retry,
-      stopsAtCrash: spec.stopsAtCrash,
       moves,
       maps: part.maps,
       // Overlapping parts continue for each other instead.

@@ -16,6 +16,7 @@ import { Intake } from './intake.ts';
 import { PartTimeouts } from './part-timeouts.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';
+import { isRepeatable } from './repeats.ts';
 import type { RequestSpec } from './request-spec.ts';
 import { Turns } from './turns.ts';
 
@@ -112,7 +113,7 @@ export class Parts<T> implements AttemptsEvents {
     const begin = (part: Part): void => {
       part.resumable = resumable;
       if (stream) part.reservation = new Reservation(this.#incarnation.windows);
-      this.#attempts.perform(part, part.plan.begin(stream, resumable));
+      this.#attempts.perform(part, part.plan.begin(stream, resumable, isRepeatable(spec, part.spec, jobs)));
     };
     if (this.overlap) return this.#cover(begin);
     if (stream && this.all.length > 1)
@@ -121,7 +122,7 @@ export class Parts<T> implements AttemptsEvents {
         isMerged: spec.merge !== undefined,
         mayStarve: spec.merge?.isUnique === true,
         needed: rowsNeeded(spec),
-        mayInterrupt: resumable && spec.exclusive !== true && spec.escorts === undefined,
+        mayInterrupt: resumable && !jobs.writes(job) && spec.exclusive !== true && spec.escorts === undefined,
         stop: (attempt) => {
           this.#attempts.stop(attempt);
           this.#request.wake();
@@ -318,17 +319,13 @@ function isUnfinished({ over, attempts }: Part): boolean {
 }
 
 /** An option that the job's declaration does not allow, as a sentence. */
-function undeclaredOption<T>(
-  { job, retry, startAfter, isKeyed, retriesCrashes }: RequestSpec<T>,
-  jobs: JobFacts,
-): string | undefined {
+function undeclaredOption<T>({ job, retry, startAfter, isKeyed }: RequestSpec<T>, jobs: JobFacts): string | undefined {
   if (startAfter !== undefined && !jobs.declares(job, 'resumable'))
     return `startAfter needs a job that can go on behind a row, and "${job}" is not declared resumable.`;
-  // With several nodes, any job runs again after a crash. A message of an actor never does.
-  const isFree = (code: string): boolean => retriesCrashes === true && code === 'executor_lost' && !job.includes('.');
-  const again = retry !== undefined && Object.entries(retry).some(([code, times]) => times > 0 && !isFree(code));
-  if (again && isKeyed !== true && !jobs.declares(job, 'idempotent'))
-    return `retry needs a job that may run twice, and "${job}" is not declared idempotent.${job.includes('.') ? ' Give a message to a durable actor an idempotencyKey.' : ''}`;
+  const isMessage = job.includes('.');
+  const again = retry !== undefined && Object.values(retry).some((times) => times > 0);
+  if (isMessage && again && isKeyed !== true && !jobs.declares(job, 'idempotent'))
+    return `retry needs a message that may be handled twice, and "${job}" is not declared idempotent. Give a message to a durable actor an idempotencyKey.`;
   return undefined;
 }
 

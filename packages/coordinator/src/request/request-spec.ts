@@ -79,10 +79,8 @@ export interface RequestSpec<T> {
   readonly isBackground?: boolean | undefined;
   /** It is a message with an idempotency key, which earlier nodes would ignore. */
   readonly isKeyed?: boolean | undefined;
-  /** See `NodeOwner`. */
-  readonly retriesCrashes?: boolean | undefined;
-  /** See `AttemptPlanOptions`. */
-  readonly stopsAtCrash?: boolean | undefined;
+  /** It combines the groups that the job has left on the nodes, and does not run the job itself. */
+  readonly isReducer?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
   /** A job that may keep its process waits for it, perhaps through actors. So no node may hold it back. */
@@ -221,11 +219,10 @@ export function specOf<T>(
       ? args.packed
       : handOver(() => withConversion(true, () => coordinator.codec.large().pack(args, 'args')));
     const escorts = escortsOf(job, packed, overrides.parts);
-    const { retriesCrashes, repeatsOnNamedNode } = coordinator.nodeOwner;
+    const { jobs, up } = incarnation.members;
     const isNamed = 'node' in options && options.node !== undefined;
-    const runsOnce = repeatsOnNamedNode === false && isNamed;
-    const isRepeatable = retriesCrashes === true && incarnation.members.jobs.declares(job, 'idempotent');
-    const repeatsCrash = isRepeatable && (isNamed || incarnation.members.up <= 1);
+    // After a crash, an idempotent job goes to the other nodes. If there are none, its own node runs it once more.
+    const repeatsCrash = (isNamed || up <= 1) && jobs.declares(job, 'idempotent') && !jobs.writes(job);
     const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
@@ -236,8 +233,6 @@ export function specOf<T>(
       escorts,
       isChild,
       isNested: isChild && args.isNested,
-      retriesCrashes,
-      stopsAtCrash: retriesCrashes === true && !isRepeatable,
       ofQueue: isChild && args.ofQueue,
       onCast: isChild ? args.onCast : undefined,
       onProgress,
@@ -251,7 +246,7 @@ export function specOf<T>(
       httpErrors: coordinator.options.httpErrors,
       context: isChild ? args.context : isOwn ? undefined : coordinator.callers && new CallerContext(),
       callers: coordinator.callers,
-      retry: runsOnce ? { down: 0, ...retry } : repeatsCrash ? { executor_lost: 1, ...retry } : retry,
+      retry: repeatsCrash ? { executor_lost: 1, ...retry } : retry,
       exclusive: exclusive || isHeld,
       priority,
       timeout: options.timeout ?? defaultTimeout ?? Infinity,
@@ -271,6 +266,7 @@ export function specOf<T>(
       isFirstTry: overrides.isFirstTry,
       isBackground: overrides.isBackground,
       isKeyed: overrides.isKeyed,
+      isReducer: overrides.isReducer,
       ofMap: overrides.ofMap,
       inlineUpTo: overrides.inlineUpTo,
       merge: overrides.merge,

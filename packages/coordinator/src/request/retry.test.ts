@@ -33,11 +33,11 @@ describe('A retry', () => {
     expect(world.started).toHaveLength(1);
   });
 
-  it('is rejected for a job that is not idempotent', async () => {
-    const { world, cluster } = await up(['w1', 'w2'], { scripts: failing(1) });
+  it('repeats a job that is not idempotent exactly as often as it says', async () => {
+    const { world, cluster } = await up(['w1', 'w2'], { scripts: failing(2) });
     const request = cluster.call('once', undefined, { retry: { protocol_error: 1 } });
-    await expect(world.run(request)).rejects.toThrow(/retry.*"once" is not declared idempotent/);
-    expect(world.started).toEqual([]);
+    expect(await world.failure(request)).toBe('protocol_error');
+    expect(world.started).toHaveLength(2);
   });
 });
 

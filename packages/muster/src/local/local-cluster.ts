@@ -13,9 +13,9 @@ import {
 import { expectNodeForJobs } from '@muster/base/files';
 import type { Rule, Rules } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
-import { connectionCode, constants as tableOf } from '@muster/rexi';
+import { connectionCode, constants as tableOf, startDefaults } from '@muster/rexi';
 import type { NodeOptions } from '@muster/worker';
-import { checkReuse } from '@muster/worker';
+import { checkReuse, inheritedFlags } from '@muster/worker';
 import { tmpdir } from 'node:os';
 import { moduleOf, withSourceMaps } from '../managed/jobs-module.ts';
 import type { SharedOptions } from '../managed/options.ts';
@@ -33,23 +33,23 @@ export interface LocalOptions extends SharedOptions {
    */
   readonly jobs: string | URL;
   /**
-   * The working directory of jobs, where their relative paths begin. Default: a temporary one for each process, which is removed with its files.
+   * The working directory of jobs, where their relative paths begin. Default: that of this process.
    * @example
-   * directory: '.'
+   * directory: 'work'
    */
   readonly directory?: string | URL;
   /** How many worker nodes to start, 1 to 64. Their names are `n1`, `n2`, … Default 2. */
   readonly nodes?: number;
-  /** An error of a job keeps its HTTP status, as in `connect`. Default: false. */
+  /** An error of a job keeps its HTTP status, as in `connect`. Default: true. */
   readonly httpErrors?: boolean;
   /** The most processes for jobs on each node. Default: at most 64, and the nodes share the memory of their machine or container. */
   readonly executors?: number;
-  /** Idle processes that each node keeps ready. Default: 1, or 2 for a single node. */
+  /** Idle processes that each node keeps ready. Default: 1. */
   readonly spares?: number;
   /** Run `inline` jobs in the nodes' own processes. Default: false. */
   readonly inline?: boolean;
   /**
-   * Options of Node for the processes that run jobs. Default: none.
+   * Options of Node for the processes that run jobs. Default: those of this process that load code or raise a limit.
    * @example
    * execArgv: ['--import', './tracer.mjs']
    */
@@ -69,7 +69,7 @@ export interface LocalOptions extends SharedOptions {
   readonly logs?: NonNullable<NodeOptions['logs']>;
   /** The connector for snapshots of actors, in the same form and with the same default. */
   readonly snapshots?: Exclude<NodeOptions['snapshots'], string | undefined>;
-  /** Show what jobs print on standard error. Default: true. */
+  /** Show what jobs print, on standard output and standard error. Default: true. */
   readonly output?: boolean;
 }
 
@@ -92,7 +92,7 @@ export const localRules: Rules<LocalOptions> = {
   inline: anything,
 };
 
-const defaults = { nodes: 2, output: true };
+const defaults = { nodes: 2, output: true, directory: startDefaults.directory };
 
 /**
  * Starts worker nodes on this machine and connects to them: for tests, scripts and small services. `close()`, or the end of an `await using` scope,
@@ -123,8 +123,10 @@ export function localSettings(options: LocalOptions): Settings {
   // These may be getters of a class.
   const { dataDir, nodes, shards, timeout, httpErrors, constants } = options;
   const given = { ...options, jobs, dataDir, nodes, shards, timeout, httpErrors, constants };
-  const execArgv = withSourceMaps(jobs, options.execArgv);
-  return { ...settingsOf(given, { ...defaults, variables: { ...serviceEnvironment() } }), execArgv };
+  const variables = { ...serviceEnvironment() };
+  const execArgv = withSourceMaps(jobs, options.execArgv ?? inheritedFlags(variables));
+  const plainActors = options.logs?.kind === 'postgres' ? startDefaults.plainActors : undefined;
+  return { ...settingsOf(given, { ...defaults, plainActors, variables }), execArgv };
 }
 
 function check(options: LocalOptions): void {

@@ -39,8 +39,7 @@ export async function startChildren<Jobs>(settings: Settings, temporary: string)
     // The nodes load their own code meanwhile.
     const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
     const resharded = (map: object): void => directory.announceShards(map);
-    // The nodes come back by themselves, which must not repeat a request that has named one of them.
-    const seams = lifecycle.seams({ ...log.hooks, repeatsOnNamedNode: false, hasCopies, resharded });
+    const seams = lifecycle.seams({ ...log.hooks, hasCopies, resharded });
     const options = { ...toConnectOptions(settings), secret: directory.secret, seams };
     const cluster = await connectWhen<Jobs>(
       nodes.ready().then((all) => ({ ...options, nodes: all, minNodes: all.length })),
@@ -75,7 +74,7 @@ class ChildNodes implements ManagedNodes {
   }
 
   async start(): Promise<void> {
-    const { jobs, nodes: count = 1, dataDir, snapshots, variables: env, work } = this.#settings;
+    const { jobs, nodes: count = 1, dataDir, snapshots, variables: env, work, plainActors } = this.#settings;
     const { path: temporary, secret } = this.#directory;
     this.#directory.write('secret', secret);
     for (const [name, text] of storeFiles(this.#settings)) this.#directory.write(name, text);
@@ -93,8 +92,6 @@ class ChildNodes implements ManagedNodes {
     for (let index = 0; index < count; index += 1) {
       const id = `n${index + 1}`;
       const neighbours = JSON.stringify({ service: process.pid, count, index, file: join(temporary, 'load') });
-      // One warning is enough.
-      const { plainActors = index > 0 ? 'separate' : undefined } = this.#settings;
       const args = [...flags, '--local-nodes', neighbours, '--copies', JSON.stringify({ work, plainActors })];
       this.#setups.push({
         id,

@@ -5,9 +5,9 @@ import { defined, holdProcess, orUndefined, systemClock as clock, systemEntropy 
 import { defaultFolder, holdsState, nodeId } from '@muster/base/files';
 import type { Cluster, NodeOwner } from '@muster/coordinator';
 import type { Constants, Link, Transport } from '@muster/rexi';
-import { constants as tableOf, graceAtEnd, startDefaults } from '@muster/rexi';
+import { constants as tableOf, graceAtEnd } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
-import { loadServicePool } from '@muster/worker';
+import { hasPreloads, loadServicePool, wordsOf } from '@muster/worker';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -19,7 +19,6 @@ import { InsideRunner } from './inside-runner.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { nodeLog, ServiceLog } from './log.ts';
 import { mark } from './marks.ts';
-import { hasPreloads, wordsOf } from './node-flags.ts';
 import type { PageSecret } from './page-secret.ts';
 import { pageAdvice, remembered, secretInDatabase, secretInFolder } from './page-secret.ts';
 import type { Settings } from './settings.ts';
@@ -34,7 +33,7 @@ type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
 type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
 
 /** No other node can have another replica of a shard. */
-const ofOneNode: NodeOwner = { retriesCrashes: startDefaults.retriesCrashes, needsShardMap: false };
+const ofOneNode: NodeOwner = { needsShardMap: false };
 
 /** The warnings that a process gives only once, however many clusters it starts. */
 const given: Set<string> = new Set();

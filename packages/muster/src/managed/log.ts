@@ -89,11 +89,11 @@ export function nodeLog(least: Log['level'], write: (level: string, message: str
   };
 }
 
-/** A service whose error stream nobody reads any more goes on. Without a listener, a failed write would end it. */
-export function print(text: string): void {
+/** A service whose output nobody reads any more goes on. Without a listener, a failed write would end it. */
+export function print(text: string, to: 'stdout' | 'stderr' = 'stderr'): void {
   // oxlint-disable-next-line no-restricted-globals -- this shell prints what nodes and jobs say
-  const { stderr } = process;
-  stderr.write(text, (error) => {
-    if (error && stderr.listenerCount('error') === 0) stderr.once('error', () => undefined);
+  const stream = process[to];
+  stream.write(text, (error) => {
+    if (error && stream.listenerCount('error') === 0) stream.once('error', () => undefined);
   });
 }

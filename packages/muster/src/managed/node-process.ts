@@ -46,6 +46,9 @@ export interface NodeProcessOptions {
   };
 }
 
+const outputs = ['stdout', 'stderr'] as const;
+type Print = (text: string, to: (typeof outputs)[number]) => void;
+
 const command = new URL('../local/node-main.js', import.meta.url);
 
 /** `fork` passes it on, though its types do not say so. */
@@ -89,11 +92,11 @@ export class NodeProcess {
   /** What is added to `lastPatience` if the snapshots of its actors outlive it: the time of a drain. */
   readonly #savingMs: number;
   #errors = '';
-  #printed = '';
+  readonly #printed = { stdout: '', stderr: '' };
   /** There is no process: it could not be had. */
   #missing = false;
   #told: (() => void)[] = [];
-  #show: ((text: string) => void) | undefined;
+  #show: Print | undefined;
 
   constructor(options: NodeProcessOptions) {
     warnOfUnknown(
@@ -155,9 +158,9 @@ export class NodeProcess {
   }
 
   /** Passes on what its jobs print, and have printed so far. */
-  show(write: (text: string) => void): void {
+  show(write: Print): void {
     this.#show = write;
-    if (this.#printed !== '') write(this.#printed);
+    for (const name of outputs) if (this.#printed[name] !== '') write(this.#printed[name], name);
   }
 
   /** What it has told, oldest first; of much, the latest. */
@@ -255,11 +258,12 @@ export class NodeProcess {
 
   #listen(): void {
     const [stdout, stderr, json] = this.#streams;
-    for (const stream of [stdout, stderr])
-      stream?.setEncoding('utf8').on('data', (text: string) => {
-        this.#printed = (this.#printed + text).slice(-mostText);
+    const streams = { stdout, stderr };
+    for (const name of outputs)
+      streams[name]?.setEncoding('utf8').on('data', (text: string) => {
+        this.#printed[name] = (this.#printed[name] + text).slice(-mostText);
         this.#note(text);
-        this.#show?.(text);
+        this.#show?.(text, name);
       });
     if (json) createInterface({ input: json }).on('line', (line) => this.#heard(line));
   }

@@ -28,8 +28,7 @@ export interface SharedOptions extends ReuseOptions {
   readonly work?: boolean | undefined;
   /**
    * Where an actor that is not durable runs if copies of the service keep their state in one PostgreSQL. `shared`: in one copy, with its
-   * snapshots in the database. `separate`: each copy has its own. Default: `shared` for `Cluster.start`; for `Cluster.local`, `separate`
-   * with a warning when it sees another copy.
+   * snapshots in the database. `separate`: each copy has its own. Default: `shared`.
    */
   readonly plainActors?: 'shared' | 'separate' | undefined;
   /**

@@ -56,11 +56,10 @@ describe.each([
 });
 
 it('The defaults of Cluster.start hold in both forms, also where an option is undefined', async () => {
-  const settings = startSettings(jobs, { leftovers: undefined });
-  const pool = { leftovers: 'keep', directory: resolve('.'), maxWaitingPerProcessor: 4 };
+  const settings = startSettings(jobs, { directory: undefined } as never);
+  const pool = { directory: resolve('.'), maxWaitingPerProcessor: 4 };
   expect(toNodeOptions(settings)).toMatchObject({ pool });
-  expect(await flagsOf(settings)).toContain('--leftovers keep --max-waiting 4');
-  expect(toConnectOptions(settings)).toEqual({ httpErrors: true });
+  expect(await flagsOf(settings)).toContain('--max-waiting 4');
 });
 
 it('Cluster.local takes the options of its handle from the getters of a class too', () => {

@@ -1,7 +1,7 @@
 // Each entry resolves its options into `Settings` once. Its nodes, its handle and a sweep read nothing else.
 //
-// To add an option, declare it in the entry's options and rules, and here in `Settings`. Its default belongs to the entry: start/defaults.ts
-// or local/local-cluster.ts. Then pass it on:
+// To add an option, declare it in the entry's options and rules, and here in `Settings`. All entries have the same default, from
+// `startDefaults` of rexi. Then pass it on:
 //
 // - An option of the node gets a row in `forms`, and a sample in settings.test.ts.
 // - Any other gets a row in `otherReaders`. One of the handle also goes into `toConnectOptions`.
@@ -25,6 +25,7 @@ export interface Settings extends SharedOptions, Pick<NodeOptions, 'jobs' | 'inl
   readonly maxWaitingPerProcessor?: number;
   readonly httpErrors?: boolean;
   readonly output?: boolean;
+  readonly keepsStdout?: boolean;
   readonly dataDir?: string;
   readonly database?: string | { readonly url: string };
   readonly temporary?: boolean;
@@ -110,6 +111,7 @@ const forms: { readonly [Name in OfNode]: Form<Name> } = {
   },
   loadTimeout: { in: 'pool', flags: flag('load-timeout') },
   maxWaitingPerProcessor: { in: 'pool', flags: flag('max-waiting') },
+  keepsStdout: { in: 'pool', flags: () => [] }, // Only a node in the process of a command shares its output.
   executors: { in: 'limits', flags: flag('executors') },
 };
 

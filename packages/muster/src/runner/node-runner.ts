@@ -141,7 +141,7 @@ export class NodeRunner {
 
   /** @throws ClusterError */
   async meet(peers: string | readonly string[]): Promise<void> {
-    const { node, constants, tls, defaults } = this.#setup;
+    const { node, constants, tls } = this.#setup;
     const { id = `queues-${node}`.slice(0, 64), ...certificates } = tls ?? {};
     this.#connecting = connect({
       id,
@@ -149,7 +149,7 @@ export class NodeRunner {
       secret: this.keyring.first,
       ...(tls && { tls: certificates as Omit<typeof tls, 'id'> }),
       constants: { ...constants, vouch: this.#vouch },
-      ...(defaults && { defaults, httpErrors: false }),
+      httpErrors: false,
       minNodes: 0,
       rest: false,
       reminders: this.#setup.wakes === true,

@@ -39,13 +39,6 @@ const logged: EventTexts = new Map([
   ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
   ['reminder-failed', ['warn', 'a reminder of an actor has failed']],
   [
-    'actors-in-each-copy',
-    [
-      'warn',
-      "another copy of this service has its own actors of these kinds; choose plainActors: 'shared' or 'separate'",
-    ],
-  ],
-  [
     'copies-without-relay',
     ['warn', 'this copy cannot reach the others, so a durable actor moves to the copy that calls it'],
   ],

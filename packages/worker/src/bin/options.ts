@@ -39,11 +39,7 @@ const flags = {
       'FILE',
       'file with the cluster secret, with mode 0600 or as containers mount secrets; - reads standard input',
     ),
-    defaults: option(
-      'start',
-      'the defaults of Cluster.start: --directory . --leftovers keep, and --snapshots-in-logs if --logs is a server. Services pass the same to connect',
-      choice(['start'] as const),
-    ),
+    defaults: option('start', 'changes nothing: a node has the defaults of Cluster.start', choice(['start'] as const)),
     label: repeated('NAME=VALUE', 'describes the node to coordinators, for example zone=a', label),
     set: repeated('NAME=VALUE', 'changes a constant of the protocol (see --config)', setting),
   }),
@@ -107,10 +103,10 @@ const flags = {
       'maximum number of executors, the processes that run jobs (default: as many as the processors, memory and processes allow that the node may use, at most 64)',
       whole(1),
     ),
-    spares: option('N', 'idle executors that are kept ready (default 2)', whole(0)),
+    spares: option('N', 'idle executors that are kept ready (default 1)', whole(0)),
     leftovers: option(
       'keep|kill',
-      'whether the timers, connections and programs that a successful job leaves behind may stay until its service ends (default kill)',
+      'whether the timers, connections and programs that a successful job leaves behind may stay until its service ends (default keep)',
       choice(['keep', 'kill'] as const),
     ),
     'recycle-jobs': option('N', 'replaces an executor after so many jobs (default: never)', whole(1)),
@@ -126,12 +122,12 @@ const flags = {
     ),
     inline: toggle("runs inline jobs in the node's own process, where nothing can end them (default: in executors)"),
     'no-polling': toggle('always sleeps between messages (default: polls for up to 0.3 ms between short jobs)'),
-    directory: option('DIR', 'the working directory of jobs (default: a temporary one for each executor)'),
+    directory: option('DIR', 'the working directory of jobs (default: the current one)'),
     env: option('NAME,…|none', "environment variables that jobs see (default: all but Muster's secrets)", variables),
     'env-file': repeated('FILE', "adds the variables of a file to the node's environment, as Node does", String),
     'node-options': repeated(
       'OPTS',
-      'options of Node for executors: "--enable-source-maps --import ./tracer.mjs"',
+      'options of Node for executors: "--enable-source-maps --import ./tracer.mjs" (default: those of the node that load code or raise a limit)',
       splitOptions,
     ),
     'load-timeout': option('MS', 'time for loading the jobs module, in milliseconds (default 30000)', whole(1)),
@@ -152,7 +148,9 @@ const flags = {
     'local-nodes': option('JSON', '', (text) => JSON.parse(text) as LocalNodes), // The same.
     'max-waiting': option('N', '', whole(1)), // For the node that a sweep starts in place of that of Cluster.start.
     copies: option('JSON', '', (text) => JSON.parse(text) as NonNullable<NodeOptions['copies']>), // For Cluster.local.
-    json: toggle("prints JSON lines: the node's history on standard output, and the log on standard error"),
+    json: toggle(
+      "prints JSON lines: the node's history on standard output, and the log on standard error with what jobs print",
+    ),
     'json-fd': option('N', 'writes both to this open file descriptor instead, apart from what jobs print', descriptor),
     'log-level': option('LEVEL', 'silent, error, warn, info or debug', choice(logLevels), 'info'),
   }),
@@ -220,7 +218,8 @@ function nodeOptions(values: Values): NodeOptions {
       ...defined({ directory: values.directory, localNodes: values['local-nodes'], leftovers: values.leftovers }),
       maxWaitingPerProcessor: values['max-waiting'],
       ...(Object.keys(recycle).length > 0 && { recycle }),
-      execArgv: values['node-options'].flat(),
+      ...(values['node-options'].length > 0 && { execArgv: values['node-options'].flat() }),
+      ...(values.json && values['json-fd'] === undefined && { keepsStdout: true }),
     },
   };
 }

@@ -5,7 +5,7 @@ export interface ReuseOptions {
   /**
    * What becomes of the timers, connections and programs that a successful job leaves behind. `'kill'` replaces its process, and warns once
    * for each job. `'keep'` lets them run until the process ends, as in any Node program. Those of queued jobs, of steps, and of jobs that
-   * failed or were cancelled are always killed. Default: `'keep'` with `Cluster.start`, otherwise `'kill'`.
+   * failed or were cancelled are always killed. Default: `'keep'`.
    */
   readonly leftovers?: 'keep' | 'kill' | undefined;
   /**

@@ -29,13 +29,7 @@ import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { addHint } from './tasks/hints.ts';
 import type { Directories } from './working-directory.ts';
-import {
-  findLostFiles,
-  findUnreadEnv,
-  hasFilesInDataDir,
-  hasLoadedDotenv,
-  useDirectories,
-} from './working-directory.ts';
+import { hasFilesInDataDir, useDirectories } from './working-directory.ts';
 import { Turn } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
@@ -144,7 +138,6 @@ function warn(warning: Warning | undefined): void {
 }
 
 function warnOfFiles(): void {
-  warn(findLostFiles());
   if (dataDirWarning === undefined || !hasFilesInDataDir()) return;
   warn({ type: 'warning', text: dataDirWarning, once: dataDirWarning });
   dataDirWarning = undefined;
@@ -222,7 +215,6 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
     let blocking: BlockingRequests | undefined;
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
     keepCompiled();
-    const unread = anew && hasLoadedDotenv() ? findUnreadEnv(process.env) : undefined;
     leftovers.setBaseline();
     await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers }, loadModule);
     runtime = new Runtime({
@@ -249,7 +241,6 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
     });
     onJobWaits(outsideWaits(runtime, () => runtime?.running));
     send({ type: 'loaded', jobs: JSON.stringify([...table.values()].map(entryOf)), ...kept, understands: announced });
-    warn(unread);
     exit.whenAwaited(() => send({ type: 'awaits-exit' }));
   } catch (error) {
     giveUp(brokenMessage(await withPosition(error, jobs)), 1);
@@ -291,9 +282,7 @@ function brokenMessage(error: unknown): FromExecutor {
   const { message, stack } = described(error);
   const [, where] = loadingFrame.exec(stack) ?? [];
   const placed = where === undefined ? message : `${message} (${where})`;
-  // Many modules check their variables while they load.
-  const unread = error instanceof SyntaxError ? undefined : findUnreadEnv(process.env);
-  return { type: 'broken', message: unread === undefined ? placed : `${placed}. ${unread.text}`, stack };
+  return { type: 'broken', message: placed, stack };
 }
 
 function uncaught(error: unknown, origin?: unknown): void {

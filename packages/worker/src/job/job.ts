@@ -45,7 +45,7 @@ interface Manner {
    * limits: { memory: 512 * 2 ** 20, wall: 60_000 }
    */
   readonly limits?: JobLimits;
-  /** The job may run more than once for one request, so callers may use `retry`. Default: false. */
+  /** The job may run more than once for one request, so Muster repeats it after a crash or the loss of its node. Default: false. */
   readonly idempotent?: boolean;
   /**
    * The generator yields the same order on every replica, and continues after the row `ctx.startAfter`. So another replica can resume if its node

@@ -71,7 +71,6 @@ export interface AgentOptions extends Pick<JobsOptions, 'holdings' | 'showJobDat
   readonly objects: Objects;
   /** The node's labels. Default: none. */
   readonly labels?: Labels;
-  readonly defaults?: 'start' | undefined;
   /** Parts that hand something over when the node drains, in addition to its objects. Default: none. */
   readonly handOvers?: readonly HandOver[];
   /** The functions of the node that operators can use. Default: the agent's own drain and constants, without a log. */
@@ -169,7 +168,7 @@ export class Agent {
     this.#sessions = new Sessions({
       constants,
       labels: this.labels,
-      defaults: options.defaults,
+      defaults: 'start', // A node of 0.6 may have others.
       began: clock.now(),
       jobs: () => jobsOf(executors),
     });

@@ -83,10 +83,7 @@ export interface BaseNodeOptions {
   readonly lanes?: Readonly<Record<string, LaneOptions>>;
   /** Labels that coordinators can see, e.g. `{ zone: 'a' }`. Default: none. */
   readonly labels?: Labels;
-  /**
-   * `'start'`: the defaults of `Cluster.start`. Jobs work in the node's working directory, their leftovers are kept, and snapshots are in
-   * the logs if those are on a server. Child jobs of queued jobs run as with this option of `connect`.
-   */
+  /** Changes nothing: a node has the defaults of `Cluster.start`. */
   readonly defaults?: 'start';
   /**
    * The HTTP address of `/healthz` and `/readyz`. Port 0 selects a free one. If only this machine can reach it, it also has
@@ -131,6 +128,7 @@ export interface BaseNodeOptions {
     | 'warn'
     | 'localNodes'
     | 'maxWaitingPerProcessor'
+    | 'keepsStdout'
   >;
   /** Receives the events of the node. */
   readonly note?: (event: string, facts: Record<string, unknown>) => void;

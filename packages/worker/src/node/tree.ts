@@ -407,7 +407,6 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       holdings,
       objects,
       ...(labels && { labels }),
-      defaults: this.#options.defaults,
       shell: this.#shell(),
       metrics: this.#registry,
       ...(note && { note }),

@@ -1,8 +1,9 @@
-import { mkdir, readdir, rmdir } from 'node:fs/promises';
+import { mkdir, rmdir } from 'node:fs/promises';
 import { getPriority } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Clock } from '@muster/rexi';
+import { startDefaults } from '@muster/rexi';
 import { Groups, removeGroups } from '../reaper/groups.ts';
 import type { TreeKiller } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
@@ -11,7 +12,6 @@ import { startReaper } from '../reaper/reaper.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../native/write-addon.ts';
 import type { Make } from '../contract/executor.ts';
-import { lostFiles } from '../contract/lost-files.ts';
 import type { ReuseOptions } from '../contract/reuse.ts';
 import { returnFreedMemory } from './freed-memory.ts';
 import type { RunMessage, Warning } from '../wire/messages.ts';
@@ -30,11 +30,11 @@ export interface LaunchOptions extends ReuseOptions {
   readonly jobs: string;
   /** The node's id. */
   readonly node: string;
-  /** The node's own directory. Executors work in a scratch directory below it. */
+  /** The node's own directory. Executors have a scratch directory below it. */
   readonly dataDir: string;
-  /** The working directory of jobs. Default: a temporary one for each executor. */
+  /** The working directory of jobs. Default: that of the node. */
   readonly directory?: string;
-  /** Node options for executors, such as `--enable-source-maps` or `--import` with a tracer. Default: none. */
+  /** Node options for executors, such as `--enable-source-maps` or `--import` with a tracer. Default: the node's own that load code or raise a limit. */
   readonly execArgv?: readonly string[];
   /** Names of the environment variables that jobs see. Default: all variables of the node, without Muster's secrets. */
   readonly env?: readonly string[];
@@ -49,6 +49,8 @@ export interface LaunchOptions extends ReuseOptions {
    * with two processors, three starts at once would delay the executor's.
    */
   readonly meanwhile?: () => void;
+  /** What jobs print goes to standard error, because standard output is for machines. @internal */
+  readonly keepsStdout?: boolean;
   /** The node runs inside a service. Its `dataDir` is then temporary, and is removed when the service ends. @internal */
   readonly service?: ServiceOptions;
 }
@@ -153,7 +155,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async launch(keeper: ExecutorListener, make: Make): Promise<ExecutorProcess> {
-    const { env: names, secrets, execArgv = [], niceness = 10, service } = this.#options;
+    const { env: names, secrets, execArgv = [], niceness = 10, service, keepsStdout } = this.#options;
+    const { directory = startDefaults.directory } = this.#options;
     const id = (this.#ids += 1);
     const compiled = join(this.#life.scratch, 'compiled');
     // If this fails, the next time has more to remove.
@@ -170,7 +173,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       mark,
       from: this.#from,
       cwd,
-      workIn: this.#options.directory,
+      workIn: directory,
+      stdout: keepsStdout === true ? 2 : 1,
       addon: this.#addon,
       // The node waits for the first executor, which would only lose time by filling it.
       compiled: id === 1 ? undefined : compiled,
@@ -210,7 +214,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
-    const { node, jobs, service, leftovers, recycle } = this.#options;
+    const { node, jobs, service, leftovers = startDefaults.leftovers, recycle } = this.#options;
     const { dataDir } = service ?? this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
@@ -252,16 +256,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#reaper().forget(pid);
     const imprint = this.#imprints.get(id);
     this.#imprints.delete(id);
-    void this.#warnOfFiles(this.#dir(id));
     // Whoever waits for the executor's end hears of it first.
     await new Promise<void>((resolve) => this.#around.clock.soon(resolve));
     await Promise.all([removeGroups(prey, this.#around.clock), this.#remove(this.#dir(id)), this.#drop(imprint)]);
-  }
-
-  async #warnOfFiles(dir: string): Promise<void> {
-    if (this.#options.directory !== undefined) return;
-    const warning = lostFiles(await this.#inTurn(() => readdir(dir)).catch(() => []));
-    if (warning !== undefined) this.#warn(warning);
   }
 
   readonly #warn = ({ text, once }: Warning): void => {
@@ -295,7 +292,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   async close(): Promise<void> {
     this.#stopReturning?.();
     this.#pairs?.close();
-    // The directories of the last executors are still being read.
+    // The directories of the last executors are still being removed.
     await this.#lastOnDisk;
     await this.#startedReaper?.close();
     await this.#modules.close();

@@ -1,5 +1,6 @@
 import type { Registry } from '@muster/metrics';
 import type { Clock } from '@muster/rexi';
+import { startDefaults } from '@muster/rexi';
 import type { Make } from '../contract/executor.ts';
 import type { ReuseOptions } from '../contract/reuse.ts';
 import { processes } from '../reaper/processes.ts';
@@ -16,7 +17,7 @@ export interface PoolOptions extends LaunchOptions {
    * shared one for each processor.
    */
   readonly limits?: Partial<Limits>;
-  /** Spare executors for the next jobs. Default: 2. Additional ones end after 5 s without use, or 30 s with a value of `ctx.local`. */
+  /** Spare executors for the next jobs. Default: 1. Additional ones end after 5 s without use, or 30 s with a value of `ctx.local`. */
   readonly spares?: number;
   /** The nodes with which this one shares its machine. @internal */
   readonly localNodes?: LocalNodes | undefined;
@@ -63,10 +64,9 @@ export interface PoolSettings extends Pick<ReuseOptions, 'leftovers'> {
 export function poolSettings({
   limits,
   localNodes,
-  service,
-  spares = service !== undefined || (localNodes?.count ?? 1) > 1 ? 1 : 2,
+  spares = startDefaults.spares,
   loadTimeout = 30_000,
-}: Pick<PoolOptions, 'limits' | 'localNodes' | 'service' | 'spares' | 'loadTimeout'>): Pick<
+}: Pick<PoolOptions, 'limits' | 'localNodes' | 'spares' | 'loadTimeout'>): Pick<
   PoolSettings,
   'limits' | 'spares' | 'loadTimeout'
 > & {
@@ -80,7 +80,7 @@ export function poolSettings({
 
 /** What decides when executors end. */
 export function endSettings({
-  leftovers,
+  leftovers = startDefaults.leftovers,
   localNodes,
   service,
 }: PoolOptions): Pick<PoolSettings, 'leftovers' | 'isOrphaned' | 'outlivesClients'> {

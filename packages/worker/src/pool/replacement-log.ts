@@ -1,5 +1,3 @@
-import type { ReuseOptions } from '../contract/reuse.ts';
-
 /** User code can write to an executor's socket, and so invent reasons. */
 const maxKeys = 1_000;
 
@@ -7,17 +5,14 @@ const maxKeys = 1_000;
 const leftover = /^(?:(the job "[^"]*")|a job|jobs) (?:left|has|have) /;
 
 const ending = 'End such work before the job does (await, clearTimeout, unref, finally), or start it in ctx.local.';
-const keeping = " The option leftovers: 'keep' (--leftovers keep) lets it stay after a success.";
 
 /** Warns of executors that are replaced. A job that leaves something behind does so at each call, so it is named once. */
 export class ReplacementLog {
   readonly #warn: (line: string) => void;
-  readonly #advice: string;
   readonly #told: Set<string> = new Set();
 
-  constructor({ warn, leftovers }: Pick<ReuseOptions, 'leftovers'> & { readonly warn: (line: string) => void }) {
+  constructor({ warn }: { readonly warn: (line: string) => void }) {
     this.#warn = warn;
-    this.#advice = ending + (leftovers === 'keep' ? '' : keeping);
   }
 
   add(why: string): void {
@@ -26,7 +21,7 @@ export class ReplacementLog {
     const key = match[1] ?? why.replaceAll(/\d+/g, '');
     if (this.#told.has(key)) return;
     if (this.#told.size < maxKeys) this.#told.add(key);
-    const advice = why.includes(' has changed ') ? 'Do that while the jobs module loads.' : this.#advice;
+    const advice = why.includes(' has changed ') ? 'Do that while the jobs module loads.' : ending;
     this.#warn(`An executor is replaced: ${why}. ${advice} This is logged only once.`);
   }
 }

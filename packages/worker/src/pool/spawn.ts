@@ -18,17 +18,19 @@ export interface SpawnOptions {
   readonly pair: SocketPair | undefined;
   /**
    * The directory in which its node was started, where `--import` and `--require` look for modules and tracers for their settings. It
-   * enters its scratch directory before it loads anything else.
+   * enters the directory of jobs before it loads anything else.
    */
   readonly from?: string | undefined;
   /** The path of the executor's own module, `executorModule`, or of a copy. */
   readonly main: string;
   /** `<node id>/<life>-<number>`, unique; see `Life`. */
   readonly mark: string;
-  /** Its scratch directory, in which its jobs run. */
+  /** Its scratch directory. */
   readonly cwd: string;
-  /** Where its jobs run instead. */
-  readonly workIn?: string | undefined;
+  /** Where its jobs run. */
+  readonly workIn: string;
+  /** The descriptor of this process that becomes its standard output. */
+  readonly stdout: 1 | 2;
   /** The path of its addon, see `writeAddon`. */
   readonly addon: string | undefined;
   /** The folder in which executors share compiled code. */
@@ -36,7 +38,7 @@ export interface SpawnOptions {
   readonly env: EnvironmentRules;
   readonly execArgv: readonly string[];
   readonly make: Make;
-  /** For a node inside a service: the variables that jobs may see. They also get its standard output, and do not keep it alive. */
+  /** For a node inside a service: the variables that jobs may see. They do not keep it alive. */
   readonly ofService?: NodeJS.ProcessEnv | undefined;
   /** The path of a module that Node loads before all preloads, see `writePortGuard`. */
   readonly guard?: string | undefined;
@@ -81,7 +83,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
   const directory = from !== undefined && existsSync(from) ? from : cwd;
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
   const [command, ...args] = commandOf(
-    [...options, ...heapLimit(make), main, wanted.workIn ?? cwd, addon, compiled, cwd],
+    [...options, ...heapLimit(make), main, wanted.workIn, addon, compiled, cwd],
     make,
   );
   const child = spawn(command, args, {
@@ -90,10 +92,10 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
       ...withFirstPreload(environmentOfJobs(ofService ?? process.env, directory, env), guard),
       [markerName]: mark,
     },
-    // Standard output joins the error stream: a node's own output is for machines. Behind the socket comes the watchdog's:
+    // Behind the socket comes the watchdog's:
     // nothing is said there, and its end, which nobody but the agent holds, is the agent's. The last is for
     // questions whose answers its main thread waits for.
-    stdio: ['ignore', ofService === undefined ? 2 : 1, 2, pair?.far ?? 'overlapped', 'pipe', 'pipe'],
+    stdio: ['ignore', wanted.stdout, 2, pair?.far ?? 'overlapped', 'pipe', 'pipe'],
     ...processes.leading,
   });
   pair?.far.destroy(); // It has its own.

@@ -34,7 +34,7 @@ import type { StorageOptions } from '../actor/options.ts';
 import type { CoreOptions, RunnerChild } from '../node/options.ts';
 import { temporaryWarnings, vanishing } from '../node/temporary.ts';
 
-export type RunnerOptions = CoreOptions & StorageOptions & Pick<RunnerSetup, 'defaults'>;
+export type RunnerOptions = CoreOptions & StorageOptions;
 type Table = ReadonlyMap<string, JobEntry>;
 type Seen = Extract<FromRunner, { is: 'seen' }>;
 
@@ -277,10 +277,10 @@ export class QueueRunner {
 
   #spawn(): RunnerProcess {
     const child = this.#options.rules?.startRunner?.() ?? forkRunner();
-    const { id: node, advertise = [], dataDir, peers = [], defaults, tls } = this.#options;
+    const { id: node, advertise = [], dataDir, peers = [], tls } = this.#options;
     const address = this.#around.address();
     const certified = tls && orUndefined(() => certifiedAddresses(withPipeTexts(tls).cert, address, advertise));
-    const own = { node, address, advertise, certified, defaults, dataDir: resolve(dataDir), tls: this.#tls };
+    const own = { node, address, advertise, certified, dataDir: resolve(dataDir), tls: this.#tls };
     const { constants, keyring } = this.#around;
     const wakes = this.#options.rules?.wakesActors !== false;
     send(child, { do: 'begin', setup: { ...own, secret: keyring.encoded[0] ?? '', hasGate: true, wakes, constants } });

@@ -114,6 +114,7 @@ const ofPool = [
   'warn',
   'localNodes',
   'maxWaitingPerProcessor',
+  'keepsStdout',
 ] as const;
 
 function warnOfTypos(options: NodeOptions): void {

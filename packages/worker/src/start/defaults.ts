@@ -3,16 +3,17 @@ import { readlinkSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { startDefaults } from '@muster/rexi';
 import { isSharedKind } from '../actor/log-code.ts';
+import { inheritedFlags } from '../pool/node-flags.ts';
 import type { NodeOptions } from './extensions.ts';
 
-/** Fills in what the option `defaults` stands for. */
+/** Fills in the defaults that depend on the node's surroundings. */
 export function withDefaults(options: NodeOptions): NodeOptions {
-  if (options.defaults === undefined) return options;
-  const { directory = behindLinkOf(options.jobs, startDefaults.directory), leftovers = startDefaults.leftovers } =
+  const { directory = behindLinkOf(options.jobs, startDefaults.directory), execArgv = inheritedFlags() } =
     options.pool ?? {};
-  const hasRoom = options.snapshots === undefined && isSharedKind(options.logs?.kind ?? '');
+  const hasRoom =
+    options.defaults !== undefined && options.snapshots === undefined && isSharedKind(options.logs?.kind ?? '');
   const { snapshotsInLogs = hasRoom && startDefaults.snapshotsInLogs } = options;
-  return { ...options, snapshotsInLogs, pool: { ...options.pool, directory, leftovers } };
+  return { ...options, snapshotsInLogs, pool: { ...options.pool, directory, execArgv } };
 }
 
 /**

@@ -25,4 +25,4 @@ Object.defineProperty(globalThis, Symbol.for('muster.project'), { value: project
 const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon), scratch });
 if (compiled !== '') useCompiled(compiled);
 const [{ serve }, { loadModule }] = await Promise.all([import('../executor/serve.ts'), import('./load-module.ts')]);
-serve(watchdog, { scratch, project, workIn, isTemporary: (workIn ?? scratch) === scratch }, loadModule);
+serve(watchdog, { scratch, workIn }, loadModule);

@@ -1,6 +1,7 @@
 import { printable } from '@muster/base/text';
 import { ClusterError, systemClock, within } from '@muster/base';
 import type { Log, NodeOptions, WorkerNode } from '@muster/worker';
+import { inheritedFlags } from '@muster/worker';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { ClusterDirectory } from '../../managed/directory.ts';
@@ -117,12 +118,11 @@ export class DevNodes {
 
 function devSettings({ jobs, debugging, directory, leftovers, logs, constants }: DevOptions): Settings {
   const options = { jobs, directory, leftovers, logs };
-  const execArgv = ['--enable-source-maps'];
+  const execArgv = [...inheritedFlags(), '--enable-source-maps'];
   if (debugging === undefined) return settingsOf(options, { execArgv, constants });
   // Somebody at a breakpoint takes their time: in the jobs module, or in a job that reads the rows of another one.
   return settingsOf(options, {
     execArgv: [...execArgv, debugging],
-    spares: 1,
     loadTimeout: day,
     constants: { startWait: day, ackWait: day, ...constants },
   });

@@ -163,7 +163,7 @@ async function alone<T>(
   const settings = settingsOf(
     // A command that only looks needs the first executor, and no other.
     jobs === undefined ? { spares: 0 } : { jobs: jobs.module, directory: jobs.directory },
-    { jobs: import.meta.resolve('@muster/engine/jobs'), directory: dir },
+    { jobs: import.meta.resolve('@muster/engine/jobs'), directory: dir, keepsStdout: true },
   );
   const place = {
     id: 'local',

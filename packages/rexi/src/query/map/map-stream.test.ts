@@ -57,6 +57,7 @@ function mapOf(items: unknown, options: MappingOptions = {}, longest = Infinity)
       throw outcome.error;
     },
     batch: (all, _, signal) => run(all.map(unpack), signal),
+    mayRepeat: () => true,
     pack: (item) => Buffer.from(JSON.stringify(item)),
     unpack,
     hold() {

@@ -10,10 +10,10 @@ import type { MapManner } from './map-options.ts';
 //   pull      the reader is done with its results, and wants more
 //   #advance  after every event: starts calls while there are places, takes items while there is room, and wakes the reader
 //   #add      puts an item into the open batch, or makes it a call of its own
-//   #start    makes the call. It replaces lost nodes by itself
+//   #start    makes the call. It goes to another node by itself, if the job allows that
 //   #settle   puts the outcome of an item in line, or queues it again after a pause
 //
-// What is left of a batch goes back to the front of the queue: items that have not run together, and others one by one.
+// What is left of a batch goes back to the front of the queue: items that have not run together, and others one by one if they may run twice.
 
 /** The value of an item, or why it has none. */
 export type Settled = { readonly value: unknown; readonly error?: undefined } | { readonly error: ClusterError };
@@ -33,6 +33,8 @@ export interface MapPort {
     signal: AbortSignal,
     retry: Retries,
   ) => Promise<readonly Settled[]>;
+  /** Whether the items of a batch that has failed with this error may run again without `retry`. Default: no. */
+  mayRepeat?(error: ClusterError): boolean;
   /** Undefined: this item must travel alone, and only once. */
   pack(item: unknown): Uint8Array | undefined;
   unpack(packed: Uint8Array): unknown;
@@ -286,7 +288,9 @@ export class Mapping<Result> implements RowSource<Result> {
   /** A batch has failed as a whole, and nobody knows which of its items is to blame. */
   #split(entries: readonly Entry[], error: ClusterError): void {
     if (this.#state === 'over') return;
-    if (fatal.has(error.code) || this.#options.retry?.[error.code] === 0) {
+    const asked = this.#options.retry?.[error.code];
+    const mayRepeat = asked === undefined ? this.#port.mayRepeat?.(error) === true : asked > 0;
+    if (fatal.has(error.code) || !mayRepeat) {
       for (const entry of entries) this.#settle(entry, { error });
       return;
     }
@@ -377,13 +381,10 @@ interface Shares {
 
 function retriesOf(retry: Retries = {}): Shares {
   const { job_failed: thrown = 0, ...others } = retry;
-  // No attempt ends with `closed`. It only makes the call refuse a job that is not idempotent, before anything runs.
-  const check = Object.values(retry).some((times) => times > 0) ? { closed: 1 } : {};
   const never = Object.fromEntries(Object.entries(others).filter(([, times]) => times === 0));
-  const ofCall = { ...others, ...check };
   return {
     thrown,
-    ofCall: Object.keys(ofCall).length === 0 ? undefined : ofCall,
-    ofBatch: { ...never, executor_lost: 0, timeout: 0, ...check },
+    ofCall: Object.keys(others).length === 0 ? undefined : others,
+    ofBatch: { ...never, executor_lost: 0, timeout: 0 },
   };
 }

@@ -1,5 +1,6 @@
 // Jobs that only end when they are killed. Each resists in its own way.
-import type { JobContext } from '@muster/worker';
+import type { Job, JobContext } from '@muster/worker';
+import { job } from '@muster/worker/jobs';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -7,6 +8,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Beating } from './heart.ts';
 import { fileOf, heart } from './heart.ts';
+
+type Work = { readonly ms: number; readonly bytes: number };
 
 /** A shell command that updates a file as long as it runs. */
 const beater = 'while :; do touch "$0"; sleep 0.05; done';
@@ -16,10 +19,13 @@ export async function add({ a, b }: { readonly a: number; readonly b: number }):
 }
 
 /** Computes for this number of ms, and returns this number of bytes. */
-export async function work({ ms, bytes }: { readonly ms: number; readonly bytes: number }): Promise<string> {
-  for (const end = performance.now() + ms; performance.now() < end;);
-  return 'x'.repeat(bytes);
-}
+export const work: Job<Work, Promise<string>, Work> = job({
+  idempotent: true,
+  async run({ ms, bytes }: Work) {
+    for (const end = performance.now() + ms; performance.now() < end;);
+    return 'x'.repeat(bytes);
+  },
+});
 
 /** Writes to the disk of its node. */
 export async function write(_args: Beating, ctx: JobContext): Promise<void> {

@@ -1,5 +1,4 @@
 import { killedProgramHint } from './killed-program.ts';
-import { missingFileHint } from './missing-file.ts';
 
 /** Causes of causes that are looked at. */
 const mostCauses = 4;
@@ -9,7 +8,7 @@ export function addHint(error: unknown): void {
   try {
     let cause = error;
     for (let step = 0; cause instanceof Error && step < mostCauses; step += 1) {
-      const hint = missingFileHint(cause) ?? killedProgramHint(cause);
+      const hint = killedProgramHint(cause);
       if (hint !== undefined) return append(cause, hint);
       cause = cause.cause;
     }

@@ -52,7 +52,6 @@ export class Hosting {
   #kinds: ReadonlyMap<string, ActorRules> = new Map();
   #look: Timer | undefined;
   #isClosing = false;
-  #hasWarned = false;
   #hadOthers = false;
   #hasWithdrawn = false;
   #lacksRelay = false;
@@ -215,16 +214,7 @@ export class Hosting {
     const { size } = this.membership.roll.members;
     if (size < this.#memberCount) this.#options.left?.();
     this.#memberCount = size;
-    if (this.membership.hasMetOthers) this.#warnOfPlainActors();
     this.#options.changed();
-  }
-
-  #warnOfPlainActors(): void {
-    const { plainActors, note } = this.#options;
-    if (this.#hasWarned || plainActors !== undefined) return;
-    this.#hasWarned = true;
-    const kinds = [...this.#kinds].flatMap(([kind, { durable, isOwn }]) => (durable || isOwn ? [] : kind));
-    if (kinds.length > 0) note('actors-in-each-copy', { kinds: kinds.join(', ') });
   }
 
   /** The actors of this node that only one copy may run. */

@@ -81,11 +81,6 @@ export class Membership {
     return this.roll.hasHeardAll(this.#options.self.address, kind, this.#since);
   }
 
-  /** Whether another copy has written since this node has joined, and so is no earlier run of it. */
-  get hasMetOthers(): boolean {
-    return this.#others.some(({ copy, position }) => copy !== this.#options.self.copy && position > this.#joinedAt);
-  }
-
   /** Whether that node has missed a renewal, or has not answered the joining of this one. */
   isSilent({ address, ms, position }: Listed): boolean {
     return position < this.#joinedAt || isLate(this.#log.silence(this.#heardAt.get(address) ?? Infinity), ms);

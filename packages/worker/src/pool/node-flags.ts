@@ -1,3 +1,6 @@
+/* oxlint-disable no-restricted-globals -- executors inherit the flags of this process */
+import { spawnSync } from 'node:child_process';
+
 /** Flags that make Node load a module first. */
 const preloads = /^(?:-r|--require|--import|--loader|--experimental-loader)(?:=|$)/;
 const conditions = /^(?:-C|--conditions)(?:=|$)/;
@@ -56,4 +59,21 @@ export function hasPreloads(flags: readonly string[]): boolean {
 /** The words of `NODE_OPTIONS`, with their quotes. */
 export function wordsOf(options: string = ''): string[] {
   return options.match(/(?:[^ "]|"(?:[^"\\]|\\.)*")+/g) ?? [];
+}
+
+/** The flags of this process that its jobs get by default. `variables`: their environment. */
+export function inheritedFlags(variables: NodeJS.ProcessEnv = process.env): string[] {
+  const { loading, others } = sortFlags(process.execArgv);
+  const halfOfContainer = Math.floor((process.constrainedMemory() || Infinity) / 2 / 2 ** 20);
+  return [...loading, ...permissiveFlags(others, () => defaultHeap(variables), halfOfContainer)];
+}
+
+/** In MiB. It depends on the version of Node and on the container, so only another process can tell. */
+function defaultHeap(variables: NodeJS.ProcessEnv): number {
+  const sizes = wordsOf(variables['NODE_OPTIONS']).filter((word) => word.includes('size='));
+  const env = { ...variables, NODE_OPTIONS: sizes.join(' ') };
+  const code = 'process.stdout.write(String(v8.getHeapStatistics().heap_size_limit / 2 ** 20))';
+  return Number.parseFloat(
+    spawnSync(process.execPath, ['-e', code], { env, encoding: 'utf8', windowsHide: true }).stdout,
+  );
 }
