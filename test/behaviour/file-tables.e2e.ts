@@ -1,5 +1,5 @@
 // Statements over files, with real nodes. The tests beside file-tables.ts have the forms that files may take.
-import { appendFileSync, copyFileSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +8,6 @@ import { Cluster } from 'muster';
 import { query, sql } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/file-jobs.mjs', import.meta.url));
@@ -236,33 +235,4 @@ describe('tables of files', () => {
     write('titled.csv', 'Sales of March,\nitem,price\nlamp,1\n');
     await expect(rowsOf(cluster, 'SELECT sum(price) FROM titled')).rejects.toThrow(/columns Sales of March.*skip: 1/);
   });
-
-  it.skipIf(lacksRelease('b1fb1a6'))(
-    'has each row once beside a node of 0.5, whichever runs the last stage',
-    async () => {
-      const names =
-        'base backends own-actor rexi metrics store log queue worker coordinator stream engine batch dashboard testkit muster'.split(
-          ' ',
-        );
-      const packages = await releasedPackages('b1fb1a6', names);
-      copyFileSync(jobs, join(packages, 'file-jobs.mjs'));
-      const old = await lab.node('old', {
-        jobs: join(packages, 'file-jobs.mjs'),
-        command: join(packages, 'worker/dist/bin/muster-worker.js'),
-        env: { ...lab.env, FILES: folder, OLD: 'yes' },
-      });
-      const both = [old.address, addresses[0] as string];
-      const clusters = {
-        tables: await lab.cluster(both),
-        ownFiles: await lab.cluster(both, { shards: shardsOn('old', 'a') }),
-      };
-      for (const [tables, mixed] of Object.entries(clusters))
-        for (const node of ['old', 'a']) {
-          const stream = (job: string, request: unknown, options: object) =>
-            mixed.stream(job, request, { ...options, node });
-          const rows = query({ stream }, sql`SELECT count(*) AS n, sum(n) AS sum FROM logs WHERE n >= 0`, { tables });
-          expect(await rows.toArray(), `${tables} on ${node}`).toEqual([{ n: 120_000n, sum: 7_199_940_000n }]);
-        }
-    },
-  );
 });

@@ -1,11 +1,10 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import { ring } from '@muster/coordinator';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { lacksRelease, released, releasedBuild } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });
@@ -141,16 +140,6 @@ describe('a map', () => {
 
   it('names a wrong option at once', () => {
     expect(() => cluster.map('work', [], { concurrency: 0 })).toThrow('concurrency must be');
-  });
-
-  const [release = ''] = released;
-  it.skipIf(lacksRelease(release))(`sends single items to a node of ${release}`, async () => {
-    const plain = join(lab.dir, 'plain.mjs');
-    writeFileSync(plain, 'export const double = async (n) => 2 * n;');
-    const { worker: command } = await releasedBuild(release);
-    const old = await lab.cluster([(await lab.node('old', { jobs: plain, command })).address]);
-    const results = old.map('double', numbers(9), { batch: 2, concurrency: 2 });
-    expect([await results.toArray(), results.stats.repeated]).toEqual([numbers(9).map((n) => 2 * n), 0]);
   });
 
   it('does the items of a lost node again', async () => {

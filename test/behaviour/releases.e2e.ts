@@ -9,7 +9,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { blocksOf, root } from '../harness/pages.ts';
-import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -222,23 +221,6 @@ describe('a request among mixed releases', () => {
     );
     const { replies, missing } = await impatient.broadcast('which', 0, { release: 'same', partial: true });
     expect([replies, missing]).toMatchObject([[{ value: 'v1' }, { value: 'v1' }], [{ error: refused }]]);
-  });
-
-  it.skipIf(lacksRelease('b74c8e5'))('avoids a node that knows no releases', async () => {
-    deploy('old', 'old');
-    const names = 'base backends own-actor rexi metrics store log queue worker'.split(' ');
-    const command = join(await releasedPackages('b74c8e5', names), 'worker/dist/bin/muster-worker.js');
-    const old = await lab.node('old', { jobs: join(lab.dir, 'old/jobs.mjs'), command });
-    const both = await lab.cluster([old.address, nodes[0]?.address ?? '']);
-    expect(await both.scatter('which', 0, { parts: [1, 2, 3], release: 'same' }).toArray()).toEqual(['v2', 'v2', 'v2']);
-    expect(await failureOf(both.call('which', 0, { node: 'old', release: 'same', timeout: 400 }))).toMatchObject(
-      refused,
-    );
-    const rows = both.scatter('which', 0, { explain: true });
-    await rows.toArray();
-    expect(rows.plan?.mixedReleases).toEqual(['unknown', named('v2')]);
-    const words = ['--all', '--rolling', '--nodes', old.address, '--secret', lab.secretFile];
-    expect(await codeAndText('reload', ...words)).toMatch(/^1 Stopped[^]*too old/);
   });
 
   it('waits until the nodes have one release', async () => {

@@ -17,7 +17,6 @@ import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { lacksBrowser, openPage, startBrowser } from '../harness/browser.ts';
 import { Lab } from '../harness/lab.ts';
-import { released, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { root } from '../harness/root.ts';
 import { serviceWithPage, views } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
@@ -458,30 +457,6 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     const link = page.getByRole('link', { name: /Clean-up, 99 % are faster, in Grafana/ });
     expect(await link.getAttribute('href')).toMatch(/^https:\/\/grafana\.test\/ops\/d\/muster\/muster\?viewPanel=\d+$/);
     await context.close();
-  });
-
-  const [release = ''] = released;
-  it.skipIf(lacksRelease(release))('shows a node of the first release with what it can tell', async () => {
-    const build = await releasedBuild(release);
-    const older = await lab.node('older', { command: build.worker, jobs: build.jobs(release) });
-    const source = operate({ nodes: [...nodes, older].map(({ address }) => address), secret: lab.secret });
-    const { url } = await open({ observer: source });
-    const { page, context, complaints } = await openPage(browser, url);
-    await page.getByText('older is of an older build').waitFor();
-    await page.getByText('All 3 nodes are healthy').waitFor();
-    const asking = await lab.cluster([older.address]);
-    await expect(asking.call('fail', { name: 'ann' })).rejects.toThrow('no such customer: ann');
-    await page.goto(`${url}#/errors`);
-    await page.locator('summary', { hasText: 'fail' }).waitFor();
-    for (const view of ['actors', 'objects']) {
-      await page.goto(`${url}#/${view}`);
-      await page.getByText('Without older: It is of an older build, which does not tell that.').waitFor();
-    }
-    await page.goto(`${url}#/node/older`);
-    await page.getByText('The node takes jobs.').waitFor();
-    expect(complaints).toEqual([]);
-    await context.close();
-    await source.close();
   });
 
   it('asks for a name and a password where it has logins, and knows them afterwards', async () => {

@@ -1,5 +1,5 @@
 // Workflows and pipelines in a service with several copies.
-import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lacksPostgres, newDatabase, sql } from '@muster/rigs/postgres';
@@ -9,14 +9,11 @@ import type { Claim } from '@muster/batch';
 import { BatchClient, BatchMeta } from '@muster/batch';
 import { Engine, listRuns, Run } from '@muster/engine';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { spawnNode } from '../harness/child.ts';
 import { changeFirstStep, ingest } from '../harness/ingest.ts';
 import { patient } from '../harness/lab.ts';
 import { lazyServer } from '../harness/postgres-subjects.ts';
 import { Project } from '../harness/project.ts';
-import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 
-const patience = { timeout: 60_000 };
 const jobs = new URL('../fixtures/jobs/flow-copies.mjs', import.meta.url);
 
 async function service() {
@@ -111,28 +108,6 @@ describe.skipIf(lacksPostgres())('Copies of a service', () => {
       await expect(b.call('length', { big: b.ref(key) })).rejects.toThrow(elsewhere);
       expect(await a.call('length', { big: a.ref(key) })).toBe(300_000);
     }
-  });
-
-  it.skipIf(lacksRelease('b1fb1a6'))('share workflows and a pipeline with a copy of 0.5', async () => {
-    const { start, pipeline, url, file } = await service();
-    const names =
-      'base backends own-actor rexi metrics store log queue worker coordinator stream engine batch dashboard testkit muster';
-    const folder = join(await releasedPackages('b1fb1a6', names.split(' ')), 'muster');
-    copyFileSync(jobs, join(folder, 'flow-jobs.mjs'));
-    copyFileSync(new URL('../fixtures/copies/flows.mjs', import.meta.url), join(folder, 'flows.mjs'));
-    const old = spawnNode([join(folder, 'flows.mjs'), url, file('began'), file('go')], {});
-    onTestFinished(() => void old.signal('SIGKILL'));
-    await expect.poll(() => existsSync(file('began')) || old.errors, patience).toBe(true);
-
-    const cluster = await start();
-    const [execution, batches] = [await begin(cluster, 'new', file('go')), await pipeline(cluster)];
-    await batches.put({ text: ['new'] });
-    writeFileSync(file('go'), '');
-    expect(await execution.done).toMatchObject({ status: 'completed' });
-    expect([(await old.gone('the old copy', 60_000)).code, old.output]).toEqual([0, 'completed\n']);
-    expect(rowsIn(await batches.claim(['text'], 3, { task: 'count' }))).toBe(3);
-    expect((await listRuns(cluster)).map(({ status }) => status)).toEqual(['completed', 'completed']);
-    await batches.close();
   });
 });
 

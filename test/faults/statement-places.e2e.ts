@@ -1,14 +1,5 @@
 // Where a statement runs, in how many jobs, and what it waits for.
-import {
-  copyFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -18,7 +9,6 @@ import { isAlive } from '@muster/testkit/chaos';
 import { query, sql } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -281,38 +271,4 @@ describe('A statement on a cluster that changes', () => {
     const { rows, plan } = await site.ask(outdated, 'SELECT max(n) AS n FROM sales');
     expect([rows, plan?.reason]).toEqual([[{ n: 1_000 }], `shard ${moved} has moved`]);
   });
-
-  it.skipIf(lacksRelease('b1fb1a6'))(
-    'has each row once beside a node of 0.5, whichever runs the last stage',
-    async () => {
-      const names =
-        'base backends own-actor rexi metrics store log queue worker coordinator stream engine batch dashboard testkit muster';
-      const packages = await releasedPackages('b1fb1a6', names.split(' '));
-      const oldJobs = join(packages, 'statement-places-jobs.mjs');
-      copyFileSync(jobs, oldJobs);
-      const command = join(packages, 'worker/dist/bin/muster-worker.js');
-      site.nodes = [
-        await site.lab.node('old', { jobs: oldJobs, command, env: site.env }),
-        await site.lab.node('new', { jobs, env: site.env }),
-      ];
-      const ids = Array.from({ length: 2 * availableParallelism() + 2 }, (_, id) => id);
-      const cluster = await site.load(
-        ids.map((id) => ({ id, nodes: [id % 2 ? 'old' : 'new'] })),
-        'CREATE TABLE large AS SELECT hash(i) AS n FROM range(50_000) AS r(i)',
-      );
-      for (const node of ['old', 'new']) {
-        const stream = (job: string, request: unknown) => cluster.stream(job, request, { node });
-        const rows = query({ stream, nodes: () => cluster.nodes(), shards: cluster.shards }, sql`FROM sales`, {
-          explain: true,
-        });
-        expect([await rows.toArray(), rows.plan?.way]).toEqual([ids.map((n) => ({ n })), 'shards']);
-        // The new node keeps these rows, and the old one sends them.
-        const distinct = query(
-          { stream, nodes: () => cluster.nodes(), shards: cluster.shards },
-          sql`SELECT count(DISTINCT n) AS n FROM large`,
-        );
-        expect(await distinct.toArray()).toEqual([{ n: 50_000n }]);
-      }
-    },
-  );
 });

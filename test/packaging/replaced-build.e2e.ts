@@ -148,13 +148,4 @@ describe.skipIf(isMissing)('While a node works', () => {
     child.kill();
   });
 
-  it('of the first release, its build can be replaced by this one', async () => {
-    const { folder, pid, address } = await start('b', old);
-    const cluster = await lab.cluster([address]);
-    const stop = load(cluster);
-    folder.put(ownBuild);
-    await killOwn(pid);
-    expect(await cluster.call('point', 7)).toBe(7);
-    expect(await stop()).toEqual([]);
-  });
 });

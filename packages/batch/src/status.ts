@@ -10,18 +10,17 @@ type Whole<Call extends Listing> = Exclude<ResultOf<Call>, StatePiece>;
 /** Tries for an answer in pieces, whose catalog may restart meanwhile. */
 const tries = 3;
 
-/** Reads an answer that may be larger than a message. Catalogs of earlier builds give their status at once. */
+/** Reads an answer that may be larger than a message. */
 async function piecesOf(
   link: CatalogLink,
   call: { readonly op: 'state' | 'status' } | Listing,
   bounds: CallBounds,
-): Promise<unknown> {
+): Promise<Buffer> {
   const key = link.newKey();
   let pieces: Uint8Array[] = [];
   for (let [from, tried] = [0, 1]; ;) {
     try {
-      const answer = await link.ask({ ...call, from, key }, bounds);
-      if (!('piece' in answer)) return answer;
+      const answer = (await link.ask({ ...call, from, key }, bounds)) as StatePiece;
       pieces.push(answer.piece);
       from += answer.piece.length;
       if (from >= answer.size) return Buffer.concat(pieces);
@@ -35,12 +34,12 @@ async function piecesOf(
 
 /** The packed state of a catalog. */
 export async function readState(link: CatalogLink): Promise<Buffer> {
-  return (await piecesOf(link, { op: 'state' }, {})) as Buffer;
+  return piecesOf(link, { op: 'state' }, {});
 }
 
 export async function readStatus(link: CatalogLink, bounds: CallBounds = {}): Promise<CatalogStatus> {
   const answer = await piecesOf(link, { op: 'status' }, bounds);
-  return Buffer.isBuffer(answer) ? (JSON.parse(answer.toString()) as CatalogStatus) : (answer as CatalogStatus);
+  return JSON.parse(answer.toString()) as CatalogStatus;
 }
 
 /** Keys, or the places of cells, also if they are more than a message holds. */
@@ -55,7 +54,7 @@ export async function readWhole<Call extends Listing>(
   } catch (error) {
     if (!isUnsendable((error as Error).cause)) throw error;
     const answer = await piecesOf(link, call, bounds);
-    return (Buffer.isBuffer(answer) ? values.unpack(answer) : answer) as Whole<Call>;
+    return values.unpack(answer) as Whole<Call>;
   }
 }
 

@@ -1,8 +1,7 @@
-import { ClusterError } from '@muster/base';
 import { LogCheck } from './log-check.ts';
 
 interface LifeContext {
-  saved?(): Promise<void>;
+  saved(): Promise<void>;
 }
 
 type Handler<State> = (state: State, args: never, ctx: never) => unknown;
@@ -26,7 +25,7 @@ export function ownActor<State extends object, Context extends LifeContext, Name
   const checks = new WeakMap<State, LogCheck>();
   const checkOf = (state: State): LogCheck => checks.get(state) as LogCheck;
   // The life asks, because the question of a message would get no answer after that message's end.
-  const begin = (state: State, ctx: Context): State => (checks.set(state, new LogCheck(() => askLog(ctx))), state);
+  const begin = (state: State, ctx: Context): State => (checks.set(state, new LogCheck(() => ctx.saved())), state);
   // Without `finishMs`, a cancelled message that waited for a slow log would be killed, and the actor with it.
   const signalOf = (ctx?: { signal: AbortSignal }) => ('finishMs' in given ? undefined : ctx?.signal);
   const checked = (name: Name): Handler<State> => {
@@ -55,13 +54,4 @@ export function ownActor<State extends object, Context extends LifeContext, Name
     handlers: Object.fromEntries((Object.keys(handlers) as Name[]).map((name) => [name, checked(name)])),
   };
   return Object.freeze({ [Symbol.for('muster.actor')]: true, options });
-}
-
-/** A node of b9d60ac may load this code, and cannot ask. There, only a write shows that the log is taken. */
-async function askLog(ctx: LifeContext): Promise<void> {
-  try {
-    await ctx.saved?.();
-  } catch (error) {
-    if (!(error instanceof ClusterError && error.code === 'version_mismatch')) throw error;
-  }
 }

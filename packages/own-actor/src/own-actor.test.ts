@@ -31,11 +31,6 @@ it('A message whose caller has left ends without an answer, however slow the log
   await expect(answer).rejects.toThrow('cancelled');
 });
 
-it('An actor answers on a node that is too old to ask the log', async () => {
-  for (const ctx of [{}, { saved: () => Promise.reject(new ClusterError('version_mismatch', 'Too old.')) }])
-    expect(await options.handlers.run(options.init('key', ctx), () => 1)).toBe(1);
-});
-
 it('A call whose last attempt runs out of time fails with the error before it', async () => {
   const clock = virtualClock();
   const send = (attempt: number) => Promise.reject(attempt < 2 ? lost : new ClusterError('deadline', 'Too late.'));

@@ -1,12 +1,9 @@
 /** The version of this build, and of the package: `npm run fix` copies it to package.json. */
 export const version = '0.6.0';
 
-/** The version of builds that do not announce one. */
-export const firstVersion = '0.1.0';
-
 /**
- * The features that this build has beyond the first release, which announces none. Names are permanent. To add one, see
- * PROTOCOL.md, section 2.3.
+ * The features that this build announces. Names are permanent, since a peer of 0.6 falls back or refuses a request if it misses one.
+ * Every accepted peer has those up to `large-casts`, so only later ones need a check. To add one, see PROTOCOL.md, section 2.3.
  */
 export const capabilities: Readonly<
   Record<
@@ -89,13 +86,10 @@ export type Capability = keyof typeof capabilities;
 
 /** What a side announces about its build during the handshake. */
 export interface Build {
-  /** The version, for people. Empty: not announced, as in the first release. */
+  /** Empty: it has announced none, or an invalid one. */
   readonly version: string;
   /** Capability names, including ones that this build does not know. */
   readonly capabilities: readonly string[];
 }
 
 export const ownBuild: Build = { version, capabilities: Object.keys(capabilities) };
-
-/** A build that announces nothing: the first release (c64b955). */
-export const firstBuild: Build = { version: '', capabilities: [] };

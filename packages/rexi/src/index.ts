@@ -20,7 +20,7 @@ export type {
   Timer,
   Transport,
 } from './seams.ts';
-export { capabilities, firstBuild, firstVersion, ownBuild } from './capabilities.ts';
+export { capabilities, ownBuild } from './capabilities.ts';
 export { peerOf, tooOld } from './peer.ts';
 export type { Build, Capability } from './capabilities.ts';
 export { holdProcess, onAbort, systemClock, systemEntropy } from '@muster/base';
@@ -165,7 +165,7 @@ export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';
 export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
-export { deepValues, isDeep, isLarge, largeValues } from './value/large.ts';
+export { isLarge, largeValues } from './value/large.ts';
 export { largeMemory } from './large-memory.ts';
 export { replaceBallast } from './ballast.ts';
 export { spill } from './spill.ts';

@@ -66,7 +66,7 @@ export function sharedStoreOf(node: string): string {
 
 const digests = { whole: new WeakMap<Roster, string>(), short: new WeakMap<Roster, string>() };
 
-/** Equal for equal rosters, so that they need not travel. `isWhole`: false for a peer that drops `moves` and `address`. */
+/** Equal for equal rosters, so that they need not travel. Without `isWhole`, `moves` and `address` do not count. */
 export function digestOfRoster(roster: Roster, isWhole: boolean = true): string {
   const fields = ({ store, node, generation, state, kinds, moves = 0, address = '' }: RosterEntry): unknown =>
     [store, node, generation, state, kinds].concat(isWhole ? [moves, address] : []);

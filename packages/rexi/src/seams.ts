@@ -22,7 +22,7 @@ export interface Party {
 
 /** The other end of a link, with its proven identity and its capabilities. */
 export interface Peer extends Party {
-  /** The version of its build, for people. Empty: not announced, as in the first release. */
+  /** The version of its build. */
   readonly version: string;
   /** Whether both ends have announced this capability. Nothing that requires it is sent to other peers. */
   supports(name: Capability): boolean;

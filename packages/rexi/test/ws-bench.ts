@@ -5,7 +5,7 @@ import { systemClock } from '@muster/base';
 import { WebSocket } from 'ws';
 import { authorityOf, schemeOf } from '../src/handshake/authority.ts';
 import { plain } from '../src/handshake/certificate.ts';
-import { reply, type HandshakeAnswer } from '../src/handshake/client.ts';
+import { type Reply, reply, type HandshakeAnswer } from '../src/handshake/client.ts';
 import type { Clock, Identity, Role, Transport } from '../src/seams.ts';
 import { Reached } from '../src/transport/open-tcp.ts';
 import { openTls, type Connection } from '../src/transport/tls-connection.ts';
@@ -52,8 +52,12 @@ export function wsBench(limits: Partial<WsLimits> = {}, certificates?: Certifica
     alias: (address) => address.replace('127.0.0.1', '0.0.0.0'),
     async request(address, authorize) {
       const connection = certificates && (await opened(address, certificates(asker)));
-      const authorization = authorize?.(connection?.underlay ?? plain);
-      const { answer, socket } = await upgrade(address, { authorization }, connection);
+      const shown = authorize?.(connection?.underlay ?? plain);
+      const { answer, socket } = await upgrade(
+        address,
+        { authorization: shown?.authorization, 'rexi-build': shown?.build },
+        connection,
+      );
       socket.destroy();
       return answer;
     },
@@ -125,16 +129,19 @@ export function upgrade(
   });
 }
 
-/** A valid `Authorization` of a new coordinator for the listener at `address`. */
-export async function authorize(bench: WsBench, address: string): Promise<string> {
+/** Valid headers of a new coordinator for the listener at `address`. */
+export async function authorize(bench: WsBench, address: string): Promise<Reply> {
   const challenge = await finish(bench, bench.request(address));
-  return reply(address, { identity: coordinator(bench), secret }, bench.entropy, challenge).authorization;
+  return reply(address, { identity: coordinator(bench), secret }, bench.entropy, challenge);
 }
 
 /** An accepted WebSocket without our link, which can send anything. */
 export async function stranger(bench: WsBench, address: string): Promise<{ ws: WebSocket; socket: Socket }> {
-  const authorization = await authorize(bench, address);
-  const ws = new WebSocket(address, 'rexi.1', { headers: { authorization }, perMessageDeflate: false });
+  const { authorization, build } = await authorize(bench, address);
+  const ws = new WebSocket(address, 'rexi.1', {
+    headers: { authorization, 'rexi-build': build },
+    perMessageDeflate: false,
+  });
   let socket: Socket | undefined;
   ws.once('upgrade', (response) => (socket = response.socket));
   await until(() => ws.readyState === WebSocket.OPEN);

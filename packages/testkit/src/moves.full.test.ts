@@ -2,7 +2,7 @@ import type { Cluster, MoveOptions, MovePlan, ShardMap } from '@muster/coordinat
 import { Errands, newCluster, rebalance, ring, splitShard } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import type { Holdings, Link, Transport } from '@muster/rexi';
-import { ClusterError, firstBuild, memoryNetwork, ownBuild } from '@muster/rexi';
+import { ClusterError, memoryNetwork, ownBuild } from '@muster/rexi';
 import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
 import type { JobContext } from '@muster/worker/jobs';
 import { job } from '@muster/worker/jobs';
@@ -413,15 +413,6 @@ describe('Shards that move', () => {
     await stage.run(stage.moveTo(mover, ['a', 'b']));
     const expected = await stage.run(mover.cluster.call('count', undefined, { key: 'Kyoto' }));
     expect(await stage.run(runner.call('byKey', 'Kyoto'))).toEqual(expected);
-  });
-
-  it('stay where they are if a node of the plan is of an earlier release', async () => {
-    const stage = await Stage.open();
-    await stage.kill('a');
-    await stage.start('a', firstBuild);
-    const move = stage.moveTo(await stage.service(first), ['b', 'c']);
-    await expect(stage.run(move)).rejects.toMatchObject({ code: 'version_mismatch', node: 'a' });
-    stage.expectDisks(rebalance(first, ['a', 'b']));
   });
 
   it('need a map, a current plan, known jobs and all nodes of the new map', async () => {

@@ -92,11 +92,6 @@ export interface SimulateOptions {
   /** Whether a second coordinator uses the same nodes. Default: depends on the seed, and never with your own scenario. */
   readonly rival?: boolean;
   /**
-   * Whether to mix builds: nodes and coordinators announce this build or the first release, which changes when one restarts.
-   * Default: depends on the seed, and never with your own scenario.
-   */
-  readonly mixed?: boolean;
-  /**
    * Whether coordinators get lists of nodes that are late, partial, empty, stale or reordered. Default: depends on the seed,
    * and never with your own scenario.
    */
@@ -140,7 +135,7 @@ export async function simulate(options: SimulateOptions): Promise<SimulationResu
     options,
     [
       ...(['seed', 'nodes', 'scenario', 'jobs', 'faults', 'mode', 'ending', 'duration'] as const),
-      ...(['rival', 'mixed', 'lists', 'rests', 'dials', 'failpoints', 'constants'] as const),
+      ...(['rival', 'lists', 'rests', 'dials', 'failpoints', 'constants'] as const),
     ],
     'simulate',
   );
@@ -184,7 +179,7 @@ export async function simulate(options: SimulateOptions): Promise<SimulationResu
 }
 
 function newWorld(options: SimulateOptions): World {
-  const { seed, nodes, scenario, constants, rival, mixed, lists, failpoints, dials = false } = options;
+  const { seed, nodes, scenario, constants, rival, lists, failpoints, dials = false } = options;
   const own = typeof scenario === 'function';
   if (typeof scenario === 'string' && !Object.hasOwn(scenarios, scenario))
     throw badOptions(`scenario is a function, or one of ${Object.keys(scenarios).join(', ')}; got ${shown(scenario)}.`);
@@ -208,7 +203,6 @@ function newWorld(options: SimulateOptions): World {
     lists: lists ?? (!own && options.mode !== 'liveness' && new Random(`${seed}/is listed`).chance(0.15)),
     rests,
     dials,
-    mixed: mixed ?? (!own && new Random(`${seed}/mixed`).chance(0.15)),
   });
   const others = world.random.fork('scenario').weighed({
     mixed: 6,
@@ -226,9 +220,8 @@ function newWorld(options: SimulateOptions): World {
   return world;
 }
 
-/** Builds are not mixed by default, because the first release knows neither rosters nor requests of jobs. */
 function bankWorld(options: SimulateOptions): World {
-  const { seed, nodes, constants, jobs, rival, mixed = false, lists, failpoints, dials = false } = options;
+  const { seed, nodes, constants, jobs, rival, lists, failpoints, dials = false } = options;
   const random = new Random(`${seed}/kind of bank`);
   const [isShared, hasRival, hasLists] = [random.chance(0.35), random.chance(0.6), random.chance(0.6)];
   return new World({
@@ -243,7 +236,6 @@ function bankWorld(options: SimulateOptions): World {
     ...((rival ?? hasRival) && { rival: bank }),
     lists: lists ?? (hasLists && options.mode !== 'liveness'),
     dials,
-    mixed,
   });
 }
 

@@ -2,8 +2,8 @@ import type { Case, Line } from './history.ts';
 import { history } from './history.ts';
 
 const end: Line = [120_000, 'world', 'over', { peak: 0 }];
-const nodeUp: Line = [1, 'w1', 'node-up', { life: 'w', announces: 1 }];
-const lifeBegins: Line = [500, 'c1', 'coordinator-up', { life: 1, announces: 1 }];
+const nodeUp: Line = [1, 'w1', 'node-up', { life: 'w' }];
+const lifeBegins: Line = [500, 'c1', 'coordinator-up', { life: 1 }];
 const listed = (ms: number, ...nodes: readonly string[]): Line => [ms, 'c1', 'listed', { life: 1, nodes }];
 const ofNode = (ms: number, what: string): Line => [
   ms,

@@ -20,7 +20,7 @@ async function serve(name: string, word: string): Promise<HeldName> {
 }
 
 async function hear(name: string): Promise<string> {
-  const socket = connect(sockets.pathsOf(name)[0]);
+  const socket = connect(sockets.pathOf(name));
   try {
     return String((await once(socket, 'data'))[0]);
   } finally {
@@ -31,7 +31,7 @@ async function hear(name: string): Promise<string> {
 /** Another process at the name. Resolves with what kills it. */
 async function otherOwner(name: string): Promise<() => Promise<unknown>> {
   const program = `net.createServer((s) => s.on('error', () => {}).write('other')).listen(JSON.parse(process.argv[1]), () => console.log())`;
-  const child = spawn(process.execPath, ['-e', program, JSON.stringify(sockets.pathsOf(name)[0])]);
+  const child = spawn(process.execPath, ['-e', program, JSON.stringify(sockets.pathOf(name))]);
   onTestFinished(() => void child.kill('SIGKILL'));
   await once(child.stdout, 'data');
   return () => (child.kill('SIGKILL'), once(child, 'exit'));
@@ -94,7 +94,7 @@ describe(`A local socket on ${os.name}`, () => {
   if (os.name === 'macos')
     it('lies where no other user can enter, and leaves no file', async () => {
       const name = randomUUID();
-      const [path] = sockets.pathsOf(name);
+      const path = sockets.pathOf(name);
       (await serve(name, '')).close();
       expect(statSync(dirname(path)).mode & 0o777).toBe(0o700);
       expect([path, `${path}.lock`].filter((file) => existsSync(file))).toEqual([]);

@@ -107,7 +107,7 @@ export async function draw(
       if (!drawn.isOver && options.closed?.aborted === true) throw new BatchError('closed');
       if (!drawn.isOver && link.clock.now() >= until) throw new BatchError('timeout', `draw waited for ${timeout} ms`);
       if (!drawn.isOver) seen = drawn.seen;
-      else if (rows.length === 0 || (await ask(pass).catch(ifUnknown)) !== 'changed') return 'over';
+      else if (rows.length === 0 || (await ask(pass)) !== 'changed') return 'over';
       continue;
     }
     // Ranks in step need their whole count.
@@ -135,11 +135,6 @@ export async function draw(
     });
     if (taken !== 'changed') return taken;
   }
-}
-
-/** Catalogs of earlier builds do not know each call. */
-function ifUnknown(error: unknown): void {
-  if (!(error instanceof BatchError && error.code === 'bad_request')) throw error;
 }
 
 function rowAt(rows: readonly number[], at: number): number {

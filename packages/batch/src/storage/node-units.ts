@@ -29,7 +29,7 @@ export interface NodeUnitsOptions {
 
 /** Bytes of blocks in one message. */
 const messageBytes = 4 * 1024 * 1024;
-/** Larger blocks go in pieces, which units of earlier builds do not take. */
+/** Larger blocks go in pieces. */
 const largestSent = 15 * 1024 * 1024;
 /** Small blocks that one answer can have. */
 const messageBlocks: number = messageBytes / largeBlock;

@@ -94,7 +94,7 @@ export async function moveAll(mover: Mover, others: readonly string[]): Promise<
     from = (numbers.at(-1) as number) + 1;
   }
   if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
-  const mark = await link.ask({ op: 'marked' }).catch(() => null); // Earlier builds have none.
+  const mark = await link.ask({ op: 'marked' });
   if (mark !== null) await move([mark]).catch(() => undefined);
   const { names: staying = [], former = [] } = units ?? {};
   const checkpoints = await listedIn(unitsOf(mover, [...staying, ...former]));

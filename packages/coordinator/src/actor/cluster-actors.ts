@@ -1,5 +1,5 @@
-import type { Clock } from '@muster/base';
-import { badOptions, ClusterError, pause, systemClock } from '@muster/base';
+import type { Clock, ClusterError } from '@muster/base';
+import { badOptions, pause, systemClock } from '@muster/base';
 import type { Delivery, SnapshotAnswer, ValueCodec, WakeArgs } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
@@ -144,8 +144,6 @@ export class ClusterActors {
       call: async (handler, args, options = {}) => {
         const job = `${kind}.${handler}`;
         checkRequest('actor call', job, options);
-        // A life on an older node would not notice that its log was removed and written anew.
-        if (handler === '$delete') for (const node of this.#options.nodes().all) expectLives(node, kind, 'delete');
         const [target, { idempotencyKey }] = [this.#followingTarget(name), options];
         if (idempotencyKey === undefined) return value(job, args, options, target);
         return value(job, args, options, withKey(target, name, { idempotencyKey }, this.#options.codec()));
@@ -174,10 +172,7 @@ export class ClusterActors {
     const { value } = this.#options;
     const ask = async (node: ActorHost, cursor: unknown): Promise<unknown> => {
       const target = { ...this.#at(name, node.name), isOrder: true };
-      return value(`${kind}.$list`, cursor, options, target).catch((error: unknown) => {
-        expectLives(node, kind, 'list');
-        throw error;
-      });
+      return value(`${kind}.$list`, cursor, options, target);
     };
     return { [Symbol.asyncIterator]: () => keysOf({ kind, rosters: this.rosters, ask }) };
   }
@@ -200,10 +195,8 @@ export class ClusterActors {
     { from, to }: Delivery,
     { number, handler, message, carrier }: Delivery['messages'][number],
   ): Promise<void> {
-    const { nodes, codec, value } = this.#options;
+    const { codec, value } = this.#options;
     const name = { kind: to.slice(0, to.indexOf('/')), key: to.slice(to.indexOf('/') + 1) };
-    // An older node would remember only the key, and only for a day.
-    for (const node of nodes().all) expectLives(node, name.kind, 'receive messages of', 'actor-messages');
     const idempotencyKey = `${from} ${number}`;
     const target = withKey(this.#followingTarget(name), name, { idempotencyKey, serial: [from, number] }, codec());
     const args = new ChildArgs(message, false, undefined, carrier);
@@ -304,7 +297,7 @@ export class ClusterActors {
       const hasMoved = old !== undefined && old.name !== home && linked.has(old.state);
       if (hasMoved) this.#end(actor, name, old.name, '$move');
       for (const node of name.node === undefined ? formerHomes(name, home, nodes.all) : [])
-        if ((!hasMoved || node !== old.name) && nodes.find(node)?.session?.supports('actor-lives') === true)
+        if ((!hasMoved || node !== old.name) && linked.has(nodes.find(node)?.state ?? ''))
           this.#end(actor, name, node, '$vacate');
       if (name.node === undefined && this.#snapshots.concerns(name, nodes.find(home))) this.#bring(name, home);
     }
@@ -363,19 +356,7 @@ export class ClusterActors {
 
 const nothing = (): void => undefined;
 
-/** @throws ClusterError `version_mismatch` */
-function expectLives(
-  { name, state, jobs, session }: ActorHost,
-  kind: string,
-  verb: string,
-  needs: 'actor-lives' | 'actor-messages' = 'actor-lives',
-): void {
-  if (!linked.has(state) || !hasKind(jobs, kind) || session?.supports(needs) === true) return;
-  const text = `Node ${name} runs an older version that cannot ${verb} actors; upgrade it.`;
-  throw new ClusterError('version_mismatch', text, { node: name });
-}
-
-/** Nodes of all versions give the same detail if the actor has lost its log, which its caller should hear. */
+/** Nodes give the same detail if the actor has lost its log, which its caller should hear. */
 function wasToldToMove({ detail, text }: ClusterError): boolean {
   return detail === 'moved' && text.endsWith(' is moving to another node.');
 }

@@ -1,11 +1,9 @@
-import type { Peer } from '@muster/rexi';
 import type { MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import { entryKinds } from '@muster/worker/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DurableScene, told } from '../../test/durable-scene.ts';
 import type { Cluster } from '../api/cluster.ts';
-import { checkIdempotency } from '../session/casts.ts';
 import type { PlainActor } from './typed-actor.ts';
 
 interface Account {
@@ -245,9 +243,6 @@ describe('A message with an idempotency key', () => {
     expect(() => ada.stream('rows', undefined, key as never)).toThrow(/idempotencyKey/);
     for (const wrong of ['', 'x'.repeat(257), 7])
       expect(await call('deposit', 1, wrong as string)).toMatch(/^bad_options.*1 to 256 bytes/);
-    const old = { role: 'worker', id: 'w', version: '', supports: () => false } as unknown as Peer;
-    const cast = { job: 'a.b', args: new Uint8Array(), priority: 0, deadline: 0, isKeyed: true };
-    expect(() => checkIdempotency(old, cast)).toThrow('does not know the option idempotencyKey');
   });
 });
 

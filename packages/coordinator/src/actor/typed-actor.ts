@@ -50,7 +50,7 @@ export interface ActorHandle {
   /**
    * Deletes a durable actor with its reminders, after the messages that wait for it. Resolves when its data has left the log's store, also if
    * there was none. The next message begins with `init`.
-   * @throws ClusterError `bad_options` for a kind that is not durable; `version_mismatch` while a node with the kind is too old
+   * @throws ClusterError `bad_options` for a kind that is not durable
    */
   delete(options?: Pick<ActorCallOptions, 'signal' | 'timeout'>): Promise<void>;
 }

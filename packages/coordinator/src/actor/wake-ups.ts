@@ -6,7 +6,7 @@ import type { ActorHost, ActorName } from './placement/actor-place.ts';
 export interface WakeUpsOptions {
   readonly clock: Clock;
   /** The request `actors-due`. */
-  readonly ask: (node: ActorHost, waitMs: number | undefined) => Promise<unknown>;
+  readonly ask: (node: ActorHost, waitMs: number) => Promise<unknown>;
   /** Begins the next incarnation, if this one was declared dead. @throws ClusterError `closed` */
   readonly revive: () => void;
   /** Sends a message that keeps no process alive. */
@@ -16,7 +16,6 @@ export interface WakeUpsOptions {
 
 interface DueActors {
   readonly due: readonly (ActorName & { readonly isLive: boolean; readonly hasSent?: boolean })[];
-  readonly nextIn: number;
 }
 
 /** Milliseconds between two questions to a node, at most and at least. */
@@ -95,12 +94,11 @@ export class WakeUps {
     if (this.#stopping.signal.aborted) return;
     if (node.state === 'closed' || !hasReminders(node)) return this.#leave(node);
     const isAsked = (node.state === 'up' || node.state === 'suspect') && watch.waking < maxWaking;
-    const waitMs = node.session?.supports('due-waits') === true ? pollMs : undefined;
-    const answer = isAsked ? await this.#options.ask(node, waitMs).catch(() => undefined) : undefined;
-    const { due = [], nextIn = pollMs } = (answer ?? {}) as Partial<DueActors>;
-    watch.asksAtOnce = waitMs !== undefined && answer !== undefined;
+    const answer = isAsked ? await this.#options.ask(node, pollMs).catch(() => undefined) : undefined;
+    const { due = [] } = (answer ?? {}) as Partial<DueActors>;
+    watch.asksAtOnce = answer !== undefined;
     if (watch.asksAtOnce) this.#plan(node, watch, due.every(({ hasSent }) => hasSent) ? 0 : minPollMs);
-    else this.#plan(node, watch, Math.max(minPollMs, Math.min(pollMs, nextIn)));
+    else this.#plan(node, watch, pollMs);
     for (const { kind, key, isLive, hasSent = false } of due)
       // An actor that runs may be pinned to its node.
       this.#attend({ kind, key, node: isLive ? node.name : undefined }, hasSent, node, watch).catch(() => undefined);

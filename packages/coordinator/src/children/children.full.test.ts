@@ -357,16 +357,3 @@ it('A cancelled parent does not wait for its children, and ignores their errors'
   expect(seen).toBe('cancelled');
   expect(world.jobs).toEqual([]);
 });
-
-it('An older coordinator that does not support requests of jobs is named in the error', async () => {
-  const { world, inside } = await scene(['w1']);
-  const said = await inside(async ({ cluster }) => {
-    for (const { session } of world.nodes.get('w1')?.agent.jobs.all ?? [])
-      Object.assign(session, { supports: () => false });
-    return cluster.call('leaf', { n: 1 }).catch(({ code, message }: ClusterError) => [code, message]);
-  });
-  expect(said).toEqual([
-    'version_mismatch',
-    expect.stringMatching(/^The coordinator "coordinator" runs version .*Upgrade/),
-  ]);
-});

@@ -54,7 +54,7 @@ const nothing = new Uint8Array(0);
  */
 export class Children {
   readonly #options: ChildrenOptions;
-  /** For jobs of older builds, which take only what fits into one value. */
+  /** For what must fit into one value. */
   readonly #single: ValueCodec;
   readonly #gathered: ValueCodec;
   readonly #marking: ValueCodec;
@@ -130,9 +130,8 @@ export class Children {
   }
 
   #begin(parent: Parent, begin: ChildBegin, args: Uint8Array): Promise<ChildReply> {
-    parent.fetches = begin.pieces === true;
     this.#parents.hold(parent, begin.holds);
-    const request = new ChildRequest(begin, begin.sole === true ? this.#marking : this.#codecFor(parent));
+    const request = new ChildRequest(begin, begin.sole === true ? this.#marking : this.#gathered);
     parent.requests.set(begin.request, request);
     const { node, counter } = parent;
     if (begin.keepsFiles === true)
@@ -193,25 +192,18 @@ export class Children {
     const holder = this.#parents.latestHolderOf({ kind, key });
     if (holder?.holds?.concurrent.includes(handler) !== true || !waitsFor(this.#parents, holder, sender))
       return undefined;
-    const { name, session } = holder.node;
-    return (node ?? name) === name && session.supports('actor-lives')
-      ? this.#options.actor({ kind, key, node: name, joins: true })
-      : undefined;
-  }
-
-  #codecFor({ fetches }: Parent): ValueCodec {
-    return fetches ? this.#gathered : this.#single;
+    const { name } = holder.node;
+    return (node ?? name) === name ? this.#options.actor({ kind, key, node: name, joins: true }) : undefined;
   }
 
   /** What one message can carry: the answer, the offer to fetch it in pieces, or the reason why it cannot be sent. */
   #packed(parent: Parent, request: number, reply: ChildReply): Pick<Ask, 'head' | 'body'> {
-    const codec = this.#codecFor(parent);
+    const codec = this.#gathered;
     try {
       const { body = nothing } = reply;
       const head = codec.pack(reply.head, 'answer');
       const bytes = head.length + body.length;
       if (bytes + answerBytes <= this.#options.maxMessage) return { head, body };
-      if (!parent.fetches) throw tooLarge(bytes, parent);
       const answer = parent.pieces.offer(request, head, body);
       return { head: codec.pack({ is: 'large', answer, head: head.length, body: body.length }), body: nothing };
     } catch (error) {
@@ -244,9 +236,4 @@ function isForShards({ verb, options }: ChildBegin): boolean {
 
 function isText(value: unknown): boolean {
   return typeof value === 'string';
-}
-
-function tooLarge(bytes: number, { node }: Parent): ClusterError {
-  const text = `An answer of ${bytes} bytes exceeds one message, and the job's node is too old to take it in pieces; upgrade the node.`;
-  return new ClusterError('not_serializable', text, { node: node.name, detail: 'message' });
 }

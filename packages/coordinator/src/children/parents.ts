@@ -14,8 +14,6 @@ export class Parent {
   /** The jobs that may have left files, for each request that has said so. */
   readonly keepers: (readonly Casts[])[] = [];
   readonly pieces: Pieces = new Pieces();
-  /** Whether it can fetch answers in pieces. */
-  fetches = false;
   holds: ChildBegin['holds'];
   /** Shared by its requests for the same release, since each item of its maps is one of them. */
   pin: ReleasePin | undefined;

@@ -91,20 +91,22 @@ describe('The guardian', () => {
     expect(words(core.heard(a, fenced, 1))).toEqual(['exit 0']);
   });
 
-  it('understands every line of a coordinator of the first release, and answers as expected', () => {
+  it('understands every line of a coordinator, whose form never changes, and answers as expected', () => {
     const core = linked();
     const said: string[] = [];
     const hear = lineReader<ToGuardian>((message) =>
-      said.push(...core.told(message, 0).flatMap((effect) => (effect.do === 'say' ? [toLine(effect.message)] : []))),
+      said.push(
+        ...core.told(message, 0).flatMap((effect) => (effect.do === 'say' ? [toLine([1, effect.message])] : [])),
+      ),
     );
     hear('{"do":"node","address":"ws://a:1","node":"w1"}\n{"do":"block","to":4096}\n');
     core.linked(a, 'w1');
     hear('{"do":"session","address":"ws://a:1","session":1,"bound":6000}\n{"do":"beat"}\n');
     hear('{"do":"end","address":"ws://a:1","session":1}\n{"do":"release"}\n');
     expect(said).toEqual([
-      '{"is":"registered","to":4096}\n',
-      '{"is":"alive"}\n',
-      '{"is":"ended","address":"ws://a:1","session":1,"stamp":0}\n',
+      '[1,{"is":"registered","to":4096}]\n',
+      '[1,{"is":"alive"}]\n',
+      '[1,{"is":"ended","address":"ws://a:1","session":1,"stamp":0}]\n',
     ]);
   });
 

@@ -3,7 +3,7 @@ import { holdProcess, systemClock as clock, systemEntropy as entropy } from '@mu
 import { prepareTransport, wsTransport } from '@muster/rexi';
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import type { FromProcess, ToGuardian, ToProcess } from './pipe.ts';
+import type { ToProcess } from './pipe.ts';
 import { lineReader, toLine } from './pipe.ts';
 import { Guardians } from './ward.ts';
 
@@ -15,36 +15,22 @@ import { Guardians } from './ward.ts';
 /** The file descriptor for messages. Printed text goes elsewhere. */
 const channel = 3;
 
-/** Whether the coordinator is of the first release, which uses this process alone. */
-let isFirstRelease = false;
-
 const ward = new Guardians({
   clock,
   entropy,
   transportFor: wsTransport,
-  say: (line) => (isFirstRelease ? sendToFirstRelease(line) : write(channel, toLine(line))),
+  say: (line) => write(toLine(line)),
   exit: () => process.exit(0),
 });
 
-function sendToFirstRelease([, message]: FromProcess): void {
-  if (message.is === 'gone') process.exit(0);
-  if (message.is === 'wants' || message.is === 'wants-no-more') return; // It accepts no nodes.
-  write(process.stdout.fd, toLine(message));
-}
-
 /** Writes synchronously, so that the line arrives even if the process ends right after. */
-function write(to: number, line: string): void {
+function write(line: string): void {
   try {
-    writeSync(to, line);
+    writeSync(channel, line);
   } catch {
     // The coordinator has ended and no longer reads. The end of standard input may come later, or never.
     clock.soon(ward.pipeEnded);
   }
-}
-
-function handle(line: ToProcess | ToGuardian): void {
-  isFirstRelease = 'do' in line;
-  ward.handle('do' in line ? [0, line] : line);
 }
 
 // The clock's timers do not keep the process alive, but it must survive until the next dial.
@@ -53,6 +39,9 @@ prepareTransport('dial');
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2'] as const) process.on(signal, () => undefined);
 // The reader of standard error may have ended.
 process.stderr.on('error', () => undefined);
-process.stdin.on('data', lineReader(handle));
+process.stdin.on(
+  'data',
+  lineReader<ToProcess>((line) => ward.handle(line)),
+);
 process.on('message', (ask, socket) => ward.given(ask as number, socket as Socket | undefined));
 process.stdin.on('end', ward.pipeEnded).on('close', ward.pipeEnded).on('error', ward.pipeEnded);

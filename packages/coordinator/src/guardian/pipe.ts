@@ -4,8 +4,7 @@ import type { TlsOptions } from '@muster/rexi';
  * Coordinators and guardians exchange lines of JSON: over the standard input of the guardians' process, and back over
  * its file descriptor 3. A line is `[guardian, message]`. The pipe is private, and ends with the coordinator's process.
  *
- * A coordinator of the first release starts the installed version of the guardian, one per coordinator. It sends and
- * reads plain messages over standard input and output. So existing messages stay, and new fields must be optional.
+ * A coordinator starts the installed version of the guardian, which may be a later one. So existing messages stay, and new fields must be optional.
  */
 export type Line<Message> = readonly [guardian: number, message: Message];
 
@@ -115,6 +114,6 @@ export function lineReader<T>(take: (line: T) => void): (chunk: Buffer | string)
   };
 }
 
-export function toLine(message: ToProcess | FromProcess | FromGuardian): string {
+export function toLine(message: ToProcess | FromProcess): string {
   return `${JSON.stringify(message)}\n`;
 }

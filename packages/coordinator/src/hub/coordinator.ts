@@ -8,7 +8,6 @@ import {
   largeLimits,
   newIdentity,
   startDefaults,
-  tooOld,
   ValueCodec,
 } from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
@@ -170,11 +169,6 @@ export class Coordinator {
 
   /** See `Cluster.put`. */
   put(value: unknown): ObjectRef {
-    for (const { session } of this.current().nodes) {
-      const peer = session.channel?.peer;
-      if (peer?.supports('service-objects') === false)
-        throw tooOld(peer, 'cannot read values of cluster.put, only those of ctx.store.put and openStore');
-    }
     const bytes = storeCodec(refHook(this.resolver), largeLimits).encode(value);
     return this.#soleRefs.ref(this.#objects.own.put(bytes));
   }
@@ -322,9 +316,8 @@ export class Coordinator {
   }
 
   /** A node of 0.6 has other defaults unless it was asked for these. Commands, which give a `nodeOwner`, take any node. */
-  #compareDefaults({ name, defaults, session }: ClusterNode): void {
+  #compareDefaults({ name, defaults }: ClusterNode): void {
     if (defaults === 'start' || this.seams.nodeOwner || this.#hasWarnedOfDefaults) return;
-    if (!session.supports('start-defaults')) return;
     this.#hasWarnedOfDefaults = true;
     const text = `Node ${name} runs Muster 0.6 without --defaults start, so it discards the files that jobs write to relative paths. Upgrade it, or add that flag.`;
     warn(text, { code: 'MUSTER_DEFAULTS' });

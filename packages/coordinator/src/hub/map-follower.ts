@@ -51,10 +51,6 @@ export function formerShards(next: ShardMap, before: ReturnType<typeof unpackMap
   return [...before.former, ...before.map.shards.map(({ id }) => id)].filter((id) => !kept.has(id));
 }
 
-export function keepsMaps({ takesMessages, session }: ClusterNode): boolean {
-  return takesMessages && session.supports('stored-shards');
-}
-
 /** Every plain list has version 1, so a further shard decides, unless a move has taken it out. A ring has all keys whatever its shards. */
 function isNewer(own: ShardMap, stored: ShardMap, former: Former): boolean {
   if (own.version > stored.version || stored.hash !== undefined) return own.version > stored.version;
@@ -125,11 +121,11 @@ export class MapFollower implements MapSource {
   /** Asks all nodes, and waits for each. @throws ClusterError if none answers */
   async read(): Promise<void> {
     const nodes = await this.nodes();
-    const answers = await Promise.allSettled(nodes.filter(keepsMaps).map((node) => this.#ask(node)));
+    const answers = await Promise.allSettled(
+      nodes.filter(({ takesMessages }) => takesMessages).map((node) => this.#ask(node)),
+    );
     if (answers.some(({ status }) => status === 'fulfilled')) return;
     if (answers[0]?.status === 'rejected') throw answers[0].reason;
-    if (nodes.some(({ state }) => state === 'up'))
-      throw new ClusterError('version_mismatch', 'No node that is up can keep a shard map. Upgrade the nodes.');
     throw new ClusterError('unreachable', 'No node is up that could say which shard map is stored.');
   }
 
@@ -162,9 +158,10 @@ export class MapFollower implements MapSource {
       await this.#ask(node);
       if (this.#term === term) throw new Error('no news');
     };
-    const among = (nodes: readonly ClusterNode[]): Promise<void> => Promise.any(nodes.filter(keepsMaps).map(news));
+    const among = (nodes: readonly ClusterNode[]): Promise<void> =>
+      Promise.any(nodes.filter(({ takesMessages }) => takesMessages).map(news));
     const nodes = this.#options.incarnation()?.nodes ?? [];
-    const others = nodes.filter((node) => !keepsMaps(node));
+    const others = nodes.filter((node) => !node.takesMessages);
     await among(nodes)
       .catch(async () => (await this.nodes(), among(others)))
       .catch(() => undefined);
@@ -176,7 +173,7 @@ export class MapFollower implements MapSource {
 
   #poll(): void {
     this.#timer = this.#options.clock.after(followInterval, () => {
-      const nodes = this.#options.incarnation()?.nodes.filter(keepsMaps) ?? [];
+      const nodes = this.#options.incarnation()?.nodes.filter(({ takesMessages }) => takesMessages) ?? [];
       // Only the nodes of a move store its map, and they may be few among many.
       const named = new Set(this.#options.used().shards.flatMap((shard) => shard.nodes));
       this.#turn += 1;

@@ -66,8 +66,7 @@ export function infoOfSource(trouble: ClusterError): NodeInfo {
   };
 }
 
-/** Whether the node's `stats` contain objects that sessions own. Older nodes do not report the owners. */
+/** Whether the node's `stats` contain objects that sessions own. */
 export function keepsObjects(stats: unknown): boolean {
-  const { own, sessions = 0 } = (stats as { readonly objects?: { own?: number; sessions?: number } }).objects ?? {};
-  return (own ?? sessions) > 0;
+  return ((stats as { readonly objects?: { own?: number } }).objects?.own ?? 0) > 0;
 }

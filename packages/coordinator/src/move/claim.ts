@@ -2,7 +2,6 @@ import { ClusterError } from '@muster/base';
 import type { Holdings, ShardOrder } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { MapAnswer } from '../hub/map-follower.ts';
-import { keepsMaps } from '../hub/map-follower.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 
 const what = 'moveShards';
@@ -69,14 +68,13 @@ export class Claim {
     const nodes = await this.#coordinator.follower.nodes();
     const incarnation = this.#coordinator.current();
     const terms = new Map<string, number>();
-    const names = new Set([...this.#named, ...nodes.filter(keepsMaps).map(({ name }) => name)]);
+    const names = new Set([
+      ...this.#named,
+      ...nodes.filter(({ takesMessages }) => takesMessages).map(({ name }) => name),
+    ]);
     const asking = [...names].map(async (name) => {
       const node = incarnation.node(name);
       if (node === undefined && !this.#needed.has(name)) return void this.absent.add(name);
-      if (node?.state === 'up' && !keepsMaps(node)) {
-        const text = 'The node runs a version that cannot refuse requests for a shard that has moved. Upgrade it.';
-        throw new ClusterError('version_mismatch', text, { node: name });
-      }
       const answer = await this.ifThere(name, () => this.#ask(name, 'shard-map', { after: Number.MAX_SAFE_INTEGER }));
       const { term } = (answer ?? {}) as Partial<MapAnswer>;
       if (term !== undefined && (term > 0 || this.#named.has(name))) terms.set(name, term);

@@ -122,14 +122,14 @@ class Call implements OpenRequest, CastHandler {
 
   #cast(): void {
     if (this.#state.is !== 'ready') return;
-    const { job, args, inlineUpTo, isKeyed, isNested, ofQueue, ofMap, priority, timeout, parts, onCast } = this.spec;
+    const { job, args, inlineUpTo, isNested, ofQueue, ofMap, priority, timeout, parts, onCast } = this.spec;
     const { guardian, clock, metrics } = this.#incarnation;
     const [part] = parts;
     const node = this.#incarnation.node(part?.nodes[0] ?? '');
     // No job is cast before the guardian knows of it, or it could outlive a killed service.
     if (part === undefined || node?.takesJobs !== true || !guardian.has(1)) return void this.#handOver();
     const deadline = this.#began + timeout;
-    const cast = { job, args, inlineUpTo, isKeyed, isNested, ofQueue, ofMap, trace: undefined, priority, deadline };
+    const cast = { job, args, inlineUpTo, isNested, ofQueue, ofMap, trace: undefined, priority, deadline };
     const at = clock.now();
     try {
       const [counter = 0] = node.session.cast(cast, [{ shard: part.value, handler: this }]);

@@ -6,8 +6,8 @@ import { MapWindow } from './map-window.ts';
 const part = { shard: undefined, value: new Uint8Array(), nodes: ['a'] };
 
 /** A window over one node with two executors. `sizeAfter` ends a call every so many ms, for a second. */
-function windowOf(options: MapOptions, isNew = true) {
-  const node = { places: new Map(isNew ? [['job', 2]] : []), takesJobs: true, session: { supports: () => isNew } };
+function windowOf(options: MapOptions) {
+  const node = { places: new Map([['job', 2]]), takesJobs: true };
   const window = new MapWindow(
     { options: {}, incarnation: { nodes: [node] } } as unknown as Coordinator,
     'job',
@@ -25,11 +25,10 @@ function windowOf(options: MapOptions, isNew = true) {
 }
 
 it.each([
-  ['further ahead only while calls are short', {}, true, [16, 48, 16]],
-  ['no further ahead to a node that would run them all', {}, false, [16, 16, 16]],
-  ['slow calls with a timeout only to free places', { timeout: 5_000 }, true, [2, 16, 2]],
-])('A map sends %s', (_, options, isNew, sizes) => {
-  expect([50, 0.2, 50].map(windowOf(options, isNew).sizeAfter)).toEqual(sizes);
+  ['further ahead only while calls are short', {}, [16, 48, 16]],
+  ['slow calls with a timeout only to free places', { timeout: 5_000 }, [2, 16, 2]],
+])('A map sends %s', (_, options, sizes) => {
+  expect([50, 0.2, 50].map(windowOf(options).sizeAfter)).toEqual(sizes);
 });
 
 it('A map sends no further ahead while a call runs that its node does not count', () => {

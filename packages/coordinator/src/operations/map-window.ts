@@ -70,7 +70,7 @@ export class MapWindow {
     if (now - period.since < judged.period) return;
     this.#period = { since: now, ended: 0 };
     this.#areShort = period.ended * judged.short >= this.#places() * (now - period.since);
-    const goesAhead = this.#areShort && !this.#isTimed && this.#nodes().every(limitsMaps);
+    const goesAhead = this.#areShort && !this.#isTimed;
     this.mark = goesAhead ? this.#id : undefined;
   }
 
@@ -105,8 +105,4 @@ export class MapWindow {
     const node = incarnation?.node(this.#options.node);
     return node === undefined ? [] : [node];
   }
-}
-
-function limitsMaps({ session }: ClusterNode): boolean {
-  return session.supports('map-places');
 }

@@ -1,7 +1,7 @@
 import { ClusterError, systemClock, systemEntropy, warnOfUnknown } from '@muster/base';
 import { expectNode } from '@muster/base/files';
 import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
-import { isFoundBy, mayAsk, newIdentity, wsTransport } from '@muster/rexi';
+import { mayAsk, newIdentity, wsTransport } from '@muster/rexi';
 import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
@@ -172,14 +172,7 @@ export class Operator implements AsyncDisposable {
     search,
     ...selection
   }: Selection & { readonly search?: string | undefined } = {}): Asked<'node-errors'> {
-    const found = await this.#ask('node-errors', given({ search }), selection);
-    if (search === undefined) return found;
-    // Nodes of earlier builds answer with all.
-    const answers = found.answers.map((one) => ({
-      ...one,
-      value: one.value.filter((each) => isFoundBy(each, search)),
-    }));
-    return { ...found, answers };
+    return this.#ask('node-errors', given({ search }), selection);
   }
 
   /** The options of each node, including defaults. */

@@ -16,7 +16,7 @@ export class Recalls {
     let room = share - target.load;
     for (const node of nodes) {
       const count = Math.min(room, node.load - (node.state === 'draining' ? 0 : share));
-      if (count > 0 && node.session.supports('recalls')) room -= this.#recall(node, target, count);
+      if (count > 0 && node.session.isOpen) room -= this.#recall(node, target, count);
     }
   }
 
@@ -43,8 +43,7 @@ export class Recalls {
   }
 }
 
-/** An earlier build may be unable to read what the present node could. */
 function suits({ job, part: { prefer } }: FreeCast, target: ClusterNode, from: ClusterNode): boolean {
-  if (prefer === undefined || !target.session.supports('recalls')) return false;
+  if (prefer === undefined) return false;
   return target.jobs.get(job)?.stream === false && rankOf(target, prefer) <= rankOf(from, prefer);
 }

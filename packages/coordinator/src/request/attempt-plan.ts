@@ -56,7 +56,7 @@ export interface AttemptPlanOptions {
 }
 
 /**
- * Matches the detail of `executor_lost` if the executor was killed because of another job in it. Nodes of all versions end it with
+ * Matches the detail of `executor_lost` if the executor was killed because of another job in it. Nodes end it with
  * the reference or the limit of that job. Such a job had started and its node is healthy, so it is not run again without being asked.
  */
 const besideAnother = /\b(grace|patience|event loop|kill|breach) of \S+-\d+$|, by several jobs together$/;

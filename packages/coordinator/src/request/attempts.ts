@@ -376,13 +376,12 @@ export class Attempts {
       shard: writes ? this.#valueOfWrite(part) : this.#valueOf(part),
       handler: new Attempt(this.#common, { part, node, ordinal }, now),
     }));
-    const { args, inlineUpTo, isKeyed, isNested, ofQueue, ofMap, priority } = this.#spec;
+    const { args, inlineUpTo, isNested, ofQueue, ofMap, priority } = this.#spec;
     const { deadline } = this.options;
     const spec = {
       job: this.castAs,
       args,
       inlineUpTo,
-      isKeyed,
       isNested,
       ofQueue,
       ofMap,
@@ -392,7 +391,7 @@ export class Attempts {
       priority,
       deadline,
     };
-    const room = roomForParts(spec, node.session, this.#incarnation.constants.message);
+    const room = roomForParts(spec, node.session.channel?.largest, this.#incarnation.constants.message);
     for (let at = 0; at < parts.length;) {
       const some = parts.slice(at, (at += fitting(parts, room, partBytes, at)));
       const counters = node.session.cast(carrier ? { ...spec, traced: tracedOf(some) } : spec, some);
@@ -443,7 +442,7 @@ export class Attempts {
     this.#spans?.sent(attempt);
     const { failures } = attempt.part;
     const { session } = attempt.node;
-    if (failures !== undefined && session.supports('attempt-facts'))
+    if (failures !== undefined)
       session.send({ type: 'recast', counter, number: failures.count + 1, first: failures.first });
   }
 
@@ -620,7 +619,7 @@ function isTimeUp({ code, cause }: ClusterError): boolean {
 
 /** Without this, a node takes the kills that follow for cancellations. */
 function tellOverdue(code: 'deadline' | 'timeout', attempts: readonly PartAttempt[]): void {
-  const held = attempts.filter(({ node, counter }) => node.holds(counter) && node.session.supports('attempt-facts'));
+  const held = attempts.filter(({ node, counter }) => node.holds(counter));
   for (const [node, counters] of countersByNode(held)) node.session.send({ type: 'overdue', code, counters });
 }
 

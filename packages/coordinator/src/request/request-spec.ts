@@ -77,7 +77,7 @@ export interface RequestSpec<T> {
   readonly isFirstTry?: boolean | undefined;
   /** Nobody in this process waits for it, so it does not keep the process alive. */
   readonly isBackground?: boolean | undefined;
-  /** It is a message with an idempotency key, which earlier nodes would ignore. */
+  /** It is a message with an idempotency key. */
   readonly isKeyed?: boolean | undefined;
   /** It combines the groups that the job has left on the nodes, and does not run the job itself. */
   readonly isReducer?: boolean | undefined;

@@ -1,14 +1,11 @@
-import { ClusterError, SerialMap, type CallerContext } from '@muster/base';
-import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
-import { deepValues, hasEscapedKeys, isBatchPart, isDeep, isLarge, largeValues, tooOld } from '@muster/rexi';
+import { SerialMap, type CallerContext, type ClusterError } from '@muster/base';
+import type { Cast, CastTrace, Exit, Rows } from '@muster/rexi';
 import type { ReleasePin } from './release-pin.ts';
 
 export interface CastSpec {
   readonly job: string;
   readonly args: Uint8Array;
   readonly inlineUpTo?: number | undefined;
-  /** It is a message with an idempotency key. */
-  readonly isKeyed?: boolean | undefined;
   /** See `Cast`. */
   readonly ofQueue?: boolean | undefined;
   readonly isNested?: boolean | undefined;
@@ -42,23 +39,17 @@ export function leadsToNested(spec: Pick<CastSpec, 'job' | 'isNested'>): boolean
 /** Bytes of a cast beside its arguments and parts, at most, unless it is `traced`. */
 const castBytes = 2_048;
 
-/** A session, as far as it decides on the form of a cast. */
-interface Receiver {
-  readonly channel?: { readonly largest: number } | undefined;
-  supports(name: Capability): boolean;
-}
-
 /** Whether the arguments travel in a message of their own. `message`: the bytes of the largest one. */
-export function argsFollow(spec: CastSpec, session: Receiver, message: number): boolean {
+export function argsFollow(spec: CastSpec, message: number): boolean {
   const { length } = spec.args;
   // What no message can carry is sent whole, which throws before anything was registered.
   const isLong = length > maxArgs && length <= message - castBytes;
-  return isLong && !staysInOrder(spec) && session.supports('late-arguments');
+  return isLong && !staysInOrder(spec);
 }
 
-/** Bytes that the parts of one cast may have together. */
-export function roomForParts(spec: CastSpec, session: Receiver, message: number): number {
-  const args = argsFollow(spec, session, session.channel?.largest ?? message) ? 0 : spec.args.length;
+/** Bytes that the parts of one cast may have together. `largest`: that of the channel, if there is one. */
+export function roomForParts(spec: CastSpec, largest: number | undefined, message: number): number {
+  const args = argsFollow(spec, largest ?? message) ? 0 : spec.args.length;
   return (
     message - castBytes - args - (spec.traced === undefined ? 0 : spec.traced.spans.length + spec.traced.baggage.length)
   );
@@ -170,40 +161,6 @@ export class Casts {
     for (const resolve of this.#watchers.get(counter) ?? []) resolve();
     this.#watchers.delete(counter);
   }
-}
-
-/** @throws ClusterError `version_mismatch` if the node would handle each repetition of the message */
-export function checkIdempotency(peer: Peer | undefined, { isKeyed }: CastSpec): void {
-  if (isKeyed === true && peer?.supports('idempotency-keys') === false)
-    throw tooOld(peer, 'does not know the option idempotencyKey');
-}
-
-/** @throws ClusterError `not_serializable` if the arguments are too large for the node's build */
-export function checkSize(peer: Peer | undefined, { job, args }: CastSpec): void {
-  if (peer?.supports('large-values') !== false || !isLarge(args)) return;
-  const { text } = tooOld(peer, `cannot read ${largeValues}`);
-  const wayOut = 'Until then, keep the value in a store of your own (openStore) and send its reference.';
-  throw new ClusterError('not_serializable', `${text} ${wayOut}`, { job, detail: 'args' });
-}
-
-/** @throws ClusterError `version_mismatch` if the node would take a batch for the arguments of one call */
-export function checkBatch(peer: Peer | undefined, [part]: readonly { readonly shard: Uint8Array }[]): void {
-  if (part !== undefined && isBatchPart(part.shard) && peer?.supports('batches') === false)
-    throw tooOld(peer, 'does not know batches');
-}
-
-/** @throws ClusterError `version_mismatch`, `not_serializable` if the node could not read the arguments or the value of a part */
-export function checkKeys(
-  peer: Peer | undefined,
-  args: Uint8Array,
-  parts: readonly { readonly shard: Uint8Array }[],
-): void {
-  if (peer === undefined) return;
-  if (!peer.supports('deep-values') && (isDeep(args) || parts.some(({ shard }) => isDeep(shard))))
-    throw new ClusterError('not_serializable', tooOld(peer, `cannot read ${deepValues}`).text, { detail: 'args' });
-  if (peer.supports('escaped-keys')) return;
-  if (hasEscapedKeys(args) || parts.some(({ shard }) => hasEscapedKeys(shard)))
-    throw tooOld(peer, 'cannot read keys that start with a byte order mark, or "__proto__" in a Map');
 }
 
 /** A cast that another node may run instead. */

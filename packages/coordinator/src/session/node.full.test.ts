@@ -3,7 +3,6 @@ import {
   Channel,
   CloseCode,
   constants,
-  firstBuild,
   memoryNetwork,
   mostListed,
   newIdentity,
@@ -419,12 +418,12 @@ describe('The conversation with a node', () => {
 
     it('reports a version mismatch with both versions, and dials every few seconds', async () => {
       const world = new World();
-      world.build = firstBuild;
+      world.build = { ...ownBuild, version: '9.0.0' };
       const dials = await dialsOf(world);
       expect(dials).toBeGreaterThan(10);
       expect(dials).toBeLessThan(30);
       expect(world.troubles[0]).toBe(
-        `The worker "w1" runs version 0.1.0, which does not understand this one (It has the unknown tag 99); this side runs ${ownBuild.version}. Upgrade the older one.`,
+        `The worker "w1" runs version 9.0.0, which does not understand this one (It has the unknown tag 99); this side runs ${ownBuild.version}. Upgrade the older one.`,
       );
       while (world.node?.state !== 'up') await world.clock.pass(100);
       world.played.close(CloseCode.badMessage, 'It has the unknown tag 99.');

@@ -1,13 +1,13 @@
 import type { Clock, ClusterError, Timer } from '@muster/base';
 import { ProtocolError } from '@muster/base';
 import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } from '@muster/rexi';
-import { Channel, CloseCode, formatRef, largeMemory, ownBuild, surelyDeadAfter } from '@muster/rexi';
+import { Channel, CloseCode, formatRef, largeMemory, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
 import { cutWhenSilent } from '../limits/silence.ts';
 import type { CastHandler, CastSpec } from './casts.ts';
-import { argsFollow, castMessage, Casts, checkBatch, checkIdempotency, checkKeys, checkSize } from './casts.ts';
+import { argsFollow, castMessage, Casts } from './casts.ts';
 import { Kills } from './kills.ts';
 import type { LostSession } from './surely-dead.ts';
 import { SurelyDead } from './surely-dead.ts';
@@ -68,8 +68,6 @@ export class Session {
   newestTimestamp: LostSession['own'] = { stamp: 0, at: 0 };
   readonly casts: Casts = new Casts();
   #state: SessionState = { is: 'none' };
-  /** Whether the node lacks a capability of this build. */
-  #isOlder = false;
   readonly #options: SessionOptions;
   readonly #node: { readonly name: string };
   readonly #guarded: GuardedNode;
@@ -94,17 +92,11 @@ export class Session {
   cast(spec: CastSpec, parts: readonly { readonly shard: Uint8Array; readonly handler: CastHandler }[]): number[] {
     const { clock, constants, guardian } = this.#options;
     const { channel } = this.#state;
-    if (this.#isOlder) {
-      checkKeys(channel?.peer, spec.args, parts);
-      checkSize(channel?.peer, spec);
-      checkIdempotency(channel?.peer, spec);
-      checkBatch(channel?.peer, parts);
-    }
     this.uses += 1;
     failpoint('before-cast');
     const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard }));
     const counters = counted.map(({ counter }) => counter);
-    const follow = argsFollow(spec, this, channel?.largest ?? constants.message);
+    const follow = argsFollow(spec, channel?.largest ?? constants.message);
     const message = castMessage(spec, counted, spec.deadline === Infinity ? 0 : clock.now(), follow);
     const atHandOver = (): Message => {
       this.#kills.sending(counters);
@@ -212,7 +204,7 @@ export class Session {
 
   /** Removes the files that these jobs of the session `number` have left. */
   dropFiles(number: number, counters: readonly number[]): void {
-    if (!this.isOpen || this.number !== number || !this.supports('kept-files')) return;
+    if (!this.isOpen || this.number !== number) return;
     void this.#kills.kill(counters, this.#options.constants.killGrace, false);
   }
 
@@ -297,7 +289,6 @@ export class Session {
       },
     });
     this.#state = { is: 'opening', channel };
-    this.#isOlder = !ownBuild.capabilities.every((name) => channel.peer.supports(name as Capability));
     return channel;
   }
 

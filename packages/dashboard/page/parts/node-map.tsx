@@ -113,9 +113,7 @@ function Card(node: NodeLook): JSX.Element {
             <span>
               {count(running)} running{waiting > 0 && `, ${count(waiting)} waiting`}
             </span>
-            <span>
-              {state === 'draining' ? 'draining' : most === undefined ? 'older build' : `${busy} of ${most} busy`}
-            </span>
+            <span>{state === 'draining' ? 'draining' : `${busy} of ${most} busy`}</span>
           </span>
           <span class="facts hint">
             <span>{memory === undefined ? ' ' : bytes(memory)}</span>

@@ -63,7 +63,7 @@ function Summary(node: NodeLook): JSX.Element {
     ],
     ['Up for', uptime === 0 ? undefined : time(uptime)],
     ['Release', node.release],
-    ['Version', version ?? (uptime === 0 ? undefined : 'older build')],
+    ['Version', version],
     ['Labels', pairs.join(', ') || undefined],
     ['Address', address],
   ];

@@ -84,9 +84,7 @@ export async function errors(asked: Asked, query: URLSearchParams): Promise<List
   const search = query.get('search') || undefined;
   const none = { answers: [], failures: [] };
   const found = search === undefined ? await source.failures(only(asked, query)) : none;
-  const older = found.failures.filter(isOlder).map(({ address }) => address);
-  const question = search === undefined ? { only: older } : { search, ...only(asked, query) };
-  const latest = search === undefined && older.length === 0 ? none : await source.errors(question);
+  const latest = search === undefined ? none : await source.errors({ search, ...only(asked, query) });
   const all = [
     ...found.answers.flatMap(({ node, value }) => value.failures.map((failure) => ({ node, failure }))),
     ...latest.answers.flatMap(({ node, value }) => value.map((one) => ({ node, failure: groupOf(one) }))),
@@ -100,7 +98,7 @@ export async function errors(asked: Asked, query: URLSearchParams): Promise<List
     groups.set(key, known === undefined ? { ...shown, nodes: [node] } : joined(known, { ...shown, nodes: [node] }));
   }
   const newest = [...groups.values()].sort((a, b) => a.last - b.last);
-  const failures = [...found.failures.filter((failure) => !isOlder(failure)), ...latest.failures];
+  const failures = [...found.failures, ...latest.failures];
   return listed({ ...found, failures }, newest, now(), unasked(found));
 }
 
@@ -144,7 +142,7 @@ function formatted(one: FailureFacts, format: Asked['format']): FailureFacts {
   };
 }
 
-/** For a search, and for nodes of older builds, which only know their last failures, each by itself. */
+/** A search finds each failure by itself. */
 function groupOf({ ref, job, code, message, age }: FailureFacts): FailureGroup {
   const text = message.replaceAll(/\d+/g, '#');
   return { job, code, text, count: 1, first: age, last: age, example: { ref, message } };
@@ -207,18 +205,8 @@ function unasked({ answers }: Answers<{ readonly more: number }>): number {
 }
 
 function missingOf(failures: readonly NodeFailure[]): Missing[] {
-  return failures.map((failure) => {
-    const { node, address, error } = failure;
-    return {
-      node: node ?? nameOf(address),
-      why: isOlder(failure)
-        ? 'It is of an older build, which does not tell that.'
-        : error.text.replace(`${address} cannot be reached: `, ''),
-    };
-  });
-}
-
-/** The node does not know the question. */
-function isOlder({ error }: NodeFailure): boolean {
-  return error.code === 'bad_options';
+  return failures.map(({ node, address, error }) => ({
+    node: node ?? nameOf(address),
+    why: error.text.replace(`${address} cannot be reached: `, ''),
+  }));
 }

@@ -40,7 +40,6 @@ describe('The verdict on a cluster', () => {
       { nodes: [node('a', { release: 'v1', reloadFailure: 'no' }), node('b')] },
     ],
     ['note: b drains', { nodes: [node('a'), node('b', { state: 'draining' })] }],
-    ['note: b is of an older build', { nodes: [node('a'), node('b', { most: undefined })] }],
   ])('says "%s"', (sentence, facts) => {
     expect(inWords(facts)).toEqual([sentence]);
   });

@@ -31,7 +31,7 @@ const levels: readonly Level[] = ['good', 'note', 'warn', 'bad'];
 /** The problems of a cluster, the worst first. */
 export function problemsOf(signs: Signs): Problem[] {
   const checks = [unlisted, lost, troubled, queues, late, failing, reloads, mixed, waiting, avoided, full];
-  const found = [...checks, draining, older].flatMap((check) => check(signs));
+  const found = [...checks, draining].flatMap((check) => check(signs));
   return found.sort((a, b) => levels.indexOf(b.level) - levels.indexOf(a.level));
 }
 
@@ -129,14 +129,6 @@ function draining({ nodes }: Signs): Problem[] {
   if (found.length === 0) return [];
   const text = `${namesOf(found)} ${does(found, 'drains', 'drain')}`;
   return [{ level: 'note', text, hint: 'Running jobs may finish; new ones go elsewhere.', ...aboutOf(found) }];
-}
-
-function older({ nodes }: Signs): Problem[] {
-  const found = nodes.filter(({ state, most }) => state === 'up' && most === undefined);
-  if (found.length === 0) return [];
-  const text = `${namesOf(found)} ${does(found, 'is', 'are')} of an older build`;
-  const hint = `${does(found, 'It tells', 'They tell')} less: no task stream, no executors.`;
-  return [{ level: 'note', text, hint, ...aboutOf(found) }];
 }
 
 /** One node has a view of its own; several are on the map. */

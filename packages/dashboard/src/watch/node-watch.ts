@@ -48,8 +48,6 @@ export class NodeWatch {
   readonly address: string;
   facts: NodeFacts | undefined;
   silence: Silence | undefined;
-  /** The node is of an older build and tells no events. */
-  isOlder = false;
   memory: number | undefined;
   /** Processors in use. */
   cpu: number | undefined;
@@ -91,7 +89,7 @@ export class NodeWatch {
       const began = clock.now();
       await this.#askFacts();
       if (isSeen()) this.#listen();
-      if (isSeen() && this.silence === undefined && !this.isOlder && began - measured >= usageMs) {
+      if (isSeen() && this.silence === undefined && began - measured >= usageMs) {
         measured = began;
         await this.#askUsage();
       }
@@ -132,19 +130,18 @@ export class NodeWatch {
     this.#offset = Infinity;
     this.#next = undefined;
     this.#usedBefore = undefined;
-    this.isOlder = false;
   }
 
   /** Asks for events as long as somebody looks. */
   #listen(): void {
-    if (this.#isListening || this.isOlder || this.facts === undefined) return;
+    if (this.#isListening || this.facts === undefined) return;
     this.#isListening = true;
     void this.#hear().finally(() => (this.#isListening = false));
   }
 
   async #hear(): Promise<void> {
     const { clock, isSeen } = this.#options;
-    while (!this.#over && isSeen() && this.silence === undefined && !this.isOlder) {
+    while (!this.#over && isSeen() && this.silence === undefined) {
       const began = clock.now();
       if (!(await this.#askEvents())) return;
       await this.#pause(began + eventsMs - clock.now());
@@ -157,12 +154,9 @@ export class NodeWatch {
     const { incarnation } = this.facts ?? {};
     const after = this.#next;
     const question = { only: [this.address], after, wait: holdMs, rate: rate() };
-    const { answers, failures } = await source.events(question).catch(() => ({ answers: [], failures: [] }));
+    const { answers } = await source.events(question).catch(() => ({ answers: [] }));
     const answer = answers[0]?.value;
-    if (answer === undefined) {
-      this.isOlder = failures[0]?.error.code === 'bad_options';
-      return false;
-    }
+    if (answer === undefined) return false;
     if (this.facts?.incarnation !== incarnation) return true;
     this.#offset = Math.min(this.#offset, clock.now() - answer.now);
     this.#next = answer.next;

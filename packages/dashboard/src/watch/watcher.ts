@@ -248,10 +248,9 @@ export class Watcher {
   }
 }
 
-/** A node of an older build may have any feature. */
 function unusedAt(nodes: readonly NodeFacts[]): View[] {
   const features = ['streams', 'actors', 'pipelines', 'runs', 'queues', 'objects'] as const;
-  const used = nodes.flatMap(({ uses = features, queues, formerQueues, objects }) => [
+  const used = nodes.flatMap(({ uses = [], queues, formerQueues, objects }) => [
     ...uses,
     (queues ?? formerQueues) && 'queues',
     objects['objects'] && 'objects',

@@ -53,7 +53,7 @@ export interface NodeLook {
   /** Jobs that run, and that wait for a slot. */
   readonly running: number;
   readonly waiting: number;
-  /** Executors with jobs, and how many there may be. Undefined: the node is of an older build. */
+  /** Executors with jobs, and how many there may be. Undefined: the node has not answered. */
   readonly busy?: number | undefined;
   readonly most?: number | undefined;
   /** Jobs of the last minute, with a value and without. */

@@ -49,9 +49,9 @@ export type Question =
       readonly is: 'children' | 'descendants';
       readonly id: string;
       readonly filter: Filter;
-      /** No `count` means all. Earlier builds answer with one `page`. */
+      /** No `count` means all. */
       readonly isWhole?: true;
-      /** Leave out the fields, and in the place of an empty list, answer with the id for a new child of that name. Earlier builds do not. */
+      /** Leave out the fields, and in the place of an empty list, answer with the id for a new child of that name. */
       readonly orId?: true;
     }
   | { readonly is: 'find'; readonly path: string }

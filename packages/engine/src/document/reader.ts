@@ -3,7 +3,6 @@ import { EngineError } from '../errors.ts';
 import { wrongValue } from './new-node.ts';
 import { parsePath, strictPath, withPaths } from './paths.ts';
 import type { DocumentNode, Filter, Question, TextOptions } from './queries.ts';
-import { page } from './queries.ts';
 import { rootId, volatileId } from './tree.ts';
 
 /** A node, or its id. An id is a short string that you can send anywhere, also to other nodes. */
@@ -59,14 +58,7 @@ export abstract class Reader {
       ...(given.depth === Infinity && { depth: Number.MAX_SAFE_INTEGER }),
       ...(typeof given.name === 'number' && { name: String(given.name) }),
     };
-    const earlier: DocumentNode[] = [];
-    for (let { after } = filter; ;) {
-      const nodes = (await this.ask({ is, id, filter: { ...filter, after }, isWhole: true })) as DocumentNode[];
-      // Only an owner of an earlier build has more.
-      if (filter.count !== undefined || nodes.length !== page) return earlier.concat(nodes);
-      earlier.push(...nodes);
-      after = nodes.at(-1)?.id;
-    }
+    return (await this.ask({ is, id, filter, isWhole: true })) as DocumentNode[];
   }
 
   /**

@@ -69,7 +69,7 @@ const sizes = {
 export class Transaction extends Reader {
   readonly id: string;
   readonly #seams: TransactionSeams;
-  readonly #operations: Operation[];
+  readonly #operations: Operation[] = [];
   /** Number of operations that the owner has received. */
   #told: number = 0;
   readonly #turns: Turns = new Turns();
@@ -93,9 +93,8 @@ export class Transaction extends Reader {
   #state: 'open' | 'committed' | 'aborted' = 'open';
 
   /** `before`: changes that it sees as its own. */
-  constructor(seams: TransactionSeams, before: readonly Operation[] = []) {
+  constructor(seams: TransactionSeams) {
     super();
-    this.#operations = [...before];
     this.#seams = seams;
     this.#readings = seams.readings ?? new Readings();
     this.id = seams.newId();

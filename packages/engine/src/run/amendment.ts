@@ -1,5 +1,4 @@
 /** Decides what to record when somebody accepts a change, or marks a checkpoint as done. */
-import { EngineError } from '../errors.ts';
 import type { Completed, Known } from '../plan/changes.ts';
 import { fingerprintOf } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
@@ -14,11 +13,9 @@ export interface Amendment {
   readonly status: RunStatus;
 }
 
-/** `completes`: the checkpoint need not be completed yet. @throws EngineError `bad_options`, `unavailable` */
+/** `completes`: the checkpoint need not be completed yet. @throws EngineError `bad_options` */
 export function amendment({ checkpoints, codeOf }: Known, taken: Taken, name: string, completes: boolean): Amendment {
   const { completed, leftovers, tokens } = taken;
-  if (taken.status === undefined)
-    throw new EngineError('unavailable', { detail: 'its node has an earlier version of Muster, which cannot do this' });
   const status = taken.status === 'unknown' ? 'paused' : taken.status;
   const checkpoint = checkpoints.find((each) => each.name === name);
   const fingerprint = checkpoint && fingerprintOf(checkpoint, codeOf(checkpoint.job));

@@ -3,7 +3,6 @@ import { shortened } from '@muster/base/text';
 import { systemClock, systemEntropy, type Entropy, type Timer } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { types } from 'node:util';
-import type { Operation } from '../document/operations.ts';
 import type { Draft } from '../document/owner.ts';
 import { Readings, type PackedReadings } from '../document/readings.ts';
 import type { Scope } from '../document/scope.ts';
@@ -20,7 +19,7 @@ import { OwnerClient } from './owner-client.ts';
 import type { Reporting } from './reports.ts';
 import { reportedLines, reportFailure, reportLines } from './reports.ts';
 import type { Attempt, Cursor, SpooledLine } from './spool.ts';
-import { readRestAtOnce, readSpool, Spool } from './spool.ts';
+import { readSpool, Spool } from './spool.ts';
 
 export { textOf };
 
@@ -50,8 +49,8 @@ export interface RunOrder {
   readonly args: unknown;
   readonly scope: Scope;
   readonly isDryRun: boolean;
-  /** The changes that earlier checkpoints of the same dry run have made. */
-  readonly before: readonly Operation[];
+  /** A node of 0.6 needs this list. */
+  readonly before: readonly [];
   /** Nobody needs what the function returns. */
   readonly dropsValue?: boolean;
   readonly secrets?: Readonly<Record<string, string>>;
@@ -110,7 +109,6 @@ const mostText = 1_000;
 const mostRead = 32_768;
 
 export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<readonly SpooledLine[]> {
-  if (order.isLast && order.asksAgain !== true) return await readRestAtOnce(ctx.dataDir, order.attempt, order.after);
   return await readSpool(ctx.dataDir, order.attempt, order, order.isLast);
 }
 
@@ -128,7 +126,7 @@ export async function perform(
   ctx: Asking,
   runsScripts: boolean,
 ): Promise<Outcome> {
-  const { attempt, args, scope, isDryRun, before, dropsValue = false, secrets = {}, takesLeft = false } = order;
+  const { attempt, args, scope, isDryRun, dropsValue = false, secrets = {}, takesLeft = false } = order;
   const spool = new Spool(ctx.dataDir, { ...attempt, isDryRun }, formsOf(secrets));
   ctx.report?.({ is: 'began', number: attempt.attempt, series: `${attempt.run}/${attempt.checkpoint}` });
   if (takesLeft) await spool.takeLeft();
@@ -166,7 +164,7 @@ export async function perform(
   const [lateWork, anyWork] = [watch(!runsScripts), watch(false)];
   const readings = new Readings();
   const seams = { readings, port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse, onAsk };
-  const document = new Transaction(seams, before);
+  const document = new Transaction(seams);
   const { signal, ref, trace, node, shard, deadline, dataDir, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {

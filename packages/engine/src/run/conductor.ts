@@ -2,7 +2,6 @@
 import { shared } from '@muster/metrics';
 import { ClusterError, messageOf, onAbort, pause, wallClock, warn, type Clock, type Timer } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
-import type { Operation } from '../document/operations.ts';
 import { EngineError } from '../errors.ts';
 import type { CodePrint, Completed } from '../plan/changes.ts';
 import { fingerprintOf, followersOf, outdatedBy } from '../plan/changes.ts';
@@ -82,10 +81,6 @@ export class Conductor {
   /** Orders that wait until the run has gone back. `undefined`: it has. */
   #early: ExecutionEvent[] | undefined = [];
   readonly #outcomes: Map<string, Outcome> = new Map();
-  /** The changes of a dry run, for owners of earlier releases, which keep no copy of the document for it. */
-  #dry: readonly Operation[] = [];
-  /** Number of those changes that each checkpoint has seen. */
-  readonly #seen: Map<string, number> = new Map();
   /** Until when a job may still run on a node that does not answer. */
   #mayRunUntil: number;
   #timer: Timer | undefined;
@@ -134,7 +129,7 @@ export class Conductor {
     const mayRun = this.#mayRun;
     if (!isDryRun)
       await owner.note([{ is: 'status', status: 'running', mayRun, renewed, resources: [...resources], listed }]);
-    else if (this.#hasCopy) await owner.rehearse(plan.kept);
+    else if (this.#options.isDryRun) await owner.rehearse(plan.kept);
   }
 
   /**
@@ -191,10 +186,6 @@ export class Conductor {
     return this.#mayRunUntil > this.#options.clock.now();
   }
 
-  get #hasCopy(): boolean {
-    return this.#options.isDryRun && this.#options.taken.node !== undefined;
-  }
-
   /** Runs a job without which the run cannot go on. @throws EngineError `failed`, `cancelled` */
   async #must(job: string, checkpoint: string, args: unknown, needsValue: boolean = false): Promise<unknown> {
     const { clock, owner } = this.#options;
@@ -227,10 +218,9 @@ export class Conductor {
     const { args, attempt, signal, dropsValue } = call;
     const { reads, writes, timeout = Infinity } = checkpoints.get(checkpoint) ?? {};
     const isUndoing = !checkpoints.has(checkpoint) && checkpoint.endsWith(':undo');
-    const copy = { ...(this.#hasCopy && { isDryRun }), ...(isUndoing && { isUndoing }) };
+    const copy = { ...(isDryRun && { isDryRun }), ...(isUndoing && { isUndoing }) };
     const scope = { ...(reads && { reads }), ...(writes && { writes }), ...copy };
     const where = { run, id: taken.id, checkpoint, fence: owner.fence, attempt };
-    this.#seen.set(checkpoint, this.#dry.length);
     const isOutside = !checkpoints.has(checkpoint) || this.#wayBack.begunOf(checkpoint) !== undefined;
     const jobCall: JobCall = {
       job,
@@ -240,7 +230,7 @@ export class Conductor {
         args,
         scope,
         isDryRun,
-        before: this.#dry,
+        before: [],
         dropsValue,
         awaitsKill: isOutside,
         ...(timeout < Infinity && { timeout }),
@@ -350,8 +340,7 @@ export class Conductor {
     this.#outcomes.delete(name);
     const { owner, codeOf, isDryRun } = this.#options;
     if (draft === undefined) throw new Error(`The checkpoint ${name} has no result.`);
-    if (this.#hasCopy) await owner.commit(draft);
-    else if (isDryRun) this.#dry = [...this.#dry, ...draft.operations.slice(this.#seen.get(name))];
+    if (isDryRun) await owner.commit(draft);
     else {
       const checkpoint = this.#checkpoint(name);
       const code = { ...codeOf(checkpoint.job), ...(ran?.parsed !== undefined && ran) };

@@ -140,24 +140,18 @@ async function descriptionOf(
   job: string,
   args: readonly unknown[],
 ): Promise<Description | undefined> {
-  const {
-    cluster,
-    signal,
-    facts: { node },
-  } = options;
-  const ask = (name: string, where: { readonly node?: string } = {}): Promise<Description | undefined> =>
+  const { cluster, signal } = options;
+  const ask = (name: string): Promise<Description | undefined> =>
     (
       cluster.call(name, { do: 'describe', args } satisfies DescribeOrder, {
         timeout: Infinity,
         ...(signal && { signal }),
-        ...where,
       }) as Promise<Description>
     ).catch((error: unknown) =>
       error instanceof ClusterError && error.code === 'unknown_job' ? undefined : Promise.reject(error),
     );
   try {
-    // Nodes of earlier releases have no describers. The node of the owner has if it tells its name.
-    return (await ask(describerOf(job))) ?? (await (node === undefined ? ask(job) : ask(describerOf(job), { node })));
+    return await ask(describerOf(job));
   } catch (error) {
     if (args.length < 2 || !(error instanceof ClusterError && error.code === 'not_serializable')) throw error;
     const half = args.length >> 1;

@@ -40,12 +40,12 @@ export interface Overview {
   readonly listed?: ListedRun | undefined;
 }
 
-/** What a plan is made from. Owners of earlier releases tell none of the optional properties. */
+/** What a plan is made from. */
 export interface Facts {
   readonly completed: readonly CompletedStep[];
   readonly leftovers?: Leftovers;
   /** The node of the owner. */
-  readonly node?: string;
+  readonly node: string;
   readonly status?: Overview['status'];
   /** An attempt may have outlived its execution. */
   readonly mayRun?: boolean;
@@ -58,6 +58,7 @@ export interface Facts {
 
 /** The first message to the process that has taken a run. */
 export interface Taken extends Facts {
+  readonly status: Overview['status'];
   readonly fence: number;
   readonly id?: string | undefined;
   readonly leftovers: Leftovers;

@@ -132,7 +132,7 @@ class Pipe {
   constructor(spool: Spool) {
     const data = { file: spool.open(), forms: spool.forms, shared: this.#shared };
     if (os.files.pipes === 'served') {
-      const [pipe] = os.sockets.pathsOf(Buffer.from(systemEntropy.bytes(16)).toString('hex'));
+      const pipe = os.sockets.pathOf(Buffer.from(systemEntropy.bytes(16)).toString('hex'));
       Atomics.store(this.#shared, 0, 1);
       this.#thread = this.#start({ ...data, pipe }, servePipe, "require('node:net'), threads.parentPort");
       try {

@@ -31,10 +31,6 @@ it('A large list is read from its start again if its owner is lost halfway', asy
   expect(await ownerWith([1, 'a', lost], [2, 'a', 'b']).ask(question)).toEqual({ revision: 2, value: ['a', 'b'] });
 });
 
-it('A large list fails for its size if an earlier build owns the document', async () => {
-  await expect(ownerWith([new base.ClusterError('unknown_job', 'No such job.')]).ask(question)).rejects.toBe(tooLarge);
-});
-
 it('No node is blamed if the question is what is too large', async () => {
   await expect(ownerWith([tooLarge]).ask(question)).rejects.toBe(tooLarge);
 });

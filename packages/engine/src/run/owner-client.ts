@@ -92,9 +92,6 @@ export class OwnerClient implements DocumentPort {
       return this.#repeated(async () => {
         for await (const value of valuesIn(this.#actor.stream('inRows', handler, { timeout: Infinity }))) return value;
         throw error;
-      }).catch((second: unknown) => {
-        // An owner of an earlier build has no such handler.
-        throw codeOf(second) === 'unknown_job' ? error : second;
       });
     }
   }
@@ -132,8 +129,7 @@ export class OwnerClient implements DocumentPort {
     } catch (error) {
       if (codeOf(error) !== 'not_serializable' || !lists.has(question.is)) throw error;
       return this.#repeated(() => this.#askInRows(question, draft)).catch((second: unknown) => {
-        // An owner of an earlier build has no such handler.
-        throw codeOf(second) === 'unknown_job' ? error : ofOneNode(second);
+        throw ofOneNode(second);
       });
     }
   }
@@ -206,7 +202,7 @@ function whenDialled(cluster: WithActors): Promise<void> | undefined {
 
 /** Explains why a row did not fit into a message: several transactions can fill a node with more than one of them could. */
 function ofOneNode(error: unknown): unknown {
-  // The question may be too large as well, and so may a whole step of an earlier build.
+  // The question may be too large as well.
   const isOfFields = error instanceof ClusterError && /^row\.value\.(?:node\.)?fields\b/.test(error.text);
   if (!isOfFields || error.code !== 'not_serializable') return error;
   return new EngineError('bad_options', {

@@ -35,10 +35,6 @@ export async function remove(removal: Removal): Promise<void> {
   });
   const forget = removal.signal && onAbort(removal.signal, stop);
   try {
-    if (taken.node === undefined)
-      throw new EngineError('unavailable', {
-        detail: 'its node has an earlier version of Muster, which cannot remove runs',
-      });
     const kept = (await client.records('snapshots')) as {
       readonly snapshots: readonly Snapshot[];
       readonly resources: Resources;

@@ -112,13 +112,7 @@ export class Run {
   }
 
   protected async facts(): Promise<Facts & { readonly fence?: number }> {
-    try {
-      return (await this.client.records('facts')) as Facts;
-    } catch (error) {
-      // An owner of an earlier release has no such handler.
-      if (!(error instanceof EngineError && error.cause instanceof ClusterError)) throw error;
-      return { completed: (await this.overview()).completed };
-    }
+    return (await this.client.records('facts')) as Facts;
   }
 
   /** The state of the run now. Its status is `unknown` if nobody has executed it. */
@@ -187,13 +181,7 @@ export class Run {
     const isStored = (await this.facts()).fence !== 0 || (await this.document.children()).length > 1;
     const { run, clock, secrets, registered } = this;
     if (isStored) await remove({ cluster, run, clock, secrets, registered, signal, onWait });
-    const wasListed = await new OwnerClient(cluster, listKey, clock).value('unlist', run).catch((error: unknown) => {
-      if (!(error instanceof EngineError && error.cause instanceof ClusterError)) throw error;
-      throw new EngineError('unavailable', {
-        detail: `"${run}" is gone, but the list of runs is on a node with an earlier version of Muster, and may still show it`,
-        todo: 'Upgrade that node, and remove the run again.',
-      });
-    });
+    const wasListed = await new OwnerClient(cluster, listKey, clock).value('unlist', run);
     if (!isStored && wasListed !== true) throw new EngineError('unknown_run', { detail: this.run });
   }
 

@@ -9,7 +9,7 @@ import { Engine } from './engine.ts';
 import { textOf } from './failure.ts';
 import { formsOf } from './mask.ts';
 import type { Cursor, SpooledLine } from './spool.ts';
-import { readRestAtOnce, readSpool, Spool } from './spool.ts';
+import { readSpool, Spool } from './spool.ts';
 
 const attempt = { run: 'r'.repeat(300), checkpoint: 'a', fence: 1, attempt: 1 };
 
@@ -40,16 +40,6 @@ describe('A spool', () => {
       expect(readdirSync(join(dir, 'runs'))).toEqual([]);
     },
   );
-
-  it('gives an engine of an earlier release 5,000 lines at a time, whatever their bytes', async () => {
-    const dir = folder();
-    const spool = new Spool(dir, attempt);
-    for (let n = 0; n <= 5_000; n += 1) spool.write('info', 'x'.repeat(200));
-    spool.end();
-    expect((await readRestAtOnce(dir, attempt, 0)).length).toBe(5_000);
-    expect(await readRestAtOnce(dir, attempt, 5_000)).toMatchObject([{ number: 5_001 }]);
-    expect(readdirSync(join(dir, 'runs'))).toEqual([]);
-  });
 
   it('continues a message that could not travel in further lines', async () => {
     const dir = folder();

@@ -206,24 +206,6 @@ export async function readSpool(
   return isLast ? await readRest(path, cursor) : readPage(path, cursor, pageBytes.asked).lines;
 }
 
-/** The same for an engine of an earlier release, which asks again only after exactly 5,000 lines. */
-export async function readRestAtOnce(
-  dataDir: string,
-  attempt: Attempt,
-  after: number,
-): Promise<readonly SpooledLine[]> {
-  const path = pathOf(dataDir, attempt);
-  const lines: SpooledLine[] = [];
-  for (
-    let cursor: Cursor = { after }, page;
-    lines.length < 5_000 && (page = await readRest(path, cursor)).length > 0;
-  ) {
-    for (const line of page) lines.push(line);
-    cursor = behind(page);
-  }
-  return lines.slice(0, 5_000);
-}
-
 async function readRest(path: string, cursor: Cursor): Promise<readonly SpooledLine[]> {
   for (let waited = 0; ; waited += 50) {
     // A killed process lives for a moment.

@@ -305,14 +305,6 @@ describe('A compensation', () => {
   });
 });
 
-it('A removal says that the run is gone if the list is on a node of an earlier release', async () => {
-  const { cluster, open } = world();
-  await open().register('say').execute().done;
-  const old = { ...cluster.actor('runs', '*'), call: () => Promise.reject(new ClusterError('unknown_job', 'No.')) };
-  const actor = (kind: string, key: string) => (key === '*' ? old : cluster.actor(kind, key));
-  await expect(new Run({ ...cluster, actor }, { run: 'test' }).remove()).rejects.toThrow('"test" is gone');
-});
-
 describe('A run that was executed while the list of runs was away', () => {
   async function missed() {
     const { cluster } = world();

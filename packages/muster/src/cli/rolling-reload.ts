@@ -15,8 +15,7 @@ const clearFailures = 5;
 /** Reloads one node after the other, until one fails. It reloads none unless all can be watched. */
 export async function reloadInTurn(operator: Operator, chosen: object, watch: Watch): ReturnType<Operator['reload']> {
   const { answers: nodes, failures: silent } = await operator.nodes(chosen);
-  const tooOld = new ClusterError('version_mismatch', 'Its Muster is too old for --rolling; upgrade it.');
-  const failures = [...silent, ...nodes.flatMap((one) => (one.value.regressions ? [] : { ...one, error: tooOld }))];
+  const failures = [...silent];
   const answers = [];
   for (const { node, address, value: before } of nodes) {
     if (failures.length > 0) break;

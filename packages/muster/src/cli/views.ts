@@ -3,7 +3,6 @@ import { duration, many, printable, shortened, table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { FailureFacts, JobFacts, NodeFacts, OperationAnswers, SessionFacts } from '@muster/rexi';
-import { firstVersion } from '@muster/rexi';
 
 /** Something at a node. */
 type At<T> = T & { readonly node: string };
@@ -57,7 +56,7 @@ const nodeColumns: readonly Column<NodeRow>[] = [
   { head: 'ROWS', of: fact(({ rows }) => rows), right: true },
   { head: 'OBJECTS', of: fact(({ objects }) => objects['objects'] ?? 0), right: true },
   { head: 'LOG', of: (row) => ('error' in row ? '' : row.value.logLevel) },
-  { head: 'VERSION', of: (row) => ('error' in row ? '' : (row.value.version ?? firstVersion)) },
+  { head: 'VERSION', of: (row) => ('error' in row ? '' : row.value.version) },
   { head: 'COORDINATORS', of: (row) => ('error' in row ? '' : coordinatorsOf(row.value)) },
   { head: 'UP', of: (row) => ('error' in row ? '' : duration(row.value.uptime)), right: true },
   { head: 'RELEASE', of: (row) => ('error' in row ? '' : (row.value.release ?? 'unknown')) },

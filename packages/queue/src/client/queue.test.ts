@@ -1,5 +1,5 @@
 import { ObjectRef } from '@muster/store';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { Bench, done, sources, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 
@@ -228,14 +228,6 @@ describe('Many waits for results', () => {
     await bench.clock.pass(2_000);
     expect(await others).toMatchObject([{ reason: { code: 'not_found' } }, { reason: { code: 'timeout' } }]);
     expect(bench.sent.length).toBeLessThan(100);
-    await bench.runner().workOff();
-    expect(await results).toHaveLength(400);
-  });
-
-  it('ask one by one if the queue is of an earlier build', async () => {
-    const { bench, added } = await crowded();
-    vi.spyOn(bench.owner, 'ask').mockReturnValue({ refused: 'unsupported', detail: 'events' });
-    const results = Promise.all(added.map((job) => job.result()));
     await bench.runner().workOff();
     expect(await results).toHaveLength(400);
   });

@@ -30,7 +30,7 @@ export class Waits {
     this.#link = link;
   }
 
-  /** Undefined: the signal was aborted, or the queue is of an earlier build. */
+  /** Undefined: the signal was aborted. */
   async finished(id: string, timeout: number, signal: AbortSignal | undefined): Promise<PackedInfo | undefined> {
     let wait!: Wait;
     const answer = new Promise<PackedInfo | undefined>((resolve, reject) => (wait = { resolve, reject }));
@@ -95,10 +95,7 @@ export class Waits {
   }
 
   #fail(id: string, error: unknown): void {
-    const isOld = error instanceof QueueError && error.code === 'unsupported';
-    for (const wait of this.#waits.get(id) ?? [])
-      if (isOld) wait.resolve(undefined);
-      else wait.reject(error);
+    for (const wait of this.#waits.get(id) ?? []) wait.reject(error);
   }
 }
 

@@ -1,12 +1,13 @@
 import { ProtocolError } from '@muster/base';
 import { describe, expect, it } from 'vitest';
-import { firstBuild, ownBuild } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Message } from '../message/message.ts';
 import { readFrame } from './frame.ts';
 import { alive, frameOf, rows, talk, type Talk, type TalkOptions } from '../../test/scripted-link.ts';
 
 const KiB = 1024;
+/** A link begins with an eighth of `inFlight`, here 256 KiB, in frames of an eighth of that. */
+const wide = { inFlight: 2_048 * KiB };
 const ack = (frame: number): Message => ({ type: 'session-ack', frame });
 const hex = (bytes: Uint8Array = Buffer.of()): string => Buffer.from(bytes).toString('hex');
 const kill = (...counters: number[]): Message => ({ type: 'kill', confirm: 0, grace: 0, counters });
@@ -65,44 +66,27 @@ describe('A channel', () => {
     expect(heard.messages.map(({ type }) => type)).toEqual(['stream-init', 'killed']);
   });
 
-  it('acks body frames of a peer that cannot ask for that as they are read, and everything else with the next heartbeat', () => {
-    const { clock, link } = talk({ build: firstBuild });
-    const { length } = link.messages;
-    link.says(rows(30 * KiB));
-    clock.runSoon();
-    expect(link.messages.slice(length)).toEqual([]);
-    link.says(rows(30 * KiB, 1));
-    clock.runSoon();
-    expect(link.messages.slice(length)).toMatchObject([ack(2)]);
-    link.says({ type: 'stream-init', counter: 1 });
-    clock.advance(1_000);
-    expect(link.messages.slice(length)).toMatchObject([ack(2), ack(3)]);
-    clock.advance(5_000);
-    expect(link.messages.slice(length)).toMatchObject([ack(2), ack(3)]);
-  });
-
   it('holds body traffic back until an ack, and reports when there is room again', () => {
-    const { clock, link, channel, heard } = talk({ build: firstBuild });
+    const { clock, link, channel, heard } = talk();
     for (let first = 0; first < 20; first++) channel.send(rows(60 * KiB, first));
     clock.runSoon();
     const held = channel.bodyWaiting;
     expect(held).toBeGreaterThan(900 * KiB);
-    expect(heard.drained).toBe(0);
-    for (const frame of [5, 9, 13]) {
-      link.says(ack(frame));
+    while (channel.bodyWaiting >= 256 * KiB) {
+      expect(heard.drained).toBe(0);
+      link.says(ack(link.sent.length));
       clock.runSoon();
     }
-    expect(channel.bodyWaiting).toBeLessThan(256 * KiB);
     expect(heard.drained).toBe(1);
   });
 
   it('also reports room if little was left when the producer stopped', () => {
-    const { clock, link, channel, heard } = talk({ build: firstBuild });
-    for (let first = 0; first < 5; first++) channel.send(rows(60 * KiB, first));
+    const { clock, link, channel, heard } = talk();
+    for (let first = 0; first < 5; first++) channel.send(rows(56 * KiB, first));
     expect(channel.bodyWaiting).toBeGreaterThan(256 * KiB);
     clock.runSoon();
     expect([channel.bodyWaiting > 0, heard.drained]).toEqual([true, 1]);
-    link.says(ack(5));
+    link.says(ack(link.sent.length));
     clock.runSoon();
     expect(heard.drained).toBe(1);
   });
@@ -375,7 +359,7 @@ describe('rule 14: the queues for a peer that does not read are limited', () => 
   });
 
   it('without counting unacked body frames as control', () => {
-    const { clock, link, channel } = talk({ build: firstBuild, table: { controlQueue: 10_000 } });
+    const { clock, link, channel } = talk({ table: { ...wide, controlQueue: 10_000 } });
     for (let first = 0; first < 4; first++) channel.send(rows(60 * KiB, first));
     clock.runSoon();
     link.queued = 240 * KiB;
@@ -387,7 +371,7 @@ describe('rule 14: the queues for a peer that does not read are limited', () => 
     /** Sends 60 KiB at a time, which the peer acks while the link counts all of them. Returns how the link was ended. */
     function afterAcks(frames: number) {
       const table = { controlQueue: 10_000, inFlightMax: 256 * KiB };
-      const { clock, link, channel } = talk({ build: firstBuild, table });
+      const { clock, link, channel } = talk({ table: { ...wide, ...table } });
       clock.runSoon();
       for (let first = 0; first < frames; first++) {
         channel.send(rows(60 * KiB, first));
@@ -422,28 +406,22 @@ describe('A cast of more than 16 MiB with added fields', () => {
   it('is sent to a worker that reads it', () => {
     expect(() => talk().channel.send(cast)).not.toThrow();
   });
-
-  it('is rejected if the worker would close the link for it', () => {
-    const capabilities = ownBuild.capabilities.filter((name) => name !== 'large-casts');
-    const { link, channel } = talk({ build: { ...ownBuild, capabilities } });
-    expect(() => channel.send(cast)).toThrow(expect.objectContaining({ code: 'not_serializable' }));
-    expect(link.said).toEqual([]);
-  });
 });
 
 describe('rule 15: a timeout is sent as the remaining time when the message is handed to the socket', () => {
   it('not when it was queued', () => {
-    const { clock, link, channel } = talk({ build: firstBuild });
+    const { clock, link, channel } = talk({ table: wide });
     const deadline = clock.now() + 30_000;
     const cast = (): Message => {
       const args = Buffer.alloc(10);
       return { type: 'cast', job: 'j', timeLeft: deadline - clock.now(), priority: 1, args, parts: [] };
     };
     channel.send(rows(320 * KiB));
+    clock.runSoon();
     channel.send(cast(), cast);
     clock.advance(2_000);
     expect(link.messages.filter(({ type }) => type === 'cast')).toEqual([]);
-    link.says(ack(3));
+    link.says(ack(link.sent.length));
     clock.runSoon();
     expect(link.messages.filter(({ type }) => type === 'cast')).toMatchObject([{ timeLeft: 28_000 }]);
   });

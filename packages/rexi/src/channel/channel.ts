@@ -3,14 +3,14 @@ import { chance } from '#chance';
 import { tooOld } from '../peer.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Constants } from '../constants.ts';
-import { checkRole, encodeMessage, maySkip, readMessage, startsWithAdded } from '../message/codec.ts';
+import { checkRole, encodeMessage, maySkip, readMessage } from '../message/codec.ts';
 import type { Layout } from '../message/layouts.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import type { Clock, Link, LinkEnd, Peer } from '../seams.ts';
 import { largeMemory } from '../large-memory.ts';
 import { Inbox } from './inbox.ts';
-import { expectFits, largestWith } from './large-messages.ts';
+import { largestWith } from './large-messages.ts';
 import { Liveness, Pulse } from './liveness.ts';
 import { parcelOf } from './parcel.ts';
 import { Sender } from './sender.ts';
@@ -81,7 +81,6 @@ export class Channel {
   constructor(link: Link, options: ChannelOptions) {
     const { clock, constants, handler } = options;
     const keep = handler.broken !== undefined;
-    const interleaves = link.peer.supports('interleaving');
     this.peer = link.peer;
     this.largest = largestWith(link.peer, constants);
     this.isDirect = link.pass !== undefined;
@@ -90,12 +89,11 @@ export class Channel {
       clock,
       constants,
       keep,
-      interleaves,
       largest: this.largest,
       drained: () => handler.drained?.(),
       overflowed: (reason) => this.#cut(CloseCode.overflow, reason),
     });
-    this.#inbox = new Inbox(constants, interleaves, this.largest);
+    this.#inbox = new Inbox(constants, this.largest);
     this.#liveness = new Liveness(constants, clock.now(), keep);
     this.#pulse = new Pulse(clock, constants.heartbeat, (now, isLate) => this.#beat(now, isLate));
     this.#attach(link);
@@ -170,11 +168,6 @@ export class Channel {
     }
     if (this.isDirect) return this.#pass(message, atHandOver, sent);
     const parts = encodeMessage(message, supports);
-    // An earlier build would close the link.
-    if (startsWithAdded(parts[0]) && !supports('large-casts')) {
-      const limit = this.#options.constants.message;
-      expectFits(parts, limit, limit);
-    }
     const again =
       atHandOver &&
       ((): readonly Uint8Array[] => {

@@ -16,7 +16,7 @@ function contents(outbox: Outbox): Buffer[] {
 
 describe('Borrowed messages', () => {
   it('arrive as they were when they were sent, whatever happens to their memory and in which sizes they come', () => {
-    const outbox = new Outbox(constants(), { keep: true });
+    const outbox = new Outbox(constants({ inFlight: 4_096 * KiB }), { keep: true });
     const memory = Buffer.alloc(200 * KiB);
     const sizes = [1, 100, 33 * KiB, 60 * KiB, 64 * KiB, 7, 200 * KiB, 50 * KiB];
     let acked = 0;
@@ -28,12 +28,12 @@ describe('Borrowed messages', () => {
       const sent = contents(outbox);
       expect(Buffer.concat(sent).equals(Buffer.alloc(size, round))).toBe(true);
       acked += sent.length;
-      outbox.ack(acked, round);
+      outbox.ack(acked, 0);
     }
   });
 
   it('are sent again as they were, also after others were acked and have left their memory', () => {
-    const outbox = new Outbox(constants(), { keep: true });
+    const outbox = new Outbox(constants({ inFlight: 4_096 * KiB }), { keep: true });
     const messages = [1, 2, 3, 4, 5].map((value) => Buffer.alloc(50 * KiB, value));
     const push = (at: number): void => outbox.push('body', [messages[at] ?? Buffer.alloc(0)], { isBorrowed: true });
     for (const at of [0, 1, 2]) push(at);

@@ -18,7 +18,7 @@ interface Link {
 
 /** Fills the limit again and again, and has the last frame of each round acked. */
 class Rounds {
-  readonly limit: InFlightLimit = new InFlightLimit(constants(), true);
+  readonly limit: InFlightLimit = new InFlightLimit(constants());
   #now = 1_000;
   #number = 0;
 
@@ -82,18 +82,5 @@ describe('The in-flight limit', () => {
 
   it('never falls below 4 KiB', () => {
     expect(new Rounds().pass(40, { rate: 1, roundTrip: 20 })).toBe(4 * KiB);
-  });
-});
-
-describe('The in-flight limit for a peer that is not asked for acks', () => {
-  it('stays between 128 KiB, so that acks come, and 4 MiB', () => {
-    const limit = new InFlightLimit(constants());
-    expect(limit.bytes).toBe(256 * KiB);
-    for (let number = 1; number <= 20; number += 1) {
-      limit.sent(number, limit.bytes, number * 1_000);
-      limit.acked(number, number * 1_000 + (number === 1 ? 1 : 900));
-    }
-    expect(limit.bytes).toBeGreaterThanOrEqual(128 * KiB);
-    expect(limit.bytes).toBeLessThanOrEqual(4 * MiB);
   });
 });

@@ -9,7 +9,7 @@ interface Sample {
   readonly at: number;
 }
 
-/** The limit never falls below this for a peer that acks whenever it is asked to. */
+/** The limit never falls below this. */
 const smallest = 4_096;
 
 /** Time between two looks at the way without a queue, in ms. */
@@ -45,11 +45,10 @@ export class InFlightLimit {
   #usual: number | undefined;
   #lookAt: number | undefined;
 
-  /** `asks`: the peer acks a frame at once if asked to. Otherwise it acks after an eighth of `inFlight`. */
-  constructor(constants: Constants, asks = false) {
+  constructor(constants: Constants) {
     this.#constants = constants;
-    this.#bytes = asks ? Math.max(64, Math.floor(constants.inFlight / 8)) : constants.inFlight;
-    this.#least = Math.min(this.#bytes, asks ? smallest : constants.inFlight / 2);
+    this.#bytes = Math.max(64, Math.floor(constants.inFlight / 8));
+    this.#least = Math.min(this.#bytes, smallest);
   }
 
   get bytes(): number {

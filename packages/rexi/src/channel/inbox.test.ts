@@ -102,21 +102,12 @@ describe('messages', () => {
 });
 
 describe('An ack is due', () => {
-  it('only on request, if the peer can ask for one', () => {
-    const inbox = new Inbox(constants({ inFlight: 8_000 }), true);
+  it('on request, not after some bytes', () => {
+    const inbox = new Inbox(constants({ inFlight: 8_000 }));
     inbox.take(frameOf('body', 1, Buffer.alloc(5_000)));
     expect(inbox.due).toBeUndefined();
     inbox.take(rawFrame(129, 2, [whole, bytes('a')]));
     expect(inbox.due).toBe(2);
-  });
-
-  it('when an eighth of the first in-flight limit was read as body', () => {
-    const inbox = new Inbox(constants({ inFlight: 8_000 }));
-    inbox.take(frameOf('control', 1, Buffer.alloc(5_000)));
-    inbox.take(frameOf('body', 2, Buffer.alloc(900)));
-    expect([inbox.due, inbox.unacked]).toEqual([undefined, 2]);
-    inbox.take(frameOf('body', 3, Buffer.alloc(100)));
-    expect(inbox.due).toBe(3);
     inbox.acked();
     expect([inbox.due, inbox.unacked]).toEqual([undefined, undefined]);
   });

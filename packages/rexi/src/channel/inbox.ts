@@ -14,20 +14,16 @@ export class Inbox {
   readonly #unfinished: Record<Traffic, Assembly | undefined>[] = [];
   /** Their bytes. */
   #unfinishedBytes = 0;
-  /** So many body bytes make an ack due without a request. */
-  readonly #maxUnacked: number;
   readonly #largest: number;
   /** The size of the last message that came in pieces. */
   #likely = 0;
   #isAsked = false;
   #number = 0;
   #acked = 0;
-  #unackedBytes = 0;
 
-  /** `asks`: the peer says for which frames it needs an ack. `largest`: see `largestWith`. */
-  constructor(constants: Constants, asks = false, largest: number = constants.message) {
+  /** `largest`: see `largestWith`. */
+  constructor(constants: Constants, largest: number = constants.message) {
     this.#largest = largest;
-    this.#maxUnacked = asks ? Infinity : constants.inFlight / 8;
     this.#constants = constants;
   }
 
@@ -43,7 +39,6 @@ export class Inbox {
     const frame = readFrame(bytes);
     if (frame.number !== this.#number + 1) throw badFrame(`has the number ${frame.number} after ${this.#number}`);
     this.#number = frame.number;
-    if (frame.traffic === 'body') this.#unackedBytes += bytes.length;
     const messages: Reader[] = [];
     this.#isAsked ||= frame.asks;
     for (const piece of frame.pieces) {
@@ -61,8 +56,7 @@ export class Inbox {
   /** The frame to ack, if the peer may be waiting for an ack. */
   get due(): number | undefined {
     const { controlFrames } = this.#constants;
-    const isDue =
-      this.#isAsked || this.#unackedBytes >= this.#maxUnacked || (this.#number - this.#acked) * 64 >= controlFrames;
+    const isDue = this.#isAsked || (this.#number - this.#acked) * 64 >= controlFrames;
     return isDue ? this.#number : undefined;
   }
 
@@ -73,7 +67,6 @@ export class Inbox {
 
   acked(): void {
     this.#acked = this.#number;
-    this.#unackedBytes = 0;
     this.#isAsked = false;
   }
 

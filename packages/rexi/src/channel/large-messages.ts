@@ -13,7 +13,7 @@ const carriers: ReadonlySet<number | undefined> = new Set(
 /** The most bytes of arguments or a result in one message on this link. A `message` that was lowered holds for these too. */
 export function largestWith(peer: Peer, { message }: Constants): number {
   const hasJobs = peer.role === 'coordinator' || peer.role === 'worker';
-  const isRaised = hasJobs && message >= defaults.message && peer.supports('large-values');
+  const isRaised = hasJobs && message >= defaults.message;
   return isRaised ? Math.max(message, largeMessage) : message;
 }
 

@@ -6,6 +6,8 @@ import { readFrame } from './frame.ts';
 import { Outbox } from './outbox.ts';
 
 const KiB = 1024;
+/** A link begins with an eighth of `inFlight`, in frames of an eighth of that. Here, those have the full size. */
+const wide = constants({ inFlight: 4_096 * KiB });
 const joined = (frame: readonly Uint8Array[] | undefined): Buffer => Buffer.concat(frame ?? []);
 const badState = expect.objectContaining({ code: 'protocol_error', closeCode: CloseCode.badState });
 
@@ -18,7 +20,7 @@ function all(outbox: Outbox): Buffer[] {
 
 describe('frames', () => {
   it('hold at most 64 KiB, and are filled up to that', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     outbox.push('body', [Buffer.alloc(200_000)]);
     const sizes = all(outbox).map(({ length }) => length);
     expect(sizes).toEqual([64 * KiB, 64 * KiB, 64 * KiB, 200_000 - 3 * (64 * KiB - 12) + 12]);
@@ -40,7 +42,7 @@ describe('frames', () => {
   });
 
   it('are shared by the messages of one turn, separately for control and body', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     for (const text of ['a', 'b', 'c']) outbox.push('body', [Buffer.from(text)]);
     outbox.push('control', [Buffer.from('k')]);
     const frames = all(outbox).map(readFrame);
@@ -56,7 +58,7 @@ describe('frames', () => {
   });
 
   it('are numbered from 1 in the order in which they are sent, for both kinds of traffic', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     outbox.push('body', [Buffer.alloc(100 * KiB)]);
     const first = readFrame(joined(outbox.next()));
     outbox.push('control', [Buffer.from('kill')]);
@@ -68,14 +70,14 @@ describe('frames', () => {
   });
 
   it('contain the parts of a message without copying', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     const payload = Buffer.alloc(1_000, 7);
     outbox.push('body', [Buffer.from('head'), payload]);
     expect(outbox.next()?.at(-1)?.buffer).toBe(payload.buffer);
   });
 
   it('lose nothing and delay nothing', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     for (let i = 0; i < 10_000; i++) outbox.push('control', [Buffer.of(i & 255)]);
     expect(outbox.waiting('control')).toBe(10_000);
     const sent = all(outbox).flatMap((frame) =>
@@ -88,18 +90,18 @@ describe('frames', () => {
 
 describe('A conversation with larger frames', () => {
   it('uses them for large messages, and never splits a message that fits into one', () => {
-    const outbox = new Outbox({ ...constants({ inFlight: 4 * 2 ** 20 }), frame: 2 ** 20 });
+    const outbox = new Outbox({ ...wide, inFlight: 64 * 2 ** 20, frame: 2 ** 20 });
     for (const size of [100, 900_000, 30_000, 30_000, 30_000, 100]) outbox.push('body', [Buffer.alloc(size)]);
     const frames = all(outbox).map((frame) =>
       readFrame(frame).pieces.map(({ content: { unread: bytes } }) => bytes.length),
     );
-    expect(frames).toEqual([[100], [900_000], [30_000, 30_000], [30_000, 100]]);
+    expect(frames).toEqual([[100, 900_000, 30_000, 30_000, 30_000, 100]]);
   });
 });
 
 describe('rule 12: a control message waits for at most one body frame', () => {
   it('between two frames of a large message', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     outbox.push('body', [Buffer.alloc(2 ** 20)]);
     outbox.next();
     outbox.push('control', [Buffer.from('kill')]);
@@ -107,7 +109,7 @@ describe('rule 12: a control message waits for at most one body frame', () => {
   });
 
   it('and never for an ack', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     outbox.push('body', [Buffer.alloc(2 ** 20)]);
     all(outbox);
     outbox.push('control', [Buffer.from('kill')]);
@@ -116,17 +118,17 @@ describe('rule 12: a control message waits for at most one body frame', () => {
 });
 
 describe('rule 12: unacked body bytes stay within the in-flight limit', () => {
-  it('which starts at exactly 256 KiB', () => {
+  it('which starts at exactly 32 KiB', () => {
     const outbox = new Outbox(constants());
     outbox.push('body', [Buffer.alloc(2 ** 20)]);
     const bytes = all(outbox).reduce((sum, { length }) => sum + length, 0);
-    expect([bytes, outbox.inFlight]).toEqual([256 * KiB, 256 * KiB]);
+    expect([bytes, outbox.inFlight]).toEqual([32 * KiB, 32 * KiB]);
   });
 
   it('and continue after an ack in full frames', () => {
-    const outbox = new Outbox(constants({ inFlight: 100 * KiB }));
-    outbox.push('body', [Buffer.alloc(2 ** 20)]);
-    expect(all(outbox).map(({ length }) => length)).toEqual([64 * KiB]);
+    const outbox = new Outbox(wide);
+    outbox.push('body', [Buffer.alloc(2 ** 22)]);
+    expect(all(outbox).map(({ length }) => length)).toEqual(Array(8).fill(64 * KiB));
     outbox.ack(1, 0);
     expect(new Set(all(outbox).map(({ length }) => length))).toEqual(new Set([64 * KiB]));
   });
@@ -166,12 +168,13 @@ describe('rule 12: unacked body bytes stay within the in-flight limit', () => {
           for (const bytes of frames) {
             sent += 1;
             expect(bytes.length).toBeLessThanOrEqual(frame);
-            if (bytes[0] === 1) open.set(sent, bytes.length);
+            if (readFrame(bytes).traffic === 'body') open.set(sent, bytes.length);
           }
           const inFlight = [...open.values()].reduce((sum, bytes) => sum + bytes, 0);
           expect(inFlight).toBe(outbox.inFlight);
           // If the limit has shrunk below the bytes in flight, nothing more is sent.
-          if (frames.some((bytes) => bytes[0] === 1)) expect(inFlight).toBeLessThanOrEqual(outbox.limit);
+          if (frames.some((bytes) => readFrame(bytes).traffic === 'body'))
+            expect(inFlight).toBeLessThanOrEqual(outbox.limit);
           expect(outbox.limit).toBeLessThanOrEqual(table.inFlightMax);
         }
         outbox.ack(sent, now);
@@ -184,7 +187,7 @@ describe('rule 12: unacked body bytes stay within the in-flight limit', () => {
 
 describe('acks', () => {
   it('are cumulative, may be repeated, and never go back or ahead', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     outbox.push('body', [Buffer.alloc(150 * KiB)]);
     all(outbox);
     outbox.ack(2, 0);
@@ -210,8 +213,8 @@ describe('A message that exceeds the maximum size', () => {
 
 describe('rule 15: a message that depends on its sending time', () => {
   it('is created when its first byte is sent, and only once', () => {
-    const outbox = new Outbox(constants());
-    outbox.push('body', [Buffer.alloc(400 * KiB)]);
+    const outbox = new Outbox(wide);
+    outbox.push('body', [Buffer.alloc(600 * KiB)]);
     const made: string[] = [];
     const atHandOver = (): Uint8Array[] => {
       made.push('now');
@@ -230,7 +233,7 @@ describe('rule 15: a message that depends on its sending time', () => {
   });
 
   it('must keep its size', () => {
-    const outbox = new Outbox(constants());
+    const outbox = new Outbox(wide);
     outbox.push('body', [Buffer.alloc(10)], { atHandOver: () => [Buffer.alloc(11)] });
     expect(() => outbox.next()).toThrow(TypeError);
   });

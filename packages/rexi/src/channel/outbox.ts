@@ -58,8 +58,6 @@ export interface PushOptions {
 export interface OutboxOptions {
   /** Keeps frames until they are acked, so that `rewind` can send them again. Default: false. */
   readonly keep?: boolean;
-  /** The peer reads several body messages in turns, and acks at once if asked to. Default: false. */
-  readonly interleaves?: boolean;
   /** See `largestWith`. Default: `message`. */
   readonly largest?: number;
 }
@@ -80,7 +78,6 @@ export class Outbox {
   readonly #waiting: Record<Traffic, number> = { control: 0, body: 0 };
   readonly #constants: Constants;
   readonly #keep: boolean;
-  readonly #interleaves: boolean;
   #limit: InFlightLimit;
   readonly #frame: number;
   readonly #message: number;
@@ -100,17 +97,13 @@ export class Outbox {
   /** Body bytes since a frame for which an ack was asked. */
   #unasked = 0;
 
-  constructor(
-    constants: Constants,
-    { keep = false, interleaves = false, largest = constants.message }: OutboxOptions = {},
-  ) {
+  constructor(constants: Constants, { keep = false, largest = constants.message }: OutboxOptions = {}) {
     this.#largest = largest;
     this.#constants = constants;
     this.#keep = keep;
-    this.#interleaves = interleaves;
     this.#frame = constants.frame;
     this.#message = constants.message;
-    this.#limit = new InFlightLimit(constants, interleaves);
+    this.#limit = new InFlightLimit(constants);
     this.#body = new FairQueue(this.#largestFrame());
   }
 
@@ -199,7 +192,6 @@ export class Outbox {
 
   /** On a slow link, a frame of the full size would keep short messages waiting. */
   #largestFrame(): number {
-    if (!this.#interleaves) return this.#frame;
     return Math.min(this.#frame, Math.max(minFrame, Math.floor(this.#limit.bytes / 8)));
   }
 
@@ -229,7 +221,7 @@ export class Outbox {
     this.#number = this.#linkStart = read;
     this.#inFlight = this.#controlFrames = 0;
     this.#unasked = 0;
-    this.#limit = new InFlightLimit(this.#constants, this.#interleaves);
+    this.#limit = new InFlightLimit(this.#constants);
   }
 
   #checkAck(frame: number): void {
@@ -270,7 +262,7 @@ export class Outbox {
     if (traffic === 'body') this.#inFlight += size;
     else if (this.#keep) this.#controlFrames += 1;
     const asks = this.#asks(traffic, size);
-    const frame = [writeFrameHead(traffic, this.#number, lane, asks && this.#interleaves), ...pieces];
+    const frame = [writeFrameHead(traffic, this.#number, lane, asks), ...pieces];
     if (asks) this.#limit.sent(this.#number, traffic === 'body' ? this.#inFlight : 0, now);
     if (traffic === 'body' || this.#keep)
       this.#unacked.push({ number: this.#number, traffic, lane, size, parts: this.#keep ? frame : undefined, memory });
@@ -282,7 +274,6 @@ export class Outbox {
    * without a queue.
    */
   #asks(traffic: Traffic, size: number): boolean {
-    if (!this.#interleaves) return traffic === 'body' && size * 8 >= this.#constants.inFlight;
     if (traffic === 'body') this.#unasked += size;
     if (this.#number > this.#linkStart + 1 && this.#unasked * 8 < this.#limit.bytes) return false;
     this.#unasked = 0;
@@ -297,7 +288,7 @@ export class Outbox {
   #fitsBetterAlone({ sent, size }: QueuedMessage, used: number, max: number): boolean {
     if (sent > 0) return false;
     // A message under way in pieces occupies a lane, and the receiver must copy it.
-    if (this.#interleaves && size <= max - frameHead - pieceHead) return size > max - used - pieceHead;
+    if (size <= max - frameHead - pieceHead) return size > max - used - pieceHead;
     if (size > this.#frame - frameHead - pieceHead) return false;
     if (this.#frame > defaults.frame) return used + pieceHead + size > defaults.frame;
     const room = max - used - pieceHead;
@@ -346,7 +337,6 @@ export class Outbox {
     const next = this.#body.peek();
     const [oldest] = this.#open;
     if (next === undefined || oldest === undefined || next.lane !== undefined) return next;
-    if (!this.#interleaves) return oldest;
     if (next.size <= max - frameHead - pieceHead) return next;
     const hasRoom = this.#open.length < lanes - 1 && this.#openBytes + next.size <= this.#constants.bodyQueue;
     return hasRoom ? next : oldest;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Build, firstBuild, ownBuild } from '../capabilities.ts';
+import { type Build, ownBuild } from '../capabilities.ts';
 import { peerOf } from '../peer.ts';
 import type { Identity } from '../seams.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
@@ -32,11 +32,10 @@ function meet(client: Build, listener: Build, tamper = (header: string | undefin
 }
 
 describe('Two builds', () => {
-  it.each<[string, Build, Build, boolean]>([
-    ['of today', ownBuild, ownBuild, true],
-    ['of today and tomorrow', ownBuild, later, true],
-    ['of today and the first release', ownBuild, firstBuild, false],
-  ])('%s know their common capabilities', (_which, one, other, shared) => {
+  it.each<[string, Build, Build]>([
+    ['of today', ownBuild, ownBuild],
+    ['of today and tomorrow', ownBuild, later],
+  ])('%s know their common capabilities', (_which, one, other) => {
     for (const [client, listener] of [
       [one, other],
       [other, one],
@@ -45,17 +44,21 @@ describe('Two builds', () => {
       if (verdict.kind !== 'accepted') expect.fail('refused');
       const peers = [verdict.peer, verify(answer)];
       expect(peers.map(({ version }) => version)).toEqual([client.version, listener.version]);
-      expect(peers.map(({ supports }) => supports('time-to-drain'))).toEqual([shared, shared]);
+      expect(peers.map(({ supports }) => supports('time-to-drain'))).toEqual([true, true]);
     }
   });
 
-  it('announce nothing if they have nothing to announce', () => {
-    expect(meet(ownBuild, firstBuild).answer.build).toBeUndefined();
+  it.each(['0.2.0', '0.5.9'])('refuse each other if one is %s, whichever dials, and say what to do', (version) => {
+    const old = { ...ownBuild, version };
+    const advice = `runs Muster ${version}, and Muster ${ownBuild.version} works only with 0.6 and later. Upgrade all`;
+    for (const { answer, verify } of [meet(old, ownBuild), meet(ownBuild, old)])
+      expect(() => verify(answer)).toThrow(
+        expect.objectContaining({ code: 'version_mismatch', message: expect.stringContaining(advice) as string }),
+      );
   });
 
-  it('treat a removed header like one of the first release', () => {
-    const { verdict } = meet(ownBuild, ownBuild, () => undefined);
-    expect(verdict).toMatchObject({ kind: 'accepted', peer: { version: '' } });
+  it('refuse a client that announces no build', () => {
+    expect(meet(ownBuild, ownBuild, () => undefined).answer).toMatchObject({ status: 426, refused: 'version' });
   });
 
   it('reject a header that was changed on its way', () => {
@@ -103,6 +106,6 @@ describe('The announcement of a build', () => {
 
 it('a peer supports what both builds have announced', () => {
   const party = { role: 'worker', id: 'w', incarnation: '0'.repeat(16) } as const;
-  expect(peerOf(party, ownBuild, firstBuild).supports('time-to-drain')).toBe(false);
+  expect(peerOf(party, ownBuild, { ...ownBuild, capabilities: [] }).supports('time-to-drain')).toBe(false);
   expect(peerOf(party, ownBuild).supports('time-to-drain')).toBe(true);
 });

@@ -1,14 +1,13 @@
 import type { Build } from '../capabilities.ts';
-import { firstBuild } from '../capabilities.ts';
 import type { Credential } from '../seams.ts';
 import { mac, proofBytes, same } from './evidence.ts';
 import { readBytes, readParams, writeBytes, writeParams } from './header.ts';
 import { fieldBytes, type Side, type Transcript } from './transcript.ts';
 
 /*
- * Each side announces its build in a header that the first release ignores:
+ * Each side announces its build in a header:
  *
- *     Rexi-Build: Rexi version="0.2.0", supports="one another", proof="…"
+ *     Rexi-Build: Rexi version="0.6.0", supports="one another", proof="…"
  *
  * The proof covers everything before it, including fields of later builds, and the current handshake.
  */
@@ -21,9 +20,7 @@ const proved = /^(.+), proof="([\w-]+)"$/;
 const versionText = /^[\w.+-]{1,64}$/;
 const capabilityName = /^[a-z][a-z0-9-]{0,39}$/;
 
-/** Creates the header. Undefined: there is nothing to announce. */
-export function writeBuild(side: Side, about: Transcript, secret: Credential, build: Build): string | undefined {
-  if (build.version === '' && build.capabilities.length === 0) return undefined;
+export function writeBuild(side: Side, about: Transcript, secret: Credential, build: Build): string {
   const text = writeParams({ version: build.version, supports: build.capabilities.join(' ') });
   return `${text}, proof="${writeBytes(proofOf(side, about, secret, text))}"`;
 }
@@ -35,7 +32,7 @@ export function readBuild(
   secret: Credential,
   header: string | undefined,
 ): Build | undefined {
-  if (header === undefined) return firstBuild;
+  if (header === undefined) return { version: '', capabilities: [] };
   const [, text = '', printed] = proved.exec(header) ?? [];
   const proof = readBytes(printed, proofBytes);
   if (proof === undefined || !same(proof, proofOf(side, about, secret, text))) return undefined;

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import { ownBuild } from '../capabilities.ts';
-import { peerOf } from '../peer.ts';
+import { peerOf, whyTooOld } from '../peer.ts';
 import type { DialOptions, Entropy, Keys, Peer } from '../seams.ts';
 import { authorityOf } from './authority.ts';
 import { readBuild, writeBuild } from './build.ts';
@@ -35,7 +35,7 @@ export interface HandshakeAnswer {
 /** The headers of the second request. */
 export interface CredentialHeaders {
   readonly authorization: string;
-  /** The `Rexi-Build` header, if this side announces anything. */
+  /** The `Rexi-Build` header. */
   readonly build?: string | undefined;
 }
 
@@ -44,7 +44,7 @@ export interface Reply extends CredentialHeaders {
   readonly opening: Opening;
   /**
    * Returns the proven listener. Call it before any frame is read.
-   * @throws ClusterError `unauthorized` if the listener has not proved its identity.
+   * @throws ClusterError `unauthorized` if the listener has not proved its identity; `version_mismatch` if it is older than 0.6.
    */
   readonly verify: (answer: HandshakeAnswer) => Peer;
 }
@@ -124,7 +124,10 @@ function verify(address: string, about: Transcript, own: ClientOptions, keys: Ke
   const theirs = readBuild('server', about, secret, answer.build);
   if (theirs === undefined) throw unproven(address, about.serverId, 'build');
   const party = { role: listenerRole, id: about.serverId, incarnation: about.serverIncarnation };
-  return peerOf(party, theirs, build);
+  const peer = peerOf(party, theirs, build);
+  const why = whyTooOld(peer);
+  if (why !== undefined) throw new ClusterError('version_mismatch', why, { detail: 'version' });
+  return peer;
 }
 
 function unproven(address: string, id: string, wrong: Flaw | 'build'): ClusterError {

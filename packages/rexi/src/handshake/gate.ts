@@ -1,5 +1,5 @@
 import { ownBuild } from '../capabilities.ts';
-import { peerOf } from '../peer.ts';
+import { peerOf, whyTooOld } from '../peer.ts';
 import type { Clock, Credential, Entropy, ListenOptions, Role } from '../seams.ts';
 import { normalAuthority } from './authority.ts';
 import { buildHeader, readBuild, writeBuild } from './build.ts';
@@ -122,11 +122,12 @@ export class Gate {
         `The ${buildHeader} header does not match its proof; something between the two sides changes headers.`,
       );
     }
-    this.#nonces.use(about.serverNonce);
     const peer = peerOf({ role: about.role, id: about.clientId, incarnation: about.clientIncarnation }, theirs, build);
+    const why = whyTooOld(peer);
+    if (why !== undefined) return refused('version', why);
+    this.#nonces.use(about.serverNonce);
     const proof = writeEvidence(evidence('server', about, secret, identity.seed, keysOf(entropy)));
-    const own = writeBuild('server', about, secret, build);
-    const headers = { 'Rexi-Proof': proof, ...(own && { [buildHeader]: own }) };
+    const headers = { 'Rexi-Proof': proof, [buildHeader]: writeBuild('server', about, secret, build) };
     return { kind: 'accepted', peer, headers, opening: { side: 'server', about, secret } };
   }
 

@@ -29,8 +29,15 @@ function scene(options: Partial<GateOptions> = {}): Scene {
   const authorities = new Set(['w.test:7101']);
   const gate = new Gate({ clock, entropy, identity, secret, authorities: () => authorities, ...options });
   const client = newIdentity('coordinator', 'c', entropy);
-  const ask = (changes: Partial<UpgradeRequest> = {}): Verdict => gate.judge({ ...plain, ...changes });
-  const answer = (who = client, to = address): Reply => reply(to, { identity: who, secret }, entropy, answerOf(ask()));
+  // By `Authorization`: the header `Rexi-Build` that goes with it.
+  const builds = new Map<string | undefined, string | undefined>();
+  const ask = (changes: Partial<UpgradeRequest> = {}): Verdict =>
+    gate.judge({ ...plain, build: builds.get(changes.authorization), ...changes });
+  const answer = (who = client, to = address): Reply => {
+    const shown = reply(to, { identity: who, secret }, entropy, answerOf(ask()));
+    builds.set(shown.authorization, shown.build);
+    return shown;
+  };
   return { clock, gate, client, ask, answer };
 }
 
@@ -246,8 +253,8 @@ describe('A handshake over TLS', () => {
     const { ask, client } = scene();
     const challenge = answerOf(ask({ underlay: { binding, certificate: of('c', 'coordinator') } }));
     const options = { identity: who ?? client, secret };
-    const { authorization } = reply(address, options, seededEntropy('reply'), challenge, server);
-    return answerOf(ask({ authorization, underlay: { binding, certificate } }));
+    const { authorization, build } = reply(address, options, seededEntropy('reply'), challenge, server);
+    return answerOf(ask({ authorization, build, underlay: { binding, certificate } }));
   }
 
   it('is accepted if the certificate names the proven identity', () => {
@@ -290,10 +297,16 @@ describe('A handshake over TLS', () => {
   it('is only valid on its own connection', () => {
     const { ask, client } = scene();
     const challenge = answerOf(ask({ underlay: good }));
-    const { authorization } = reply(address, { identity: client, secret }, seededEntropy('reply'), challenge, server);
-    expect(said(ask({ authorization, underlay: { ...good, binding: Buffer.alloc(32, 8) } }))).toBe('proof');
+    const { authorization, build } = reply(
+      address,
+      { identity: client, secret },
+      seededEntropy('reply'),
+      challenge,
+      server,
+    );
+    expect(said(ask({ authorization, build, underlay: { ...good, binding: Buffer.alloc(32, 8) } }))).toBe('proof');
     expect(said(ask({ authorization }))).toBe('proof');
-    expect(said(ask({ authorization, underlay: good }))).toBe('accepted');
+    expect(said(ask({ authorization, build, underlay: good }))).toBe('accepted');
   });
 
   it('is ended by the client if the listener has a certificate of another node', () => {

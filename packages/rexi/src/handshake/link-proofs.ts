@@ -55,7 +55,6 @@ export class LinkProofs {
       this.#theirs.some((proof) => same(proof, mac(side === 'client' ? 'server' : 'client', about, key, mark)));
     // Unlike a close, this lets a session go on over another link.
     if (!keyring.has(secret) && !keyring.all.some(isShared)) link.abort('its secret is no longer valid');
-    else if (link.peer.supports('second-secret'))
-      link.send([mark, ...keyring.all.map((key) => mac(side, about, key, mark))]);
+    else link.send([mark, ...keyring.all.map((key) => mac(side, about, key, mark))]);
   }
 }

@@ -4,7 +4,7 @@ import { ClusterError, type ErrorCode } from '@muster/base';
 export const refusals = {
   /** The client offered no subprotocol. */
   subprotocol: 400,
-  /** The client offered only other versions of the subprotocol. */
+  /** The client offered only other versions of the subprotocol, or it is older than 0.6. */
   version: 426,
   /** With TLS: the certificate is missing, from another authority, not valid now, or not pinned. */
   uncertified: 403,

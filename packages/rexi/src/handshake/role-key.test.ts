@@ -35,7 +35,7 @@ function outcome(role: Role, credential: Credential, nodeSecret: Uint8Array = se
   } catch (error) {
     return `own side: ${(error as { detail?: string }).detail}`;
   }
-  const verdict = gate.judge({ ...asked, authorization: answered.authorization });
+  const verdict = gate.judge({ ...asked, authorization: answered.authorization, build: answered.build });
   if (verdict.kind !== 'accepted') return `node: ${answerOf(verdict).refused}`;
   return `in as ${answered.verify(answerOf(verdict)).role === 'worker' ? verdict.peer.role : 'nobody'}`;
 }

@@ -176,14 +176,9 @@ export function decodeMessage(bytes: Uint8Array | Reader): Message {
   return message;
 }
 
-/** Whether an encoded message begins with added fields. */
-export function startsWithAdded(start: Uint8Array | undefined): boolean {
-  return start?.[0] === addedTag;
-}
-
 /** The tag of an encoded message, which stands behind its added fields. Undefined: those are invalid. */
 export function tagOf(start: Uint8Array | undefined): number | undefined {
-  if (start === undefined || !startsWithAdded(start)) return start?.[0];
+  if (start?.[0] !== addedTag) return start?.[0];
   const reader = new Reader(start.subarray(1));
   try {
     readAdded(reader);

@@ -14,7 +14,7 @@ export type Traffic = 'control' | 'body';
 export interface Layout<M extends Message = Message> {
   /** Receivers may skip unknown messages with a tag from 128 to 191. All others must be understood. */
   readonly tag: number;
-  /** The capability that a peer needs to get this message. Absent: the first release knows it. */
+  /** The capability that a peer needs to get this message. Absent: none. */
   readonly needs?: Capability;
   readonly lane: Traffic;
   /** Roles that may send it. `worker` is the listening side of a node. */

@@ -118,7 +118,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     changes: false,
     says: 'The last 100 failed attempts, the newest first. `lines` and `args` are there only if the node allows it.',
     takes:
-      '`{search?}`: only those with this reference, trace, correlation id, series or job, also among the last of each group. Earlier builds ignore it',
+      '`{search?}`: only those with this reference, trace, correlation id, series or job, also among the last of each group',
     answers:
       'a list of `{ref, job, code, detail, message, age, trace?, attempt?, release?, where?, stack?, causes?, lines?, args?}`',
   },
@@ -244,20 +244,20 @@ export interface NodeFacts {
   /** It takes nothing new, and ends when what runs has ended. */
   readonly draining: boolean;
   readonly logLevel: LogLevel;
-  /** Of its build; undefined: it is of the first release. */
-  readonly version?: string | undefined;
+  /** Of its build. */
+  readonly version: string;
   /** The release of its jobs: a digest of their code, as `NAME+DIGEST` if `muster-release.txt` names it. Undefined: unknown. */
   readonly release?: string | undefined;
   /** Why its last reload has failed. */
   readonly reloadFailure?: string | undefined;
   /** The fingerprints of its secrets, and why it does not use its secret file. */
   readonly secrets?: Readonly<{ fingerprints: string[]; failure?: string | undefined }> | undefined;
-  /** Jobs that fail clearly more often since its last reload than on the release before. Undefined: it is of an older build. */
+  /** Jobs that fail clearly more often since its last reload than on the release before. */
   readonly regressions?:
     readonly { readonly job: string; readonly failed: number; readonly runs: number }[] | undefined;
   /** Coordinators that have a link to it, by the versions of their builds. */
   readonly coordinators?: Readonly<Record<string, number>> | undefined;
-  /** What is wrong with it, in sentences. Undefined: it is of an older build, as for the next three. */
+  /** What is wrong with it, in sentences. */
   readonly troubles?: readonly string[] | undefined;
   /** Jobs since it began: succeeded and failed attempts. Cancelled and refused ones do not count, nor Muster's own. */
   readonly ended?: { readonly done: number; readonly failed: number } | undefined;
@@ -337,7 +337,7 @@ export interface JobFacts {
   readonly rows: number;
   /** The lane in which it runs or waits. */
   readonly queue: string;
-  /** The id of its executor. Undefined: it waits for one, or the node is of an older build, which knows none of what follows. */
+  /** The id of its executor. Undefined: it waits for one. */
   readonly executor?: number | undefined;
   /** Milliseconds since it got its executor. */
   readonly ran?: number | undefined;
@@ -351,7 +351,7 @@ export interface JobFacts {
   readonly trace?: string | undefined;
 }
 
-/** A failed attempt. Its texts are shortened. Nodes of earlier builds know nothing behind `trace`. */
+/** A failed attempt. Its texts are shortened. */
 export interface FailureFacts {
   readonly ref: string;
   readonly job: string;

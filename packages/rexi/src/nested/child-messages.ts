@@ -59,15 +59,15 @@ export interface ChildBegin {
   readonly news: { readonly progress: boolean; readonly log: boolean };
   /** Whether the plan is wanted at the end of the request. */
   readonly explain: boolean;
-  /** The job fetches large answers in pieces, and reads them with `gatheredCodec`. Absent: an older build. */
+  /** The job fetches large answers in pieces, and reads them with `gatheredCodec`. A coordinator of 0.6 needs to be told. */
   readonly pieces?: boolean | undefined;
-  /** The job reads the mark of sole keys in values and rows. Absent: it expects none, or an older build. */
+  /** The job reads the mark of sole keys in values and rows. Absent: it expects none. */
   readonly sole?: boolean | undefined;
-  /** The job is a message that keeps an actor from handling others. Absent: it is not, or an older build. */
+  /** The job is a message that keeps an actor from handling others. Absent: it is not. */
   readonly holds?: HeldActor | undefined;
-  /** The texts of the owned and borrowed objects in the arguments. Absent: they have none, or an older build. */
+  /** The texts of the owned and borrowed objects in the arguments. Absent: they have none. */
   readonly carries?: readonly string[] | undefined;
-  /** The span that makes the request. It wins over the span in the option `trace`. Absent: no tracer has made one, or an older build. */
+  /** The span that makes the request. It wins over the span in the option `trace`. Absent: no tracer has made one. */
   readonly carrier?: Carrier | undefined;
   /** A message that the actor gets if the coordinator closes while the job runs. It replaces the job's earlier one with this `id`. */
   readonly atClose?: { readonly id: number; readonly job: string; readonly args: unknown } | undefined;

@@ -1,6 +1,6 @@
 import { newIdentity } from '../handshake/identity.ts';
 import type { Underlay } from '../handshake/certificate.ts';
-import type { HandshakeAnswer } from '../handshake/client.ts';
+import type { CredentialHeaders, HandshakeAnswer } from '../handshake/client.ts';
 import type {
   DialOptions,
   Entropy,
@@ -27,9 +27,9 @@ export interface LinkBench {
   alias(address: string): string;
   /**
    * Sends a single upgrade request, as coordinator `c` if there are certificates, and returns the answer. `authorize` creates the
-   * `Authorization` header for that connection.
+   * headers for that connection.
    */
-  request(address: string, authorize?: (underlay: Underlay) => string): Promise<HandshakeAnswer>;
+  request(address: string, authorize?: (underlay: Underlay) => CredentialHeaders): Promise<HandshakeAnswer>;
 }
 
 export type MakeBench = () => LinkBench | Promise<LinkBench>;

@@ -124,8 +124,8 @@ export function forgerySuite(makeBench: MakeBench, { describe, it, expect }: Tes
 
     it('that replays a valid one is rejected', async () => {
       const { bench, address, answer } = await ready();
-      let sent = '';
-      const send = (underlay: Underlay): string => (sent = answer(underlay).authorization);
+      let sent!: Reply;
+      const send = (underlay: Underlay): Reply => (sent = answer(underlay));
       const good = await finish(bench, bench.request(address, send));
       expect(good.status).toBe(101);
       const replayed = await finish(
@@ -137,7 +137,7 @@ export function forgerySuite(makeBench: MakeBench, { describe, it, expect }: Tes
 
     it('with a changed proof is rejected', async () => {
       const { bench, address, answer } = await ready();
-      const send = (underlay: Underlay): string => tamper(answer(underlay).authorization);
+      const send = (underlay: Underlay) => ({ authorization: tamper(answer(underlay).authorization) });
       const forged = await finish(bench, bench.request(address, send));
       expect(forged).toMatchObject({ status: 403, refused: 'proof' });
     });
@@ -145,7 +145,7 @@ export function forgerySuite(makeBench: MakeBench, { describe, it, expect }: Tes
     it('of a listener is rejected by the client', async () => {
       const { bench, address, answer } = await ready();
       let sent: Reply | undefined;
-      const send = (underlay: Underlay): string => (sent = answer(underlay)).authorization;
+      const send = (underlay: Underlay): Reply => (sent = answer(underlay));
       const good = await finish(bench, bench.request(address, send));
       expect(sent?.verify(good).id).toBe('w');
       const forged = { ...good, proof: tamper(good.proof ?? '') };

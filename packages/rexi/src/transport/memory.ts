@@ -28,7 +28,7 @@ export interface MemoryNetwork extends Transport {
   /** Makes `other` an alias of a listener's address, like a port mapping that the listener does not know. */
   alias(other: string, address: string): void;
   /** Sends a single request of a handshake. Even if it is accepted, there is no link. */
-  request(address: string, authorization?: string): Promise<HandshakeAnswer>;
+  request(address: string, shown?: CredentialHeaders): Promise<HandshakeAnswer>;
 }
 
 /**
@@ -70,8 +70,8 @@ class Network implements MemoryNetwork {
     return race(this.#options.clock, address, options, (lost, step) => this.#shake(address, options, lost, step));
   }
 
-  async request(address: string, authorization?: string): Promise<HandshakeAnswer> {
-    return answerOf((await this.#ask(address, authorization === undefined ? undefined : { authorization })).verdict);
+  async request(address: string, shown?: CredentialHeaders): Promise<HandshakeAnswer> {
+    return answerOf((await this.#ask(address, shown)).verdict);
   }
 
   alias(other: string, address: string): void {

@@ -34,12 +34,10 @@ export function unixDial(address: string, name: string, options: DialOptions, to
   });
 }
 
-/** Connects to the process that has the name, also one of the first release. */
+/** Connects to the process that has the name. */
 async function connected(address: string, name: string, lost: AbortSignal, { onread }: SocketReads): Promise<Socket> {
   try {
-    const [path, older] = os.sockets.pathsOf(name);
-    const first = opened({ path, onread }, lost);
-    return await (older === undefined ? first : first.catch(() => opened({ path: older, onread }, lost)));
+    return await opened({ path: os.sockets.pathOf(name), onread }, lost);
   } catch (error) {
     const cause = error as NodeJS.ErrnoException;
     // Callers know by one detail that a name has no owner.

@@ -10,7 +10,7 @@ import { answerOf, maxHeaderSize } from './ws-options.ts';
 /** A listener's first answer. */
 export interface Knocked {
   readonly answer: HandshakeAnswer;
-  /** Whether the next request may use the same connection. Listeners of the first release close it. */
+  /** Whether the next request may use the same connection. A proxy may close it. */
   readonly isOpen: boolean;
 }
 

@@ -91,9 +91,8 @@ describe("The dialler's certificate", () => {
     const on = bench();
     const { listener } = await listen(on);
     const challenge = await finish(on, on.request(listener.address));
-    const answer = await on.request(
-      listener.address,
-      (underlay) => reply(listener.address, { identity, secret }, on.entropy, challenge, underlay).authorization,
+    const answer = await on.request(listener.address, (underlay) =>
+      reply(listener.address, { identity, secret }, on.entropy, challenge, underlay),
     );
     expect(answer).toMatchObject({ status: 403, refused: word });
     expect(answer.sentence).toContain(says);
@@ -206,9 +205,8 @@ describe('A connection with TLS', () => {
     const challenge = await finish(on, on.request(listener.address));
     const elsewhere = await opened(listener.address, certificates(client));
     closing.push(() => elsewhere?.socket.destroy());
-    const passedOn = await on.request(
-      listener.address,
-      () => reply(listener.address, options, on.entropy, challenge, elsewhere?.underlay).authorization,
+    const passedOn = await on.request(listener.address, () =>
+      reply(listener.address, options, on.entropy, challenge, elsewhere?.underlay),
     );
     expect(passedOn).toMatchObject({ status: 403, refused: 'proof' });
   });

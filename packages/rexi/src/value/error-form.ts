@@ -53,7 +53,7 @@ export function errorFields(error: Error, className: string): [string, unknown][
 
 /**
  * Marks a list with the error's other fields, names and values in turn. It is the last element of `errors`, because
- * peers of the first release reject unknown fields but ignore this element.
+ * that is where stored errors and peers have it.
  */
 const OWN = 'muster.own';
 

@@ -45,10 +45,4 @@ describe('A key that decoders would change', () => {
     expect(codec.unpack(codec.pack(keyOf(8_191)))).toEqual(keyOf(8_191));
     expect(() => codec.pack(keyOf(8_192))).toThrow('the key is longer');
   });
-
-  it('is not serializable for an earlier agent', () => {
-    expect(() => new ValueCodec({ escapes: false }).pack([{ [long]: 1 }], 'row')).toThrow(
-      expect.objectContaining({ code: 'not_serializable', detail: 'row' }),
-    );
-  });
 });

@@ -1,5 +1,5 @@
 import { guard } from './guard.ts';
-import { largeLimits, shallowLimits, valueLimits } from './limits.ts';
+import { valueLimits } from './limits.ts';
 import { HEAVY } from './wire.ts';
 
 /** Whether only a reader with the capability `large-values` takes this packed value, which is known to be valid. */
@@ -16,19 +16,3 @@ export function isLarge(packed: Uint8Array): boolean {
 
 /** How errors name such values. */
 export const largeValues: string = `values of more than ${valueLimits.bytes} bytes or ${valueLimits.items} items`;
-
-const shallow = { ...largeLimits, ...shallowLimits };
-
-/** Whether only a reader with the capability `deep-values` takes this packed value, or batch of so many rows, which is known to be valid. */
-export function isDeep(packed: Uint8Array, rows?: number): boolean {
-  if (packed.length <= shallow.depth) return false;
-  try {
-    guard(packed, shallow, rows);
-    return false;
-  } catch {
-    return true;
-  }
-}
-
-/** How errors name such values. */
-export const deepValues: string = `values of more than ${shallow.depth} levels, or keys of more than ${shallow.keyBytes} bytes`;

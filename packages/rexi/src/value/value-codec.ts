@@ -22,8 +22,6 @@ import { ESCAPED, HEADER, MARKED, MAX_RECORDS } from './wire.ts';
 export interface ValueCodecOptions {
   readonly limits?: Partial<ValueLimits>;
   readonly refs?: RefHook;
-  /** False: the receiver is an earlier build, so values with escaped keys are rejected (see wire.ts). */
-  readonly escapes?: boolean;
 }
 
 /** The encoder fills one buffer after the other, and each packed value keeps its whole buffer in memory. */
@@ -49,7 +47,6 @@ interface Packable {
 export class ValueCodec {
   readonly limits: ValueLimits;
   readonly #context: WalkContext;
-  readonly #escapes: boolean;
   readonly #small: SmallValues;
   readonly #writer: ValueWriter;
   #large: ValueCodec | undefined;
@@ -70,9 +67,8 @@ export class ValueCodec {
   });
 
   constructor(options: ValueCodecOptions = {}) {
-    warnOfUnknown(options, ['limits', 'refs', 'escapes'], 'ValueCodec');
+    warnOfUnknown(options, ['limits', 'refs'], 'ValueCodec');
     this.limits = { ...valueLimits, ...options.limits };
-    this.#escapes = options.escapes ?? true;
     this.#small = new SmallValues(this.limits);
     this.#writer = new ValueWriter(this.limits);
     this.#context = { limits: this.limits, refs: options.refs, shapes: new Shapes() };
@@ -83,7 +79,7 @@ export class ValueCodec {
     if (this.#large !== undefined) return this.#large;
     const { refs } = this.#context;
     const limits = { ...largeLimits, depth: this.limits.depth, keyBytes: this.limits.keyBytes };
-    const large = new ValueCodec({ limits, escapes: this.#escapes, ...(refs && { refs }) });
+    const large = new ValueCodec({ limits, ...(refs && { refs }) });
     large.#largeWriter = new LargeWriter(limits);
     return (this.#large = large);
   }
@@ -106,10 +102,7 @@ export class ValueCodec {
    * @throws ClusterError `not_serializable` with the path in its message and `detail`
    */
   snapshot(value: unknown, root = 'value'): Snapshot {
-    const snapshot = new Walk(this.#context).run(value, root);
-    if (!snapshot.escapes || this.#escapes) return snapshot;
-    const text = `${root} is not serializable: it has a key that starts with a byte order mark, or "__proto__" in a Map. Restart this node, whose agent is too old for that.`;
-    throw new ClusterError('not_serializable', text, { detail: root });
+    return new Walk(this.#context).run(value, root);
   }
 
   /** @throws ClusterError `not_serializable` if the packed form exceeds a limit */

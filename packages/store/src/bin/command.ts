@@ -4,7 +4,8 @@ import { readSecretFile } from '@muster/base/files';
 import { ownBuild } from '@muster/rexi';
 import type { ObjectServer } from '../server/object-server.ts';
 import { objectServer } from '../connectors/serve.ts';
-import type { FirstWord, OwnedSettings } from '../server/start.ts';
+import type { ServerSettings } from '../server/settings.ts';
+import type { FirstWord } from '../server/start.ts';
 import { readOptions, usage } from './options.ts';
 
 /**
@@ -47,17 +48,16 @@ async function obey(onSignal: OnSignal): Promise<void> {
 async function serveOwner(onSignal: OnSignal): Promise<void> {
   let orphaned = (): void => process.exit(0);
   process.on('disconnect', () => orphaned());
-  const { isToldToStop = false, ...settings } = await new Promise<OwnedSettings>((resolve) => {
-    process.once('message', (message) => resolve(message as OwnedSettings));
+  const settings = await new Promise<ServerSettings>((resolve) => {
+    process.once('message', (message) => resolve(message as ServerSettings));
   });
   // Process managers also send their signals to this process, but its owner may still need the objects.
-  if (isToldToStop) onSignal(() => undefined);
+  onSignal(() => undefined);
   process.on('SIGUSR2', () => undefined);
   try {
     const server = await objectServer(settings);
     orphaned = () => server.orphaned();
-    if (isToldToStop) process.on('message', () => void server.close());
-    else onSignal(() => void server.close());
+    process.on('message', () => void server.close());
     exitAfter(server);
     say({ is: 'ready' });
   } catch (error) {

@@ -1,7 +1,6 @@
 import { warnOfUnknown } from '@muster/base';
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { os } from '@muster/base/os';
 import { ClusterError, newIdentity } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { addressOfName } from './names.ts';
@@ -18,12 +17,6 @@ export interface StartedServer {
   readonly largest: number;
   /** Ends it. Only there where this call has started it: a server is its owner's to end. May be called twice. */
   readonly stop?: () => Promise<void>;
-}
-
-/** What a server is started with by its owner. */
-export interface OwnedSettings extends ServerSettings {
-  /** Whether the owner sends a message to end it, and signals mean nothing. Owners of the first release send SIGTERM. */
-  readonly isToldToStop?: boolean;
 }
 
 /** What a server that was started says, once. */
@@ -121,7 +114,8 @@ function firstWord(child: ChildProcess, settings: ServerSettings): Promise<First
     child.once('exit', (code, signal) => {
       reject(new ClusterError('unreachable', `The object server has ended while it started (${signal ?? code}).`));
     });
-    child.send({ ...settings, isToldToStop: true } satisfies OwnedSettings);
+    // Without the flag, a server of 0.6 would wait for a signal.
+    child.send({ ...settings, isToldToStop: true });
   });
 }
 
@@ -130,8 +124,6 @@ function stop(child: ChildProcess): Promise<void> {
   child.ref();
   const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   if (child.connected) child.send('stop', () => undefined);
-  // For a server of the first release, which may have been installed meanwhile, and ran only there. Windows would end a server at once.
-  if (os.name === 'linux') child.kill('SIGTERM');
   return ended;
 }
 

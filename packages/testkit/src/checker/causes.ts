@@ -27,16 +27,6 @@ const placed: ReadonlySet<string> = new Set<ErrorCode>([
   'overloaded',
 ]);
 
-/** Whether some process announces no capabilities, so that requests which need one may fail. */
-function isMixed(chronicle: Chronicle): boolean {
-  return chronicle.among('node-up', 'coordinator-up').some((event) => event['announces'] === 0);
-}
-
-/** Whether a request, or one of its parts, failed because one side has not announced a required capability. */
-function lacksCapability(chronicle: Chronicle, { code, message }: HistoryEvent): boolean {
-  return (code === 'version_mismatch' || String(message).includes(' Upgrade the ')) && isMixed(chronicle);
-}
-
 /** Every error that a caller gets has a declared code that is possible here, and says where it happened. */
 export function declaredErrors(chronicle: Chronicle): Finding[] {
   const asked = new Map(chronicle.named('asked').map((event) => [event['request'], event]));
@@ -47,7 +37,7 @@ export function declaredErrors(chronicle: Chronicle): Finding[] {
     if (!Object.hasOwn(codes, code)) return [{ at: msOf(event), what: `${name} failed with ${code}.` }];
     const message = String(event['message']);
     const expected = asked.get(event['request'])?.['expected'] as readonly string[] | undefined;
-    if (never.has(code) && expected?.includes(code) !== true && !lacksCapability(chronicle, event))
+    if (never.has(code) && expected?.includes(code) !== true)
       return [{ at: msOf(event), what: `${name} failed with ${code}: ${message}` }];
     if ((placed.has(code) && event.node === undefined) || (ran.has(code) && event.ref === undefined)) {
       return [
@@ -72,8 +62,6 @@ export function noNeedlessKill(chronicle: Chronicle): Finding[] {
   const timed = new Set(
     chronicle.named('cast').flatMap((event) => (event['timed'] === true ? (event.refs ?? []) : [])),
   );
-  // If a coordinator has not announced `early-acks`, its node may end streams that wait for credit.
-  const starved = new Set(isMixed(chronicle) ? chronicle.named('job-parked').map(({ ref }) => ref) : []);
   // If a durable actor runs twice, the older instance stops and names the node of the other one.
   const moved = new Set(
     chronicle.named('exit').flatMap(({ ref, detail }) => (String(detail).startsWith('home ') ? [ref] : [])),
@@ -81,15 +69,7 @@ export function noNeedlessKill(chronicle: Chronicle): Finding[] {
   return [...chronicle.jobs.values()].flatMap((job) => {
     const { ref, over, how } = job;
     if (over === undefined || (how !== 'stopped' && how !== 'exited')) return [];
-    if (
-      moved.has(ref) ||
-      given.has(ref) ||
-      starved.has(ref) ||
-      timed.has(ref) ||
-      job.died ||
-      hasReason(chronicle, job, over)
-    )
-      return [];
+    if (moved.has(ref) || given.has(ref) || timed.has(ref) || job.died || hasReason(chronicle, job, over)) return [];
     return [{ at: over, what: `${ref} (${job.job}) at ${job.node} ${how} without a reason.` }];
   });
 }
@@ -149,8 +129,7 @@ export function expectedOutcome(chronicle: Chronicle): Finding[] {
     const request = asked.get(event['request']);
     if (request === undefined || msOf(event) >= closing) return [];
     const how = event['how'] === 'error' ? String(event['code']) : String(event['how']);
-    if ((request['expected'] as string[]).includes(how) || how === 'overloaded' || lacksCapability(chronicle, event))
-      return [];
+    if ((request['expected'] as string[]).includes(how) || how === 'overloaded') return [];
     const troubled = chronicle.faults.some(({ at, until }) => at <= msOf(event) && until + echo >= msOf(request));
     if (troubled) return [];
     return [

@@ -181,10 +181,6 @@ const cases: Readonly<Record<string, Case>> = {
     holds: history([1_000, 'w1', 'operator', { by: 'operator', did: 'kill', refs: [ref] }], end),
     breaks: history([1_000, 'w1', 'operator', { by: 'observer', did: 'kill', refs: [ref] }], end),
   },
-  onlyAnnouncedMessagesArrive: {
-    holds: history([500, 'w1', 'node-up', { life: 'w', announces: 0 }], end),
-    breaks: history([1_000, 'w1', 'unannounced', { process: 'w1/agent 1', tag: 128 }], end),
-  },
   oneLinkPerSession: {
     holds: history([1_000, 'c1', 'session-resumed', { incarnation: 'c', node: 'w1', session: 1, links: 1 }], end),
     breaks: history([1_000, 'c1', 'session-resumed', { incarnation: 'c', node: 'w1', session: 1, links: 2 }], end),

@@ -2,14 +2,6 @@ import type { Chronicle } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** A process receives only messages and fields that it has announced. */
-export function onlyAnnouncedMessagesArrive(chronicle: Chronicle): Finding[] {
-  return chronicle.named('unannounced').map((event) => ({
-    at: msOf(event),
-    what: `${String(event['process'])} has announced no capability, but received a message with the tag ${String(event['tag'])}.`,
-  }));
-}
-
 /** A session has one link. The old link is destroyed before the session is resumed over another one. */
 export function oneLinkPerSession(chronicle: Chronicle): Finding[] {
   return chronicle.named('session-resumed').flatMap((event) => {

@@ -1,6 +1,5 @@
 import type { Cluster, ConnectOptions, NodeSource } from '@muster/coordinator';
 import { newCluster } from '@muster/coordinator';
-import type { Build } from '@muster/rexi';
 import type { Machine } from '../simulation/machine.ts';
 import { SimProcess } from '../simulation/sim-process.ts';
 import { SimGuardian } from './sim-guardian.ts';
@@ -25,7 +24,6 @@ export class SimCoordinator {
   /** Whether it was closed properly. */
   closed = false;
   readonly #in: Surroundings;
-  readonly #build: Build;
   readonly #onceDown: Set<{ readonly node: string | undefined; readonly run: () => void }> = new Set();
   readonly #note: (event: string, facts?: Record<string, unknown>) => void;
 
@@ -41,15 +39,14 @@ export class SimCoordinator {
     this.machine = machine;
     this.#note = history.observer(machine.name);
     const process = (this.process = new SimProcess(loop, machine, `${machine.name}/coordinator ${life}`));
-    const build = (this.#build = surroundings.nextBuild());
-    this.#note('coordinator-up', { life, announces: build.capabilities.length });
+    this.#note('coordinator-up', { life });
     process.whenDead(() => this.#note('coordinator-gone', { life }));
     this.cluster = newCluster(
       { ...options, nodes: typeof nodes === 'function' ? nodes(process) : nodes, secret, constants },
       {
         clock: process.clock,
         entropy,
-        transport: network.transport(process, build),
+        transport: network.transport(process),
         spawn: (events) => this.#spawn(events),
         note: (event, facts) => {
           if (process.isDead) return;
@@ -92,7 +89,6 @@ export class SimCoordinator {
       in: this.#in,
       process,
       coordinator: this.process,
-      build: this.#build,
       events,
       note: this.#note,
     });

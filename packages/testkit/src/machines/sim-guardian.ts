@@ -1,5 +1,5 @@
 import type { FromGuardian, GuardianEvents, GuardianProcess, ToGuardian } from '@muster/coordinator';
-import type { Build, Transport } from '@muster/rexi';
+import type { Transport } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { Guardian } from '@muster/coordinator/testing';
 import type { SimProcess } from '../simulation/sim-process.ts';
@@ -10,8 +10,6 @@ export interface SimGuardianOptions {
   /** Its own process, and that of its coordinator. */
   readonly process: SimProcess;
   readonly coordinator: SimProcess;
-  /** The coordinator also uses it. */
-  readonly build: Build;
   readonly events: GuardianEvents;
   readonly note: (event: string, facts?: Record<string, unknown>) => void;
 }
@@ -64,7 +62,7 @@ export class SimGuardian implements GuardianProcess {
   }
 
   #begin(begin: Extract<ToGuardian, { do: 'begin' }>): void {
-    const { in: around, process, coordinator, build, events, note } = this.#options;
+    const { in: around, process, coordinator, events, note } = this.#options;
     const { loop, entropy, network } = around;
     this.incarnation = begin.incarnation;
     this.number = begin.number;
@@ -78,7 +76,7 @@ export class SimGuardian implements GuardianProcess {
       begin,
       clock: process.clock,
       entropy,
-      transport: this.#transport(network.transport(process, build)),
+      transport: this.#transport(network.transport(process)),
       say,
       exit: (code) => {
         this.#exit = code;

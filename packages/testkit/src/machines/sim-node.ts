@@ -1,4 +1,4 @@
-import type { Build, Constants, Entropy } from '@muster/rexi';
+import type { Constants, Entropy } from '@muster/rexi';
 import { newIdentity } from '@muster/rexi';
 import { Agent } from '@muster/worker';
 import type { Script } from '@muster/worker/testing';
@@ -35,8 +35,6 @@ export interface Surroundings {
   readonly secret: Uint8Array;
   /** Whether nobody can dial the nodes. Then a guardian gets its connections from its coordinator, and no others after the death of that. */
   readonly nodesDial: boolean;
-  /** The capabilities that the next process of a node or coordinator announces. */
-  readonly nextBuild: () => Build;
 }
 
 /** Maximum size of a node's objects in bytes. One is reached at once, and one sometimes. */
@@ -100,8 +98,7 @@ export class SimNode {
     });
     this.#executors = executors;
     const { clock } = process;
-    const build = this.#in.nextBuild();
-    const transport = network.transport(process, build);
+    const transport = network.transport(process);
     const budget = random.pick(budgets);
     const address = this.address;
     this.health = new StoreHealth();
@@ -134,7 +131,7 @@ export class SimNode {
         executors.reap();
       },
     });
-    this.#note('node-up', { life: identity.incarnation, announces: build.capabilities.length });
+    this.#note('node-up', { life: identity.incarnation });
     process.whenDead(() => this.#note('node-down', { life: identity.incarnation }));
     await transport.listen(this.address, {
       identity,

@@ -19,8 +19,6 @@ export interface Side {
   readonly process: SimProcess;
   /** The other side. */
   readonly peer: Peer;
-  /** Called with each frame before this side reads it. */
-  readonly reads?: ((frame: Uint8Array) => void) | undefined;
 }
 
 /** A connection between two processes, as the network sees it: two ends and two flows. */
@@ -121,7 +119,6 @@ export class SimLink implements Link, Held, Sink {
   readonly flow: Flow;
   readonly #loop: EventLoop;
   readonly #told: () => void;
-  readonly #reads: Side['reads'];
   #other: SimLink | undefined;
   #tellOther: (end: LinkEnd) => void = () => undefined;
   #handler: LinkHandler | undefined;
@@ -133,10 +130,9 @@ export class SimLink implements Link, Held, Sink {
   #heardEnd = false;
   #closing: Timer | undefined;
 
-  constructor({ process, peer, reads }: Side, loop: EventLoop, flow: Flow, told: () => void) {
+  constructor({ process, peer }: Side, loop: EventLoop, flow: Flow, told: () => void) {
     this.process = process;
     this.peer = peer;
-    this.#reads = reads;
     this.flow = flow;
     this.#loop = loop;
     this.#told = told;
@@ -233,7 +229,6 @@ export class SimLink implements Link, Held, Sink {
   take(item: Item): void {
     if (item instanceof Uint8Array) {
       if (this.#end !== undefined) return;
-      this.#reads?.(item);
       this.#handler?.frame(item);
       return;
     }

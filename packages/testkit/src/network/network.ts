@@ -1,5 +1,5 @@
-import type { Build, DialOptions, Entropy, Link, Listener, ListenOptions, Transport } from '@muster/rexi';
-import { firstBuild, ownBuild, peerOf } from '@muster/rexi';
+import type { DialOptions, Entropy, Link, Listener, ListenOptions, Transport } from '@muster/rexi';
+import { ownBuild, peerOf } from '@muster/rexi';
 import type { HandshakeAnswer, CredentialHeaders } from '@muster/rexi/testing';
 import {
   answerOf,
@@ -20,7 +20,6 @@ import type { Machine } from '../simulation/machine.ts';
 import type { Random } from '../simulation/random.ts';
 import type { SimProcess } from '../simulation/sim-process.ts';
 import { Connection } from './connection.ts';
-import { unknownToFirstBuild } from './first-build.ts';
 import { Path } from './path.ts';
 
 interface Booth {
@@ -58,20 +57,12 @@ export class Network {
   readonly #paths: Map<string, Path> = new Map();
   readonly #booths: Map<string, Booth> = new Map();
   readonly #cutOffs: Set<CutOff> = new Set();
-  readonly #unannounced: (process: SimProcess, tag: number) => void;
   #port = 40_000;
 
-  /** `unannounced` is called if a process without announced capabilities gets a message that the first release does not know. */
-  constructor(
-    loop: EventLoop,
-    random: Random,
-    entropy: Entropy,
-    unannounced: (process: SimProcess, tag: number) => void = () => undefined,
-  ) {
+  constructor(loop: EventLoop, random: Random, entropy: Entropy) {
     this.#loop = loop;
     this.#random = random;
     this.#entropy = entropy;
-    this.#unannounced = unannounced;
   }
 
   add(machine: Machine): void {
@@ -122,12 +113,12 @@ export class Network {
     ).length;
   }
 
-  /** A process's transport, which announces its build. Addresses name machines: `ws://w1:7101`. */
-  transport(process: SimProcess, build: Build = ownBuild): Transport {
+  /** A process's transport. Addresses name machines: `ws://w1:7101`. */
+  transport(process: SimProcess): Transport {
     return {
       dial: (address, options) =>
-        race(process.clock, address, options, (lost) => this.#shake(process, address, { build, ...options }, lost)),
-      listen: (address, options) => this.#listen(process, address, { build, ...options }),
+        race(process.clock, address, options, (lost) => this.#shake(process, address, options, lost)),
+      listen: (address, options) => this.#listen(process, address, options),
     };
   }
 
@@ -159,7 +150,7 @@ export class Network {
     const first = await this.#ask(process, address);
     lost.throwIfAborted();
     const shown = reply(address, options, this.#entropy, first.answer);
-    const { answer, link } = await this.#ask(process, address, shown, options.build);
+    const { answer, link } = await this.#ask(process, address, shown);
     if (link === undefined) throw unwelcome(address, answer);
     try {
       shown.verify(answer);
@@ -178,18 +169,14 @@ export class Network {
   }
 
   /** A single handshake request, and its answer. */
-  async request(process: SimProcess, address: string, authorization?: string): Promise<HandshakeAnswer> {
-    const { answer, link } = await this.#ask(
-      process,
-      address,
-      authorization === undefined ? undefined : { authorization },
-    );
+  async request(process: SimProcess, address: string, shown?: CredentialHeaders): Promise<HandshakeAnswer> {
+    const { answer, link } = await this.#ask(process, address, shown);
     link?.abort('nobody wanted it');
     return answer;
   }
 
   /** Sends a request to the listening process, and returns its answer. */
-  #ask(process: SimProcess, address: string, shown?: CredentialHeaders, build?: Build): Promise<Answered> {
+  #ask(process: SimProcess, address: string, shown?: CredentialHeaders): Promise<Answered> {
     const host = authorityOf(address);
     const target = this.#booths.get(host)?.process.machine.name ?? hostAndPort(host).host;
     const out = this.path(process.machine.name, target);
@@ -202,7 +189,7 @@ export class Network {
           return home(() => reject(dialFailed(address, Object.assign(new Error(host), { code: 'ECONNREFUSED' }))));
         }
         booth.process.enter('sockets', () => {
-          const answered = this.#judge(booth, { process, build }, requestTo(host, shown), [out, back]);
+          const answered = this.#judge(booth, process, requestTo(host, shown), [out, back]);
           home(() => resolve(answered));
         });
       });
@@ -217,8 +204,8 @@ export class Network {
   }
 
   #judge(
-    { gate, options: { accept, identity, build }, process: listener }: Booth,
-    dialler: { readonly process: SimProcess; readonly build: Build | undefined },
+    { gate, options: { accept, identity }, process: listener }: Booth,
+    dialler: SimProcess,
     request: Parameters<Gate['judge']>[0],
     [out, back]: readonly [Path, Path],
   ): Answered {
@@ -227,11 +214,10 @@ export class Network {
     const connection = new Connection(
       this.#loop,
       {
-        process: dialler.process,
-        peer: peerOf({ ...identity, role: 'worker' }, build ?? ownBuild, dialler.build),
-        reads: this.#watch(dialler.process, dialler.build),
+        process: dialler,
+        peer: peerOf({ ...identity, role: 'worker' }, ownBuild),
       },
-      { process: listener, peer: verdict.peer, reads: this.#watch(listener, build) },
+      { process: listener, peer: verdict.peer },
       out,
       back,
       (over) => {
@@ -243,13 +229,6 @@ export class Network {
     for (const cut of this.#cutOffs) if (isHit(cut, connection)) hold(cut, connection);
     accept(connection.far);
     return { answer: answerOf(verdict), link: connection.near };
-  }
-
-  #watch(process: SimProcess, build: Build | undefined): ((frame: Uint8Array) => void) | undefined {
-    if (build !== firstBuild) return undefined;
-    return (frame) => {
-      for (const tag of unknownToFirstBuild(frame)) this.#unannounced(process, tag);
-    };
   }
 }
 

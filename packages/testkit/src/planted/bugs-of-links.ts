@@ -9,17 +9,6 @@ const { onlyAnswers, Sessions } = worker;
 /** Bugs in links, and in how a session moves to another one. */
 export const bugsOfLinks: readonly Planted[] = [
   {
-    name: 'sent-without-announcement',
-    breaks: 'A peer gets only messages and fields that it has announced.',
-    plant: () =>
-      override(Channel.prototype, 'send', function (real, message, atHandOver) {
-        const { supports } = this.peer;
-        Object.assign(this.peer, { supports: () => true });
-        real(message, atHandOver);
-        Object.assign(this.peer, { supports });
-      }),
-  },
-  {
     name: 'frame-forgotten-on-resume',
     breaks: 'After a link has broken, all unacknowledged frames are sent again over the next one.',
     plant: () =>
@@ -48,7 +37,7 @@ export const bugsOfLinks: readonly Planted[] = [
   {
     name: 'frames-out-of-order-on-resume',
     breaks: 'Repeated frames keep their order.',
-    showsIn: { mixed: false, duration: 20_000, faults: { kinds: ['reset'], every: 100 } },
+    showsIn: { duration: 20_000, faults: { kinds: ['reset'], every: 100 } },
     plant: () =>
       swap(
         resending,

@@ -47,7 +47,6 @@ export const shownBy: Readonly<Record<string, number>> = {
   'guardian-released-before-last-kills': 107,
   'attempts-not-chosen-continue': 40,
   'fence-ends-all-sessions': 7,
-  'sent-without-announcement': 5,
   'frame-forgotten-on-resume': 2,
   'frame-sent-twice-on-resume': 2,
   'frames-out-of-order-on-resume': 1,

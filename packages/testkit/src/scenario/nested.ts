@@ -17,11 +17,10 @@ const most = 8;
 
 /** Requests jobs that request other jobs, which wait for them or end before them in all possible ways. */
 export function nested(life: Life): void {
-  const { coordinator, random, mixed } = life;
+  const { coordinator, random } = life;
   const { clock } = coordinator.process;
   const caller = new Caller(coordinator.process, life.note);
   let under = 0;
-  // If one side announces no capabilities, the child is refused with `version_mismatch`, and its parent throws.
   const ask = async (kind: Kind): Promise<void> => {
     const waits = kind === 'parent';
     const args: Family = [random.int(3), random.pick([1, 30, 400]), waits ? 'work' : 'hang'];
@@ -34,7 +33,7 @@ export function nested(life: Life): void {
       job,
       parts: 1,
       count: 1,
-      expected: mixed ? [...expected[kind], 'job_failed'] : expected[kind],
+      expected: expected[kind],
     };
     under += 1;
     await caller.call(asked, () => coordinator.cluster.call(job, args, { signal: stop.signal }));

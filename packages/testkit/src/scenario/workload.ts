@@ -23,8 +23,6 @@ export interface Life {
   readonly keys: string[];
   /** Whether callers still start requests. */
   readonly open: () => boolean;
-  /** Whether some processes announce no capabilities. Then requests that need one may fail. */
-  readonly mixed: boolean;
 }
 
 /** Calls `act` at random times, on average `every` ms apart, as long as callers start requests. */

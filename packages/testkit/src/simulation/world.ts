@@ -1,6 +1,6 @@
 import type { OperatingRole } from '@muster/coordinator';
 import type { Constants, Entropy, Failpoint, Keys } from '@muster/rexi';
-import { constants as tableOf, firstBuild, ownBuild } from '@muster/rexi';
+import { constants as tableOf } from '@muster/rexi';
 import type { Script } from '@muster/worker/testing';
 import { createHash } from 'node:crypto';
 import { Failpoints } from '../faults/failpoints.ts';
@@ -40,8 +40,6 @@ export interface WorldOptions {
   readonly rests?: boolean;
   /** Whether the nodes dial their coordinators. See `Surroundings`. */
   readonly dials?: boolean;
-  /** Whether to mix builds: each node and coordinator announces this build or the first release. */
-  readonly mixed?: boolean;
   /**
    * Where the logs of a bank are. Nodes then have its jobs too, unless they come back rolled back, and later coordinators may
    * start while a node is unlisted. Absent: there is no bank.
@@ -75,7 +73,6 @@ export class World {
   readonly #rivals: { readonly home: Machine; readonly scenario: Scenario } | undefined;
   readonly #remembered: unknown[] = [];
   readonly #keys: string[] = [];
-  readonly #mixed: boolean;
   readonly #lists: Random | undefined;
   readonly #rest: number | false;
   #lives = 0;
@@ -89,7 +86,6 @@ export class World {
     constants = {},
     jobs = simJobs,
     rival,
-    mixed = false,
     lists = false,
     rests = false,
     dials = false,
@@ -103,16 +99,12 @@ export class World {
     this.constants = tableOf({ ...drawConstants(random.fork('constants')), ...constants });
     const entropy = entropyOf(random.fork('entropy'));
     this.store = new SharedStore(entropyOf(random.fork('store')));
-    this.network = new Network(loop, random.fork('network'), entropy, ({ name, machine: { name: on } }, tag) =>
-      this.history.observer(on)('unannounced', { process: name, tag }),
-    );
-    this.#mixed = mixed;
+    this.network = new Network(loop, random.fork('network'), entropy);
     this.hasBank = bank !== undefined;
     const logs = new SharedLogs(new Random(`${seed}/logs`), this.history);
     const rollbacks = new Random(`${seed}/rollbacks`);
     this.#lists = lists ? new Random(`${seed}/lists`) : undefined;
     this.#rest = rests && new Random(`${seed}/rest`).pick([1_000, 3_000]);
-    const builds = new Random(`${seed}/builds`);
     this.failpoints = new Failpoints(random.fork('failpoints'), failpoints);
     this.#in = {
       loop,
@@ -131,7 +123,6 @@ export class World {
       constants: this.constants,
       secret: Buffer.from('a secret of some length'),
       nodesDial: dials,
-      nextBuild: () => (mixed && builds.chance(0.5) ? firstBuild : ownBuild),
     };
     const machine = (name: string): Machine => {
       const drawn = random.fork(`machine ${name}`);
@@ -187,7 +178,6 @@ export class World {
       store: this.store.open(coordinator.process.clock),
       keys: this.#keys,
       open: () => this.#open,
-      mixed: this.#mixed,
     } satisfies Life);
     return coordinator;
   }

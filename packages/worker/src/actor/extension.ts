@@ -1,5 +1,5 @@
 import type { Registry } from '@muster/metrics';
-import type { JobManner, PartFacts, Peer } from '@muster/rexi';
+import type { JobManner, PartFacts } from '@muster/rexi';
 import { ClusterError, movingMark, workHandler } from '@muster/rexi';
 import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
@@ -80,10 +80,10 @@ export class ActorExtension implements Extension, LazyActors {
   #loading: Promise<Actors> | undefined;
 
   readonly requests: NonNullable<Extension['requests']> = {
-    'actors-due': (peer, read) => {
+    'actors-due': (_peer, read) => {
       const fields = { max: whole(1, 1_000), standsBy: aSwitch, waitMs: whole(0, 1_000) };
       const { max = 16, standsBy = false, waitMs = 0 } = fieldsOf(read(), fields);
-      return this.#use((actors) => actors.due(max, { standsBy, waitMs, delivers: peer.supports('actor-messages') }));
+      return this.#use((actors) => actors.due(max, { standsBy, waitMs }));
     },
     'node-actors': (_peer, read) => {
       const { limit: most = defaultLimit, kind } = fieldsOf(read(), { limit, kind: aText });
@@ -195,9 +195,9 @@ export class ActorExtension implements Extension, LazyActors {
     this.messages.sessionEnded(session);
   }
 
-  /** Tells coordinators that can move snapshots which kinds have any. */
-  announced(reader: Pick<Peer, 'supports'>): JobManner[] {
-    const kinds = reader.supports('moving-snapshots') ? (this.loaded?.movingKinds ?? []) : [];
+  /** Tells coordinators which kinds have snapshots that move. */
+  announced(): JobManner[] {
+    const kinds = this.loaded?.movingKinds ?? [];
     const manner = { stream: true, idempotent: false, resumable: false, ranged: false };
     return kinds.map((kind) => ({ name: kind + movingMark, ...manner }));
   }

@@ -74,8 +74,8 @@ export class Messages implements JobHost {
     this.#jobs.termination.finish(job);
   }
 
-  requestsMs({ entry, session }: Job): number | undefined {
-    return session.supports('actor-messages') ? requestsMs(entry) : undefined;
+  requestsMs({ entry }: Job): number | undefined {
+    return requestsMs(entry);
   }
 
   /** The answer to a move lets the actor start on another node, so it waits for the last snapshot that follows the end of its message. */

@@ -9,7 +9,7 @@ import type { ActorOrder } from './actor-order.ts';
 import type { ActorRules } from './actor-table.ts';
 import type { Breach, JobLimits } from './limits.ts';
 import type { Isolation } from './isolation.ts';
-import type { Capability, Traced } from '../wire/messages.ts';
+import type { Traced } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
 import type { Report } from '../wire/report.ts';
 import type { SoleKeys } from './sole-keys.ts';
@@ -190,8 +190,6 @@ export interface Executor {
   readonly progress?: number;
   /** The reference of its latest task. Absent: it does not know. */
   readonly lastRef?: string;
-  /** Absent: it is of the agent's own build. */
-  understands?(capability: Capability): boolean;
   run(task: Task, events: ExecutorEvents): void;
   /**
    * Starts a stream. At most `window` may be unacknowledged, except for a single larger row. A second call enlarges the

@@ -6,6 +6,8 @@ export interface SessionView {
   readonly incarnation: string;
   /** Whether the coordinator supports a capability, on any link of the session. */
   readonly supports: Supports;
+  /** It stands for another copy of the service, which shares the log store, and neither searches for logs nor brings a roster. */
+  readonly isGuest?: boolean;
   /** How the link has ended. Undefined: it has not. */
   lostBy: LinkEnd['by'] | undefined;
 }

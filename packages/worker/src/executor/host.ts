@@ -103,14 +103,12 @@ export interface Host {
   readonly turn: Turn;
   /** For arguments, rows and values. Owned and borrowed objects move with them. */
   readonly codec: ValueCodec;
-  /** Whether the agent takes results, and arguments for other jobs, that are as large as objects. */
-  readonly sendsLarge: boolean;
   /** For data without a receiver, such as log lines. Owned and borrowed objects are refused. */
   readonly plainCodec: ValueCodec;
   /** For snapshots of actors and for their event lists, without a size limit. */
   readonly snapshotCodec: ValueCodec;
   readonly store: Store;
-  /** For results of child jobs. Undefined: the agent is too old, or time is virtual. */
+  /** For results of child jobs. Undefined: time is virtual. */
   readonly soleRefs?: SoleRefs | undefined;
   readonly locals: Locals;
   /** The batch of `rows` may be overwritten after the call. */
@@ -129,8 +127,6 @@ export interface Host {
   spoil(why: string): void;
   /** Returns a function that says what the only job has opened from now on, and has not closed. `allowsPools`: not connections. */
   watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined;
-  /** False: the agent is too old for work after a reply. */
-  readonly allowsLateWork: boolean;
   /** Whether what a successful job leaves behind may stay. */
   readonly keepsLeftovers: boolean;
   /** Whether HTTP requests of the job are in flight. */

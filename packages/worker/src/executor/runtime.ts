@@ -1,6 +1,6 @@
 import { hasTracer, SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import { isBatchPart, largeLimits, shallowLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
+import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type SoleRefs } from '@muster/store';
 import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
@@ -62,15 +62,7 @@ export interface RuntimeOptions {
   readonly wears?: (() => boolean) | undefined;
   /** Only for jobs with lazy arguments that have their own executor. */
   readonly lazyValues?: LazyValues | undefined;
-  /** False: the agent lacks the capability `escaped-keys`. */
-  readonly escapes?: boolean;
-  /** False: the agent lacks the capability `deep-values`. */
-  readonly sendsDeep?: boolean;
-  /** False: the agent lacks the capability `large-values`. */
-  readonly sendsLarge?: boolean;
-  /** False: the agent lacks the capability `late-work`. */
-  readonly allowsLateWork?: boolean;
-  /** Sends a request that arrives even if this process is killed right afterwards. Absent: the agent lacks the capability `sole-keys`. */
+  /** Sends a request that arrives even if this process is killed right afterwards. */
   readonly tell?: ((task: number, operation: string, payload: Uint8Array) => void) | undefined;
   /** The CPU time of the process in ms. Default: the clock's time. */
   readonly cpuMs?: () => number;
@@ -114,8 +106,6 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly soleRefs: SoleRefs | undefined;
   readonly locals: Locals;
   readonly mutedTimers: MutedTimers;
-  readonly sendsLarge: boolean;
-  readonly allowsLateWork: boolean;
   readonly keepsLeftovers: boolean;
   readonly #wears: RuntimeOptions['wears'];
   readonly transmit: (message: FromExecutor) => void;
@@ -149,13 +139,11 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
 
   constructor(options: RuntimeOptions) {
     const { node, dataDir, clock, turn, jobs, quiet, lazyValues, send, congested } = options;
-    const { escapes = true, cpuMs = () => clock.now(), flush = () => undefined } = options;
+    const { cpuMs = () => clock.now(), flush = () => undefined } = options;
     this.node = node;
-    this.sendsLarge = options.sendsLarge ?? true;
     this.dataDir = dataDir;
     this.clock = clock;
     this.turn = turn;
-    this.allowsLateWork = options.allowsLateWork ?? true;
     this.keepsLeftovers = options.keepsLeftovers ?? false;
     this.#wears = options.wears;
     this.transmit = send;
@@ -187,9 +175,8 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
       connector,
       clock,
       codec: (refs) => {
-        const limits = options.sendsDeep === false ? shallowLimits : {};
-        this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take), escapes, limits });
-        this.plainCodec = new ValueCodec({ refs, limits });
+        this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take) });
+        this.plainCodec = new ValueCodec({ refs });
         this.snapshotCodec = new ValueCodec({ refs, limits: unlimited });
         return storeCodec(refs, largeLimits);
       },

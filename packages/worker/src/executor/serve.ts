@@ -35,7 +35,7 @@ import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
 import { ownTree } from '../watchdog/watchdog.ts';
 import type { FromExecutor, Init, Loaded, RunMessage, Warning } from '../wire/messages.ts';
-import { announced } from '../wire/messages.ts';
+import { isTooOld, announced } from '../wire/messages.ts';
 import { codecsFor, valueTypes } from '../wire/message-codec.ts';
 import { BlockingRequests } from './blocking-requests.ts';
 
@@ -187,6 +187,10 @@ function giveUp(message: FromExecutor, code: number): void {
 async function load(init: Init, watching: Promise<void>, loadModule: LoadModule, workIn?: string): Promise<void> {
   const { jobs, node, dataDir, imprint, anew, keepsLeftovers } = init;
   try {
+    if (isTooOld(init.understands))
+      throw new Error(
+        'The running node is older than 0.6, and cannot use the Muster that is installed now. Restart the node.',
+      );
     // The watchdog must run before user code, which may block this thread.
     await watching;
     watchOutput();
@@ -206,7 +210,6 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
       const { loadedFiles } = await import('../imprint/loaded-files.ts');
       return loadedFiles(entry, imprint, performance.timeOrigin);
     });
-    if (!codecs.understands('finish')) refuseFinishing(table.values());
     stopTracking();
     const isOfJob = (): boolean => (currentHolder() ?? runtime?.untracked) !== undefined;
     (process as NodeJS.EventEmitter).emit('muster:loaded', isOfJob); // See port-guard.ts.
@@ -227,13 +230,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
       keepsLeftovers,
       wears: wearOf(init),
       lazyValues: lazies,
-      tell: codecs.understands('sole-keys')
-        ? (...request) => void (blocking ??= new BlockingRequests(requestPipe, codecs)).ask(...request)
-        : undefined,
-      sendsDeep: codecs.understands('deep-values'),
-      sendsLarge: codecs.understands('large-values'),
-      escapes: codecs.understands('escaped-keys'),
-      allowsLateWork: codecs.understands('late-work'),
+      tell: (...request) => void (blocking ??= new BlockingRequests(requestPipe, codecs)).ask(...request),
       cpuMs,
       send: (message) => backlog.send(message),
       flush: () => outbox.flush(),
@@ -245,12 +242,6 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
   } catch (error) {
     giveUp(brokenMessage(await withPosition(error, jobs)), 1);
   }
-}
-
-function refuseFinishing(jobs: Iterable<LoadedJob>): void {
-  const kind = [...jobs].find(({ actor }) => actor?.rules.finishMs !== undefined)?.actor?.kind;
-  if (kind !== undefined)
-    throw new Error(`The actor "${kind}" has the option finishMs, but the node runs an older version; restart it.`);
 }
 
 /** Copies the loaded files for later executors. */

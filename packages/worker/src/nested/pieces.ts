@@ -46,21 +46,15 @@ export function fitsWhole({ head, body }: AskFrame): boolean {
   }
 }
 
-/** Sends the head of a request ahead of it. @throws ClusterError `version_mismatch` */
+/** Sends the head of a request ahead of it. */
 export async function sendPieces(
   exchange: Exchange,
   request: number,
   head: Uint8Array,
   codec: ValueCodec,
 ): Promise<void> {
-  for (let at = 0; at < head.length; at += pieceBytes) {
-    const answer = await exchange({ do: 'piece', request }, codec.pack(head.subarray(at, at + pieceBytes)));
-    if (answer.head.is === 'piece') continue;
-    throw new ClusterError(
-      'version_mismatch',
-      `The options of this request (${head.length} bytes) exceed the limits of one value, and the coordinator is too old to take them in pieces; upgrade it, or pass fewer parts.`,
-    );
-  }
+  for (let at = 0; at < head.length; at += pieceBytes)
+    await exchange({ do: 'piece', request }, codec.pack(head.subarray(at, at + pieceBytes)));
 }
 
 /** Fetches an answer that no message can carry. */

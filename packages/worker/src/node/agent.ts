@@ -12,7 +12,7 @@ import type {
   Response,
   Timer,
 } from '@muster/rexi';
-import { chance, Channel, CloseCode, ClusterError, constants as tableOf, ProtocolError, tooOld } from '@muster/rexi';
+import { chance, Channel, CloseCode, ClusterError, constants as tableOf, ProtocolError } from '@muster/rexi';
 import { Registry } from '@muster/metrics';
 import type { Executors } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
@@ -21,7 +21,6 @@ import { Asks, isAsk } from './jobs/asks.ts';
 import { Closing } from './closing.ts';
 import { Drain } from './drain.ts';
 import type { HandOver } from '../contract/hand-over.ts';
-import { checkKeys } from './jobs/check-keys.ts';
 import { maxWaiting } from './jobs/backpressure.ts';
 import type { JobsOptions } from './jobs/jobs.ts';
 import { Jobs } from './jobs/jobs.ts';
@@ -173,7 +172,6 @@ export class Agent {
       jobs: () => jobsOf(executors),
     });
     this.#asks = new Asks({
-      refusal: ({ session }) => this.#requestsError(session),
       send: ({ session }, message) => this.#send(session, message),
       suspend: (job) => this.jobs.parents.suspend(job),
       resume: (job) => this.jobs.parents.resume(job),
@@ -251,7 +249,7 @@ export class Agent {
     const jobs = jobsOf(this.#executors);
     for (const session of this.#sessions.all)
       if (session.state === 'open')
-        this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs, session), ...this.#aboutJobs });
+        this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs), ...this.#aboutJobs });
   }
 
   /** Ends all links and jobs. This takes at most K, or `saveMs` if extensions need that. */
@@ -532,8 +530,8 @@ export class Agent {
     this.#scheduleExpiry();
   }
 
-  #withMarks(jobs: readonly JobManner[], reader: Pick<Peer, 'supports'>): readonly JobManner[] {
-    return [...jobs, ...this.jobs.extensions.flatMap((each) => each.announced?.(reader) ?? [])];
+  #withMarks(jobs: readonly JobManner[]): readonly JobManner[] {
+    return [...jobs, ...this.jobs.extensions.flatMap((each) => each.announced?.() ?? [])];
   }
 
   get #aboutJobs(): { writers?: string[]; release?: string } {
@@ -548,7 +546,7 @@ export class Agent {
       message.type === 'session-accepted'
         ? {
             ...message,
-            jobs: this.#withMarks(message.jobs, channel.peer),
+            jobs: this.#withMarks(message.jobs),
             ...(places.length > 0 && { places }),
             ...this.#aboutJobs,
           }
@@ -578,18 +576,7 @@ export class Agent {
     this.#expiry = { at, timer };
   }
 
-  /** An older coordinator may not support requests of jobs. */
-  #requestsError({ link, supports }: Session): ClusterError | undefined {
-    if (supports('nested-requests')) return undefined;
-    const peer = link === undefined ? undefined : this.#links.get(link)?.channel.peer;
-    const lacks = 'does not support requests of jobs';
-    return peer === undefined
-      ? new ClusterError('version_mismatch', `The coordinator ${lacks}; upgrade muster in the process that connects.`)
-      : tooOld(peer, lacks);
-  }
-
   #send(session: Session, message: Message, left?: () => void): void {
-    if (session.isDirect !== true) checkKeys(session, message);
     this.#channelOf(session)?.send(message, left && (() => (left(), message)));
   }
 

@@ -13,7 +13,7 @@ export interface Extension {
   sessionEnded?(session: Session): void;
 
   /** What a coordinator is told beside the jobs of the module. */
-  announced?(reader: Pick<Peer, 'supports'>): readonly JobManner[];
+  announced?(): readonly JobManner[];
   /** `read` returns the value of the request. */
   readonly requests?: Partial<Record<OperationName, (peer: Peer, read: () => unknown) => unknown>>;
   readonly facts?: Partial<NodeFacts> | undefined;

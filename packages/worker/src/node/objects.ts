@@ -198,8 +198,6 @@ export class Objects implements HandOver {
       await this.#files.fetch(parseObjectKey(order.key), path, this.#pieces, () => job.dyingSince === undefined);
       return '';
     }
-    if (!session.supports('kept-files'))
-      throw new ClusterError('version_mismatch', 'The service runs an older version, which would not remove the file.');
     const folder = join(dirname(executor.scratch), 'kept');
     const at = { node: identity.id, incarnation: identity.incarnation, address };
     return this.#files.keep(path, { folder, at, budget: order.budget, session: nameOf(session), counter });
@@ -242,7 +240,7 @@ export class Objects implements HandOver {
   #sourceOf(key: string, { session }: Job): Pick<PeerResolver, 'get' | 'exists'> {
     if (!isServiceKey(key)) return this.#resolver;
     const transfers = this.#transfersOf(session);
-    if (transfers === undefined || !session.supports('service-objects'))
+    if (transfers === undefined)
       throw new StoreError('lost', { key, detail: 'only jobs of the service that put it can read it' });
     if (transfers.fetching === undefined) {
       const { budget } = this.table.stats();

@@ -12,6 +12,7 @@ import { ExecutorProcess } from '../pool/executor-process.ts';
 import { Outbox } from '../wire/outbox.ts';
 import type { ExecutorListener } from '../pool/pool-slot.ts';
 import type { Spawned } from '../pool/spawn.ts';
+import { announced } from '../wire/messages.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import { executorCodec } from '../wire/message-codec.ts';
 import type { TreeKiller } from '../reaper/processes.ts';
@@ -171,11 +172,19 @@ const faults: readonly (readonly [string, Uint8Array])[] = [
   ['an empty frame', Uint8Array.of(0, 0, 0, 0)],
   ['a truncated message', Uint8Array.of(0, 0, 0, 2, 2, 1)],
   ['an unknown index in a list of texts', Uint8Array.of(0, 0, 0, 11, 4, 0, 0, 0, 0, 0, 3, 0xff, 0xff, 0xff, 0xff)],
-  ['a job table that is not JSON', wordBytes({ type: 'loaded', jobs: '{', unkept: '' })],
-  ['a job table of another form', wordBytes({ type: 'loaded', jobs: '[{"name":5}]', unkept: '' })],
+  ['a job table that is not JSON', wordBytes({ type: 'loaded', jobs: '{', unkept: '', understands: announced })],
+  [
+    'a job table of another form',
+    wordBytes({ type: 'loaded', jobs: '[{"name":5}]', unkept: '', understands: announced }),
+  ],
   [
     'a job table with an invalid job name',
-    wordBytes({ type: 'loaded', jobs: JSON.stringify([{ ...table[0], name: 'x'.repeat(129) }]), unkept: '' }),
+    wordBytes({
+      type: 'loaded',
+      jobs: JSON.stringify([{ ...table[0], name: 'x'.repeat(129) }]),
+      unkept: '',
+      understands: announced,
+    }),
   ],
 ];
 
@@ -225,7 +234,8 @@ describe('An executor that sends', () => {
 
   it('two job tables is ended', () => {
     const rig = new Rig();
-    for (let i = 0; i < 2; i += 1) rig.say({ type: 'loaded', jobs: JSON.stringify(table), unkept: '' });
+    for (let i = 0; i < 2; i += 1)
+      rig.say({ type: 'loaded', jobs: JSON.stringify(table), unkept: '', understands: announced });
     expect(rig.loaded).toEqual(table);
     expect(rig.killed).toBe(1);
   });
@@ -274,6 +284,7 @@ describe('An executor that sends', () => {
       type: fc.constant('loaded' as const),
       jobs: fc.oneof(fc.string(), fc.json()),
       unkept: fc.string(),
+      understands: fc.constant(announced),
     }),
     fc.record({ type: fc.constant('broken' as const), message: fc.string(), stack: fc.string() }),
     fc.record({

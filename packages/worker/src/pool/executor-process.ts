@@ -21,20 +21,10 @@ import type { Waiter } from './waiters.ts';
 import type { Spawned } from './spawn.ts';
 import type { TaskMessage } from '../contract/dispatch.ts';
 import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
-import { announced, firstAside } from '../wire/messages.ts';
+import { isTooOld, announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { readEntries } from '../job/job-entries.ts';
-import type {
-  Broken,
-  Capability,
-  Fit,
-  FromExecutor,
-  Init,
-  Loaded,
-  RunMessage,
-  ToExecutor,
-  Warning,
-} from '../wire/messages.ts';
+import type { Broken, Fit, FromExecutor, Init, Loaded, RunMessage, ToExecutor, Warning } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType, valueTypes } from '../wire/message-codec.ts';
 import { releasePattern } from '../imprint/imprint.ts';
@@ -100,7 +90,7 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #sending: ExecutorProcessOptions['sending'];
   readonly #outbox: Outbox;
   readonly #aside: Outbox;
-  /** Before the executor has sent its capabilities, only the messages of the first release are used. */
+  /** Before the executor has sent its capabilities, only messages that need none are used. */
   #codecs: MessageCodecs = codecsFor();
   readonly #events: SerialMap<ExecutorEvents> = new SerialMap();
   /** The reasons of aborted tasks. */
@@ -179,10 +169,6 @@ export class ExecutorProcess implements PooledExecutor {
     this.#send({ type: 'init', ...message, understands: announced });
   }
 
-  understands(capability: Capability): boolean {
-    return this.#codecs.understands(capability);
-  }
-
   run(task: Task, events: ExecutorEvents): void {
     this.used = true;
     this.lastRef = task.ref;
@@ -217,7 +203,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   flush(hooksMs?: number): void {
-    if (this.ending || !this.understands('flush')) return;
+    if (this.ending) return;
     // One of the tasks that were sent ahead may be running by now.
     const ms = (this.ahead?.size ?? 0) === 0 ? hooksMs : undefined;
     this.#hooksMs = ms ?? Infinity;
@@ -225,7 +211,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   drained(task: number): void {
-    if (this.understands('drained')) this.#send({ type: 'drained', task });
+    this.#send({ type: 'drained', task });
   }
 
   /** Idle actors do not count beside others. Where they make room, some are always ending, and new ones would start ever more processes. */
@@ -250,7 +236,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   count(): void {
-    if (this.#codecs.understands('counts')) this.#send({ type: 'count' });
+    this.#send({ type: 'count' });
   }
 
   pause(): void {
@@ -453,8 +439,13 @@ export class ExecutorProcess implements PooledExecutor {
     if (this.#hasReported) throw new InvalidMessage(`"${message.type}" for the second time`);
     this.#hasReported = true;
     if (message.type === 'broken') return this.#keeper.broken(message.message, message.stack);
+    if (isTooOld(message.understands))
+      return this.#keeper.broken(
+        'The installed Muster is older than 0.6, so it cannot run jobs for this node. Install the version of the node, or restart the node.',
+        '',
+      );
     this.#codecs = codecsFor(message.understands);
-    if (this.#spawned.drain !== undefined && this.understands('ahead')) this.ahead = this.#newAhead();
+    if (this.#spawned.drain !== undefined) this.ahead = this.#newAhead();
     if (releasePattern.test(message.release ?? '')) this.jobsRelease = message.release;
     this.#keeper.loaded(readEntries(message.jobs), message.unkept.slice(0, 256));
   }

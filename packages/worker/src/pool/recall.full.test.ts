@@ -61,18 +61,17 @@ async function simulate(seed: number, options: Parameters<typeof SimulatedPool.o
 
 describe('In a simulation of agent and executors', () => {
   it.each([
-    ['sent ahead', false, 0, rounds(40)],
-    ['steady and sent ahead', false, 3, rounds(40)],
-    ['given to executors of an earlier release', true, 0, rounds(8)],
-  ])('jobs that are %s run once and alone, and end by their own deeds only', async (_, isOld, jobMs, seeds) => {
+    ['sent ahead', 0, rounds(40)],
+    ['steady and sent ahead', 3, rounds(40)],
+  ])('jobs that are %s run once and alone, and end by their own deeds only', async (_, jobMs, seeds) => {
     let ahead = 0;
     for (let seed = 1; seed <= seeds; seed += 1) {
-      const node = await simulate(seed, { isOld, jobMs }).catch((cause: unknown) =>
+      const node = await simulate(seed, { jobMs }).catch((cause: unknown) =>
         Promise.reject(new Error(`Seed ${seed}`, { cause })),
       );
       ahead += node.begunAhead;
     }
-    expect(ahead > 0).toBe(!isOld);
+    expect(ahead).toBeGreaterThan(0);
   });
 
   it.each(bugs)('the checks notice if %s', async (bug) => {

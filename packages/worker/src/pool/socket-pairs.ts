@@ -81,7 +81,7 @@ export class SocketPairs {
       spoil(chunk);
       return true;
     };
-    const [path] = os.sockets.pathsOf(this.#name);
+    const path = os.sockets.pathOf(this.#name);
     const options = { readable: true, onread: { buffer: this.#memory, callback } };
     const near = new DrainingSocket(options).connect({ path });
     near.receive = (bytes) => pair?.take(bytes);

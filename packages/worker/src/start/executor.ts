@@ -9,7 +9,6 @@ import { ignoreSignals } from '../executor/ignore-signals.ts';
 import { startWatchdog } from '../watchdog/watchdog.ts';
 
 ignoreSignals();
-// An agent of the first release names no directory: it has started this process in the right one.
 const [workIn, addon = '', compiled = '', scratch = process.cwd()] = process.argv.splice(2);
 let project = scratch;
 try {

@@ -192,7 +192,7 @@ export interface MessageCodecs {
   understands(capability: Capability): boolean;
 }
 
-/** `understands`: the capabilities of the other side. Undefined: it is of the first release, which sends none. */
+/** `understands`: the capabilities of the other side. */
 export function codecsFor(understands: readonly string[] = []): MessageCodecs {
   const common = new Set(understands.filter((name) => announced.includes(name)));
   return {
@@ -202,5 +202,5 @@ export function codecsFor(understands: readonly string[] = []): MessageCodecs {
   };
 }
 
-/** The codecs before the capabilities are known, which are those of the first release. */
+/** The codecs before the capabilities are known. */
 export const { toExecutor: agentCodec, fromExecutor: executorCodec }: MessageCodecs = codecsFor();

@@ -11,11 +11,11 @@ import type { Notice } from './notice.ts';
 import type { Report } from './report.ts';
 
 /**
- * The extensions of the protocol between agent and executor since its first release. Both can be of different versions,
+ * The extensions of the protocol between agent and executor. Both can be of different versions,
  * because after an upgrade, a running agent starts executors of the installed version.
  *
  * Each side lists its capabilities in its first message. Both then use the common ones. A capability is never removed,
- * and never changes its meaning.
+ * and never changes its meaning. Those up to `flush` need no check, since a side without them is refused.
  */
 const capabilities: Readonly<
   Record<
@@ -47,13 +47,12 @@ const capabilities: Readonly<
   counts:
     'The agent asks with `count` what libraries have counted in the executor, which answers with `counted` when it likes.',
   busy: 'An executor with several jobs says `busy` from time to time while their code takes steps, even within one turn.',
-  'escaped-keys': 'The agent accepts packed values with escaped keys. An earlier one would kill the executor for them.',
-  finish: 'The agent honours `finishMs` in the rules of actors. An earlier one would ignore it.',
-  'idempotency-keys':
-    'The executor reads an idempotency key in the `shard` of a message to an actor. An earlier one would ignore it.',
+  'escaped-keys': 'The agent accepts packed values with escaped keys.',
+  finish: 'The agent honours `finishMs` in the rules of actors.',
+  'idempotency-keys': 'The executor reads an idempotency key in the `shard` of a message to an actor.',
   stray: 'An executor without jobs says `stray` before and after it runs a timer of an ended job.',
   'late-work': 'The executor sends `warning`, and `answered` for a job whose work goes on after its value.',
-  batches: 'The executor runs a function for each item of a batch. An earlier one would pass it the whole list.',
+  batches: 'The executor runs a function for each item of a batch.',
   reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
   'large-values':
     'Both sides accept arguments and results that are as large as objects. The agent reads `soleMark` in `keys`.',
@@ -63,7 +62,7 @@ const capabilities: Readonly<
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',
   computed: 'The executor says in `fit` how long a job has computed, where the system does not tell the agent.',
   drained: 'The agent says `drained` shortly before a drain kills a task, while that can still make requests.',
-  'deep-values': 'The agent accepts values beyond `shallowLimits`. An earlier one would kill the executor for them.',
+  'deep-values': 'The agent accepts values of more than 32 levels, and keys of more than 256 bytes.',
   spans: 'The executor reads `traced` in `run`.',
   'orderly-exit':
     'The executor says `awaits-exit` once it has hooks or listeners for its end, says `unfinished`, and obeys `exit`.',
@@ -75,6 +74,11 @@ export type Capability = keyof typeof capabilities;
 
 /** The capabilities of this version. */
 export const announced: readonly string[] = Object.keys(capabilities);
+
+/** Whether the other side is older than 0.6, which is the first to announce `warm`. */
+export function isTooOld(understands: readonly string[] = []): boolean {
+  return !understands.includes('warm');
+}
 
 /** Request numbers from this one on belong to the pipe for blocking requests. Their answers use the same pipe. */
 export const firstAside: number = 2 ** 31;
@@ -92,7 +96,7 @@ export interface Init {
   readonly anew: boolean;
   /** The capabilities of the agent, see capabilities.ts. */
   readonly understands?: readonly string[] | undefined;
-  /** These three are the `ReuseOptions`. Earlier executors ignore them. */
+  /** These three are the `ReuseOptions`. */
   readonly keepsLeftovers?: boolean | undefined;
   readonly maxJobs?: number | undefined;
   readonly maxMemory?: number | undefined;

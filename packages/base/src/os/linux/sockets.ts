@@ -9,7 +9,6 @@ const filled = (name: string): string =>
 
 /** Names in the abstract namespace: no file, and the kernel frees them. */
 export const sockets: Sockets = {
-  // The second is the name as the first release binds it on Node 22 and newer.
-  pathsOf: (name) => [filled(name), `\0${name}`],
+  pathOf: filled,
   listen: (server, name) => listenAt(server, filled(name)),
 };

@@ -104,10 +104,10 @@ let swept: Promise<void> | undefined;
 
 /** Socket files in a private directory, each beside a file that its owner has locked. */
 export const sockets: Sockets = {
-  pathsOf: (name) => [`${directory()}/${digestOf(name)}`],
+  pathOf: (name) => `${directory()}/${digestOf(name)}`,
   async listen(server, name) {
     await (swept ??= sweep(directory()).catch(() => undefined));
-    const [path] = sockets.pathsOf(name);
+    const path = sockets.pathOf(name);
     for (let look = 0; look < looks.most; look += 1) {
       const unlock = lock(path);
       if (unlock !== undefined) return listenLocked(server, path, unlock);

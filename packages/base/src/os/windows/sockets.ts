@@ -14,6 +14,6 @@ function pathOf(name: string): string {
 
 /** Named pipes. libuv asks for the first instance of a pipe, which Windows refuses while another one exists. */
 export const sockets: Sockets = {
-  pathsOf: (name) => [pathOf(name)],
+  pathOf,
   listen: (server, name) => listenAt(server, pathOf(name)),
 };

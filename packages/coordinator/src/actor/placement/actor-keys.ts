@@ -2,7 +2,7 @@ import { ClusterError } from '@muster/base';
 import type { ActorHost } from './actor-place.ts';
 import { hasKind, mayRun } from './actor-place.ts';
 import type { Heard } from './log-answer.ts';
-import { knowsRosters, noActor } from './log-answer.ts';
+import { noActor } from './log-answer.ts';
 import { reasonOf } from './missing-logs.ts';
 import type { Rosters } from './rosters.ts';
 
@@ -64,7 +64,7 @@ async function* round(options: KeysOptions, seen: Set<string>): AsyncGenerator<s
 }
 
 function learnRoster(rosters: Rosters, args?: object): Promise<Heard[]> {
-  const answers = (node: ActorHost): boolean => knowsRosters(node) && ['up', 'draining'].includes(node.state);
+  const answers = (node: ActorHost): boolean => ['up', 'draining'].includes(node.state);
   return Promise.all(
     rosters.nodes.map(async (node) =>
       answers(node) ? rosters.ask('roster', noActor, node, args) : { node, reason: 'none' },

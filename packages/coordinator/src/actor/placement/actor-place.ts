@@ -1,5 +1,5 @@
 import { anything, checkOptions, ClusterError, shown } from '@muster/base';
-import type { Capability, ValueCodec } from '@muster/rexi';
+import type { ValueCodec } from '@muster/rexi';
 import { rendezvous } from '@muster/rexi';
 import type { PartSpec } from '../../placement/placement.ts';
 import type { RequestTarget } from '../../request/request-spec.ts';
@@ -19,8 +19,7 @@ export interface ActorHost {
   readonly hasLeft?: boolean;
   /** Why it is not up, if that is known. */
   readonly trouble?: unknown;
-  /** Absent: it is of the first release. */
-  readonly session?: { readonly number: number; supports(capability: Capability): boolean };
+  readonly session?: { readonly number: number; readonly channel?: unknown };
 }
 
 /**

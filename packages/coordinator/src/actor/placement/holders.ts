@@ -3,7 +3,7 @@ import type { ActorHost, ActorName } from './actor-place.ts';
 import { hasKind, homeOf, mayRun } from './actor-place.ts';
 import { expectOne, hasNoCopies, outdatedOf } from './left-copies.ts';
 import type { AskAboutLog, Heard, LogAnswer } from './log-answer.ts';
-import { knowsRosters, nameOf } from './log-answer.ts';
+import { isConnected, nameOf } from './log-answer.ts';
 import { hasNoLogs, inDoubt } from './missing-logs.ts';
 import type { RostersOptions } from './rosters.ts';
 import { Rosters } from './rosters.ts';
@@ -114,7 +114,7 @@ export class Holders {
     const asked = this.#options.nodes().filter((node) => mayRun(node, name.kind) || rosters.mayHold(node, name.kind));
     const home = this.#homeOf(name);
     const ask = (node: ActorHost): Promise<Heard> => rosters.ask('where', name, node, { isHome: node.name === home });
-    const first = asked.find((node) => node.name === home && knowsRosters(node));
+    const first = asked.find((node) => node.name === home && isConnected(node));
     const ofFirst = first && (await ask(first));
     const answers = asked.map((node) => ({ node, answer: node === first && ofFirst ? ofFirst : ask(node) }));
     // A log is in one place. If that is found, nobody waits for nodes that are known to be away.
@@ -312,7 +312,7 @@ export class Holders {
     }
     const { reason } = await this.ask('gone', name, from, { seen: journey });
     const target = this.#options.nodes().find((node) => node.name === to);
-    if (reason === 'none' && departure && target && knowsRosters(target)) await this.#forget(name, to, [departure]);
+    if (reason === 'none' && departure && target && isConnected(target)) await this.#forget(name, to, [departure]);
     return true;
   }
 

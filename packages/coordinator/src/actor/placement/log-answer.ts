@@ -7,7 +7,7 @@ export interface LogAnswer {
   readonly reason: string;
   /** Why it is unknown, if the node said so. */
   readonly cause?: string;
-  /** The identity of the node's own store. Empty: it has none. Absent: the node is of an earlier build. */
+  /** The identity of the node's own store. Empty: it has none. Absent: the node did not say. */
   readonly store?: string;
   /** Its logs are in a store that other nodes use too. */
   readonly isShared?: boolean;
@@ -50,14 +50,9 @@ export interface Heard extends LogAnswer {
 /** The address of orders that concern no single actor. */
 export const noActor: ActorName = { kind: '$', key: '-' };
 
-/** Whether the node keeps a roster, and answers for logs of kinds that it does not have. */
-export function knowsRosters({ session }: ActorHost): boolean {
-  return session?.supports('actor-homes') === true;
-}
-
-/** Whether the node moves logs in batches, and keeps all fields of a roster. */
-export function knowsBatches({ session }: ActorHost): boolean {
-  return session?.supports('log-batches') === true;
+/** Whether a question would reach the node without a new connection. */
+export function isConnected({ session }: ActorHost): boolean {
+  return session?.channel !== undefined;
 }
 
 /** `actor`: `kind/key`. */

@@ -3,7 +3,7 @@ import type { Roster } from '@muster/rexi';
 import { sharedStoreOf } from '@muster/rexi';
 import type { ActorName } from './actor-place.ts';
 import type { Heard } from './log-answer.ts';
-import { knowsRosters, noActor } from './log-answer.ts';
+import { noActor } from './log-answer.ts';
 import type { LogMoves } from './log-moves.ts';
 import type { Rosters } from './rosters.ts';
 
@@ -91,15 +91,13 @@ export class LogKeepers {
 
   /**
    * The node goes on with the store that it has now, and gives up what only its earlier one had. False: its store has not changed.
-   * @throws ClusterError `bad_options`, `unavailable`, `version_mismatch`
+   * @throws ClusterError `bad_options`, `unavailable`
    */
   async accept(name: string): Promise<boolean> {
     const heard = await this.#askAll();
     const node = this.#rosters.nodes.find((each) => each.name === name || each.address === name);
     if (node === undefined)
       throw badOptions(`Unknown node ${name}; known nodes: ${heard.map((each) => each.node.name).join(', ')}.`);
-    if (node.state === 'up' && !knowsRosters(node))
-      throw new ClusterError('version_mismatch', `Node ${name} is of an earlier build, which accepts every store.`);
     if (this.#rosters.storeOf(node).isRestored === true) await this.#moves.dropOutdated(node);
     const { reason, cause = 'It does not answer.' } = await this.#rosters.ask('roster', noActor, node, {
       accept: true,
@@ -116,16 +114,11 @@ export class LogKeepers {
     // Only so does a restored node learn what it is.
     await rosters.spread();
     if (heard.some(({ store, cause }) => (store ?? cause) !== undefined)) return heard;
-    throw new ClusterError('unavailable', 'No node answers that keeps a roster. Nodes of earlier builds keep none.');
+    throw new ClusterError('unavailable', 'No node answers. Check that the nodes run, and their addresses.');
   }
 
   #keepers(heard: readonly Heard[]): LogKeeper[] {
-    // An earlier build does not say which store it has.
-    const isPresent = (node: string, store: string): boolean =>
-      heard.some(
-        (each) =>
-          each.store === store || (each.node.name === node && each.node.state === 'up' && !knowsRosters(each.node)),
-      );
+    const isPresent = (store: string): boolean => heard.some((each) => each.store === store);
     const stores = heard.map(({ node }) => this.#rosters.storeOf(node));
     return this.#rosters.entries
       .filter(({ node, store }) => store !== sharedStoreOf(node) || !heard.some(({ isShared }) => isShared))
@@ -136,7 +129,7 @@ export class LogKeepers {
           node,
           store,
           kinds,
-          state: state === 'holds' ? (isPresent(node, store) ? 'present' : 'missing') : state,
+          state: state === 'holds' ? (isPresent(store) ? 'present' : 'missing') : state,
         };
       })
       .sort((a, b) => a.node.localeCompare(b.node));

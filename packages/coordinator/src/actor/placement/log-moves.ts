@@ -1,10 +1,10 @@
 import type { Clock } from '@muster/base';
 import { backoffDelay, ClusterError, pause, systemClock } from '@muster/base';
 import type { ActorHost } from './actor-place.ts';
-import { hasActors, hasKind, homeOf, kindsOf, mayRun } from './actor-place.ts';
+import { hasActors, hasKind, homeOf, mayRun } from './actor-place.ts';
 import type { Holders } from './holders.ts';
 import type { LogAnswer } from './log-answer.ts';
-import { knowsBatches, knowsRosters, nameOf, noActor } from './log-answer.ts';
+import { isConnected, nameOf, noActor } from './log-answer.ts';
 import { inDoubt } from './missing-logs.ts';
 import type { Rosters } from './rosters.ts';
 
@@ -52,7 +52,7 @@ export class LogMoves {
         await waitWhile(() => isStuck() && clock.now() < until);
       if (!isStuck()) continue;
       // The node waits for this, also if logs are left.
-      if (knowsRosters(node)) await rosters.ask('roster', noActor, node, { leave: true }).then(() => rosters.spread());
+      if (isConnected(node)) await rosters.ask('roster', noActor, node, { leave: true }).then(() => rosters.spread());
       if (left.length === 0) return;
       await waitWhile(isStuck);
       attempt = 0;
@@ -70,7 +70,7 @@ export class LogMoves {
         const moved = await this.#inBatches(node, strays);
         await each(strays, maxSingles, async (actor) => {
           const name = nameOf(actor);
-          const isMoved = moved.has(actor) || (knowsBatches(node) && (await holders.sendHome(name, node)));
+          const isMoved = moved.has(actor) || (await holders.sendHome(name, node));
           // The search finishes a move that was cut off.
           if (isMoved || (await holders.locate(name)) !== node.name) result.moved += 1;
           else result.stayed.push(actor);
@@ -105,7 +105,7 @@ export class LogMoves {
   /** Tries each log of a draining node. Returns the kinds of those that are left. */
   async #empty(node: ActorHost): Promise<string[]> {
     const left = new Set<string>();
-    if (knowsBatches(node)) for await (const actors of this.#heldBy(node)) await this.#inBatches(node, actors);
+    for await (const actors of this.#heldBy(node)) await this.#inBatches(node, actors);
     for await (const actors of this.#heldBy(node)) {
       await each(actors.map(nameOf), maxSingles, async (name) => {
         if (node.state !== 'draining' || this.#takers(name.kind).length === 0) left.add(name.kind);
@@ -118,7 +118,6 @@ export class LogMoves {
 
   /** Pages of names `kind/key`. A node that says why it cannot use its store has none to give. @throws ClusterError `unavailable` */
   async *#heldBy(node: ActorHost, args?: { accept: true }): AsyncGenerator<readonly string[]> {
-    if (!knowsRosters(node)) return yield* this.#keysOf(node);
     for (let after = ''; ;) {
       const {
         reason,
@@ -138,28 +137,20 @@ export class LogMoves {
     }
   }
 
-  async *#keysOf({ name: node, jobs }: ActorHost): AsyncGenerator<string[]> {
-    for (const kind of kindsOf(jobs)) {
-      if (kind === '') continue;
-      const { keys = [] } = await this.#holders.ask('keys', { kind, key: '-' }, node);
-      yield keys.map((key) => `${kind}/${key}`);
-    }
-  }
-
   /** Returns the actors whose logs have arrived at their homes. */
   async #inBatches(from: ActorHost, actors: readonly string[]): Promise<Set<string>> {
     const rosters = this.#rosters;
     const moved = new Set<string>();
-    if (actors.length === 0 || !knowsBatches(from)) return moved;
+    if (actors.length === 0 || !isConnected(from)) return moved;
     await rosters.exchange();
     const batches: { readonly to: ActorHost; readonly actors: string[] }[] = [];
     for (const actor of actors) {
       const to = this.#homeOf(actor);
-      if (to === undefined || to === from || (knowsRosters(to) && !rosters.knowsStoreOf(to))) continue;
+      if (to === undefined || to === from || !rosters.knowsStoreOf(to)) continue;
       rosters.enrol({ ...rosters.storeOf(to), node: to }, nameOf(actor).kind);
       const open = batches.findLast((batch) => batch.to === to && batch.actors.length < batchSize);
       if (open !== undefined) open.actors.push(actor);
-      else if (knowsBatches(to)) batches.push({ to, actors: [actor] });
+      else batches.push({ to, actors: [actor] });
     }
     // The others must know that a node holds logs of a kind before it does.
     if (

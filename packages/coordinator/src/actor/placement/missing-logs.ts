@@ -58,7 +58,6 @@ export function doubtsOf({ kind, heard, roster: all }: Census): Doubt[] {
     if ([...heard, ...doubts].some((each) => each.store === store)) continue;
     const answer = heard.find((each) => each.node.name === node);
     if (answer === undefined) doubts.push({ node, store, why: 'unlisted' });
-    // An earlier build does not say which store it has.
     else if (answer.store !== undefined) doubts.push({ node, store, why: 'replaced' });
   }
   return doubts;

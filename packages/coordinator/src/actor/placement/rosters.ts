@@ -4,7 +4,7 @@ import { changeRoster, digestOfRoster, isRoster, mergeRosters, workHandler } fro
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { hasActors } from './actor-place.ts';
 import type { AskAboutLog, Heard } from './log-answer.ts';
-import { knowsBatches, knowsRosters, noActor } from './log-answer.ts';
+import { isConnected, noActor } from './log-answer.ts';
 import type { Doubt } from './missing-logs.ts';
 import { doubtsOf } from './missing-logs.ts';
 
@@ -87,32 +87,27 @@ export class Rosters {
 
   /** A node has come up. It may be the only one that a later service sees. */
   joined(node: ActorHost): void {
-    if (
-      !knowsRosters(node) ||
-      !['up', 'suspect'].includes(node.state) ||
-      this.#sessions.get(node) === node.session?.number
-    )
-      return;
+    if (!['up', 'suspect'].includes(node.state) || this.#sessions.get(node) === node.session?.number) return;
     this.#digests.delete(node);
     if (!this.#isUsed && this.#roster.length === 0) return;
     this.#sessions.set(node, node.session?.number);
     this.#introduce(node).catch(() => undefined);
   }
 
-  /** Asks with `where` or `roster`. The answer of a node that knows rosters has its roster. */
+  /** Asks with `where` or `roster`. The answer has the node's roster. */
   async ask(order: 'where' | 'roster', name: ActorName, node: ActorHost, args: object = {}): Promise<Heard> {
     const ours = this.#roster;
     const answer = await this.#options.ask(order, name, node.name, {
       ...(order === 'where' && { doubtsImport: true }),
       ...args,
       ...(order === 'roster' && { address: node.address }),
-      digest: digestFor(node, ours),
+      digest: digestOfRoster(ours),
     });
     if (answer.store === undefined) return { ...answer, node };
     const roster = isRoster(answer.roster) ? answer.roster : ours;
     if (roster !== ours) this.#roster = mergeRosters(this.#roster, roster);
     // A node that has no use for a roster drops it.
-    this.#digests.set(node, digestFor(node, 'roster' in args && roster.length === 0 ? ours : roster));
+    this.#digests.set(node, digestOfRoster('roster' in args && roster.length === 0 ? ours : roster));
     this.#missing.delete(answer.store);
     this.#stores.set(node, answer);
     this.#heardIn.set(node, node.session?.number);
@@ -123,7 +118,7 @@ export class Rosters {
   async spread(nodes: readonly ActorHost[] = this.#options.nodes().filter(isUp)): Promise<Heard[]> {
     const roster = this.#roster;
     const behind = nodes.filter(
-      (node) => roster.length > 0 && knowsRosters(node) && this.#digests.get(node) !== digestFor(node, roster),
+      (node) => roster.length > 0 && isConnected(node) && this.#digests.get(node) !== digestOfRoster(roster),
     );
     const told = await Promise.all(behind.map((node) => this.ask('roster', noActor, node, { roster })));
     return told.filter(({ reason }) => reason === 'unknown');
@@ -131,13 +126,13 @@ export class Rosters {
 
   /** Whether a node may have logs of a kind that is not among its jobs. Logs of earlier builds are known once it has answered. */
   mayHold(node: ActorHost, kind: string): boolean {
-    if ((isUp(node) || node.state === 'draining') && knowsRosters(node) && !this.#digests.has(node)) return true;
+    if ((isUp(node) || node.state === 'draining') && !this.#digests.has(node)) return true;
     return this.#roster.some((entry) => entry.node === node.name && entry.kinds.includes(kind));
   }
 
   /** Asks all linked nodes, and tells each what the others know. Nodes count their moves when they are asked. */
   async exchange(): Promise<void> {
-    const linked = this.nodes.filter((node) => (isUp(node) || node.state === 'draining') && knowsRosters(node));
+    const linked = this.nodes.filter((node) => isUp(node) || node.state === 'draining');
     await Promise.all(linked.map((node) => this.ask('roster', noActor, node)));
     await this.spread(linked);
   }
@@ -168,12 +163,12 @@ export class Rosters {
   /** The node is about to get a log. */
   enrol({ node: host, store }: Pick<Heard, 'node' | 'store'>, kind: string): void {
     // Everybody would miss a store that the node has left empty.
-    if (knowsRosters(host) && !this.knowsStoreOf(host)) return;
+    if (!this.knowsStoreOf(host)) return;
     const { name: node, address } = host;
-    // An earlier build does not say which store it has: it is probably the one that the node had last.
-    const entries = this.#roster.filter((entry) => entry.node === node).sort((a, b) => b.generation - a.generation);
-    const id = store ?? (knowsRosters(host) ? this.storeOf(host) : entries[0])?.store;
-    const isNew = !entries.some((entry) => entry.store === id && entry.address !== undefined);
+    const id = store ?? this.storeOf(host).store;
+    const isNew = !this.#roster.some(
+      (entry) => entry.node === node && entry.store === id && entry.address !== undefined,
+    );
     if (id)
       this.#roster = changeRoster(this.#roster, {
         store: id,
@@ -243,17 +238,13 @@ export class Rosters {
   }
 }
 
-function digestFor(node: ActorHost, roster: Roster): string {
-  return digestOfRoster(roster, knowsBatches(node));
-}
-
 function isUp({ state }: ActorHost): boolean {
   return state === 'up';
 }
 
-/** Nobody waits for a node that is known to be away. The build and jobs of a node are only known once it is up. */
+/** Nobody waits for a node that is known to be away. The jobs of a node are only known once it is up. */
 function mayWitness(node: ActorHost): boolean {
-  if (node.state === 'up' || node.state === 'draining') return knowsRosters(node) && hasActors(node);
+  if (node.state === 'up' || node.state === 'draining') return hasActors(node);
   return (
     node.state === 'opening' || node.state === 'resting' || (node.state === 'dialling' && node.trouble === undefined)
   );

@@ -31,8 +31,7 @@ export const rebalance: Action = {
     await using cluster = await clusterOf(args);
     const { moved, stayed } = await new LogKeepers(cluster).rebalance();
     terminal.out(`Moved the logs of ${many(moved, 'actor')}.\n`);
-    for (const actor of stayed)
-      terminal.out(`${printable(actor)} stays: it is busy, or its node is of an earlier version.\n`);
+    for (const actor of stayed) terminal.out(`${printable(actor)} stays: it is busy.\n`);
     return 0;
   },
 };

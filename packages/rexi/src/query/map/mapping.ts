@@ -294,8 +294,7 @@ export class Mapping<Result> implements RowSource<Result> {
       for (const entry of entries) this.#settle(entry, { error });
       return;
     }
-    if (error.code === 'version_mismatch') this.#batch = 1;
-    else this.#counts.repeated += entries.length;
+    this.#counts.repeated += entries.length;
     this.#queue.unshift(...entries.map((entry) => [entry]));
   }
 

@@ -139,9 +139,8 @@ const results: { readonly [Kind in MeasureKind]: (state: States[Kind]) => unknow
   frequent: frequentOf,
   numericMin: (state) => state,
   numericMax: (state) => state,
-  // Nodes of the first release send null if the last row had no value.
-  min: (state) => state ?? undefined,
-  max: (state) => state ?? undefined,
+  min: (state) => state,
+  max: (state) => state,
   stats: (state): Stats<Numeric> => {
     const { count, sum, squares, min, max } = state;
     const plain = { count, sum: valueOfTotal(sum), sumOfSquares: valueOfTotal(squares), min, max };

@@ -130,9 +130,4 @@ describe('A measure', () => {
       ],
     ]);
   });
-
-  it('of the minimum returns undefined if a node of the first release has sent null', () => {
-    expect(resultOf({ is: 'min', state: null })).toBeUndefined();
-    expect(combinerOf('max')?.(null, 3)).toBe(3);
-  });
 });

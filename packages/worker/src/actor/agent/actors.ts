@@ -15,7 +15,7 @@ import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
 import type { Pin } from './snapshots/snapshots.ts';
 import { Room } from './room.ts';
 import { isPinned, joinsActor, readAddress } from './address.ts';
-import { givenUp, LogOrders } from './placement/log-orders.ts';
+import { LogOrders } from './placement/log-orders.ts';
 import type { LogOrder } from '../../contract/actor-order.ts';
 import { logOrders } from '../../contract/actor-order.ts';
 import type { ActorDown } from '../define/orders.ts';
@@ -145,7 +145,7 @@ export class Actors implements HandOver {
     this.#entering.set(job, name);
     const enter = async (): Promise<void> => {
       try {
-        if (!this.#live.has(name) || this.#options.logs.isGivenUp) await this.#expectLog(job, name, entrance);
+        if (!this.#live.has(name) || this.#options.logs.isGivenUp) await this.#expectLog(job, name);
         if (this.#entering.has(job)) await entrance.run();
       } catch (error) {
         if (this.#entering.has(job)) entrance.refuse(error instanceof ClusterError ? error : unusable(name, error));
@@ -159,17 +159,12 @@ export class Actors implements HandOver {
     return !this.#live.has(name) && this.#snapshotOrders?.isFenced(name) === true;
   }
 
-  async #expectLog({ session }: JobView, name: string, { isLink = false }: Entrance): Promise<void> {
+  async #expectLog({ session }: JobView, name: string): Promise<void> {
     const { logs } = this.#options;
-    const isEarlier = !session.supports('actor-homes');
+    const hasLog = await logs.has(name);
+    if (session.isGuest === true && logs.isShared) return;
     // An imported log only counts once a search has found no newer one.
-    const isHere = (await logs.has(name)) && (isEarlier || !(await (await logs.given()).isImported(name)));
-    // An earlier coordinator takes a shared store for one that has all logs.
-    if (isHere || (isEarlier && logs.isShared)) return;
-    // It would come back here for ever.
-    if (isEarlier && logs.isGivenUp) throw givenUp(logs.node);
-    // It does not look for the log of a linked actor.
-    if (isEarlier && isLink) return logs.begin(name);
+    if (hasLog && !(await (await logs.given()).isImported(name))) return;
     throw new ClusterError('maintenance', `The log of actor ${name} is not on this node.`, { detail: 'elsewhere' });
   }
 
@@ -180,11 +175,10 @@ export class Actors implements HandOver {
     this.#of.delete(job);
   }
 
-  /** The actors that a coordinator should wake. `delivers`: it knows durable messages. @throws ClusterError `unavailable` */
-  async due(max: number, { delivers = true, ...asked }: { delivers?: boolean } & DueQuestion = {}): Promise<DueActors> {
+  /** The actors that a coordinator should wake. @throws ClusterError `unavailable` */
+  async due(max: number, asked: DueQuestion = {}): Promise<DueActors> {
     const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
-    const isAsked = (rules: ActorRules): boolean => wakes(rules) && (delivers || rules.sends !== true);
-    const kinds = new Set(roles.flatMap((role) => (role && isAsked(role.rules) && !this.#closing ? [role.kind] : [])));
+    const kinds = new Set(roles.flatMap((role) => (role && wakes(role.rules) && !this.#closing ? [role.kind] : [])));
     return this.#lives.due([...kinds], max, asked).catch((cause: unknown) => {
       throw new ClusterError('unavailable', `The index of due actors cannot be read: ${String(cause)}`, { cause });
     });
@@ -322,7 +316,7 @@ export class Actors implements HandOver {
       this.#of.set(job, actor);
       actor.link(job, readExit(job.task.args), told);
     };
-    this.#withLog(job, role, key, { run, refuse: (error) => this.#options.fail(job, error), isLink: true });
+    this.#withLog(job, role, key, { run, refuse: (error) => this.#options.fail(job, error) });
   }
 
   /** The orders `delete` and `wake`. They start no actor. */
@@ -410,11 +404,9 @@ interface Entrance {
   /** Later requests wait for its promise. */
   readonly run: () => Promise<void> | void;
   readonly refuse: (error: ClusterError) => void;
-  readonly isLink?: boolean;
 }
 
-function pinOf({ session, task }: JobView): Pin | undefined {
-  if (!session.supports('moving-snapshots')) return 'possible';
+function pinOf({ task }: JobView): Pin | undefined {
   return isPinned(task.shard) ? 'named' : undefined;
 }
 
@@ -437,13 +429,8 @@ function withKey({ entry, task }: JobView, told: MessageListener): MessageListen
     const text = `idempotencyKey needs a durable actor, and a handler that returns one value; got "${entry.name}".`;
     throw new ClusterError('bad_options', text, { detail: 'idempotencyKey' });
   }
-  const tooOld =
-    'The executors of the node run an older version without idempotencyKey; install the version of the node.';
   return {
     refuse: told.refuse,
-    turn: (turn) =>
-      turn.executor.understands?.('idempotency-keys') === false
-        ? told.refuse(new ClusterError('version_mismatch', tooOld))
-        : told.turn({ ...turn, address: task.shard }),
+    turn: (turn) => told.turn({ ...turn, address: task.shard }),
   };
 }

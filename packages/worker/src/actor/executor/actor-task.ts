@@ -11,7 +11,6 @@ import { addedNaN } from './added-field.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from '../../executor/tasks/failure.ts';
 import { madeDataDir } from '../../executor/working-directory.ts';
-import { readChange } from '../agent/reminders/agenda.ts';
 import { authorOf, Changes } from './changes.ts';
 import { Gate } from './gate.ts';
 import { atMost, reportPacking, sendSnapshot, Trials } from './last-snapshot.ts';
@@ -36,18 +35,10 @@ interface ActorArgs {
   readonly key: string;
   /** Packed. Undefined: there is none. */
   readonly snapshot?: Uint8Array | undefined;
-  /** Whether the agent knows the request `saved`. */
-  readonly confirms?: boolean;
-  /** Whether the agent knows the requests `remind` and `delete`. */
-  readonly plans?: boolean;
   /** Whether it wants the request `timers`. */
   readonly timers?: boolean;
   /** Whether it knows the request `check`. */
   readonly checks?: boolean;
-  /** Whether it knows the request `send`, and entries of the kind `step`. */
-  readonly steps?: boolean;
-  /** Whether it knows recurring reminders, and takes reminders outside of messages. */
-  readonly recurs?: boolean;
 }
 
 /** The job of one handler. */
@@ -138,13 +129,6 @@ export class ActorTask extends RunningTask implements HostedActor {
     const { init, restore } = this.#options;
     const { key, snapshot } = this.args as ActorArgs;
     this.key = key;
-    if ((this.#options.onReminder ?? this.#options.expireMs) !== undefined)
-      this.#expectPlans('onReminder and expireMs');
-    if (this.#durable?.keyed.writesSteps === true && (this.args as ActorArgs).steps !== true)
-      throw new ClusterError(
-        'version_mismatch',
-        'The node runs an older version without sends and version; restart it.',
-      );
     const ctx = this.#actorContext(key);
     if (this.#durable !== undefined) return this.#durable.make(key, ctx);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);
@@ -237,8 +221,6 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   async saved(by: HostedTask): Promise<void> {
     this.#durableTo('wait for its log');
-    if ((this.args as ActorArgs).confirms !== true)
-      throw new ClusterError('version_mismatch', 'The node runs an older version without ctx.saved(); restart it.');
     this.#changes?.capture(by);
     // The agent forgets a message at its end, and would not answer.
     const asker = by.state === 'ended' ? this : by;
@@ -260,9 +242,8 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   #change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
     const durable = this.#durableTo(operation === 'delete' ? 'be deleted' : 'have reminders');
-    this.#expectPlans(`ctx.${operation}()`);
     if (operation === 'remind') {
-      this.#expectReminders(by, payload);
+      this.#expectReminders();
       durable.stored?.keepFirst();
       this.#changes?.capture(by);
     }
@@ -270,25 +251,18 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (operation === 'delete') for (const timer of this.#timers) timer.cancel();
   }
 
-  #expectReminders(by: HostedTask, wish: Uint8Array): void {
+  #expectReminders(): void {
     if (this.#options.onReminder === undefined) {
       const text = `The actor "${this.job.actor?.kind}" needs "onReminder" to have reminders.`;
       throw new ClusterError('bad_options', text);
     }
-    if ((this.args as ActorArgs).recurs !== true && (by === this || 'every' in readChange(wish)))
-      throw new ClusterError('version_mismatch', 'The node runs an older version without such reminders; restart it.');
   }
 
   /** `ctx.remind` outside of messages. Only the end of the log shows whether those of `init` count. */
   #remind(wish: Uint8Array): void {
     if (this.#made) return this.#change(this, 'remind', wish);
-    this.#expectReminders(this, wish);
+    this.#expectReminders();
     this.#firstReminders.push(wish);
-  }
-
-  #expectPlans(what: string): void {
-    if ((this.args as ActorArgs).plans !== true)
-      throw new ClusterError('version_mismatch', `The node runs an older version without ${what}; restart it.`);
   }
 
   #durableTo(what: string): DurableState {
@@ -457,7 +431,6 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (!this.isUp || this.#usesTimers) return;
     if (this.#isOffered || (this.#durable ?? this.#options.snapshot) === undefined) return;
     this.#isOffered = true;
-    // An earlier agent refuses.
     host.ask(this, 'move', empty).then(
       () => this.#prepareMove(),
       () => undefined,

@@ -31,6 +31,8 @@ async function run(value: unknown, inlineUpTo: number | undefined, full = false)
     inside: (_task: unknown, work: () => unknown) => work(),
     as: (_task: unknown, work: () => unknown) => work(),
     release: (_task: unknown, then: () => void) => then(),
+    afterRequests: (then: () => void) => then(),
+    hasRequests: () => false,
     ended: () => undefined,
     store: {
       put: async (one: unknown) => {
@@ -82,8 +84,8 @@ describe('the value of a function', () => {
   });
 
   it('is stored if it is too large for any message, even below the allowed size', async () => {
-    const large = Buffer.alloc(codec.limits.bytes);
-    const done = await run(large, codec.limits.bytes);
+    const large = Buffer.alloc(codec.large().limits.bytes);
+    const done = await run(large, large.length);
     expect([replied(done), done.kept.length, done.kept[0] === large]).toEqual([key, 1, true]);
   });
 

@@ -278,7 +278,7 @@ export abstract class RunningTask implements HostedTask {
     this.state = 'ended';
     if (this.#span) endSpan(this.#span, this.#outcome, this.context.queued !== undefined, this.host.plainCodec);
     // What a job starts in a resident belongs to that.
-    this.#goesOn = !this.hasFailed && this.job.kind === undefined && !this.#isCheckpoint && this.host.allowsLateWork;
+    this.#goesOn = !this.hasFailed && this.job.kind === undefined && !this.#isCheckpoint;
     this.context.close();
     const report = (): void => this.#reportOutcome();
     this.host.release(this, this.#goesOn ? () => this.host.afterRequests(report) : report);
@@ -319,7 +319,7 @@ export abstract class RunningTask implements HostedTask {
     if (small !== undefined) return this.finish({ type, task: this.id, ...small });
     const kept = host.as(this, () => withConversion(this.converts, () => host.store.put(value)));
     kept.then(
-      (ref) => this.#sendResult(type, ref, host.sendsLarge),
+      (ref) => this.#sendResult(type, ref, true),
       (error: unknown) => this.#notStored(error),
     );
   }
@@ -336,7 +336,7 @@ export abstract class RunningTask implements HostedTask {
     }
   }
 
-  protected pack(value: unknown, mayBeLarge: boolean = this.host.sendsLarge): Packed {
+  protected pack(value: unknown, mayBeLarge = true): Packed {
     // Muster's own callers ask for smaller pages when one is refused.
     const codec = mayBeLarge && this.job.kind?.isOwn !== true ? this.host.codec.large() : this.host.codec;
     const plain = codec.packPlain(value);

@@ -40,6 +40,8 @@ class Rig {
       inside: (_task: unknown, run: () => unknown) => run(),
       congested: () => false,
       release: (_task: unknown, then: () => void) => then(),
+      afterRequests: (then: () => void) => then(),
+      hasRequests: () => false,
       ended: () => void (this.ends += 1),
     } as unknown as Host;
     const nothing = new Uint8Array(0);

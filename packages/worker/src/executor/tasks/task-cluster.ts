@@ -34,7 +34,7 @@ export class TaskCluster {
     this.cluster = new Cluster({
       argsCodec: new ValueCodec({
         refs: errorHook(holding),
-        limits: (host.sendsLarge ? host.codec.large() : host.codec).limits,
+        limits: host.codec.large().limits,
       }),
       codec: gatheredCodec(holding),
       readsSole: host.soleRefs !== undefined,
@@ -93,19 +93,7 @@ function whileRunning(
     open.add(reject);
     answer.then(
       (payload) => open.delete(reject) && task.state !== 'ended' && resolve(payload),
-      (error: Error) => open.delete(reject) && task.state !== 'ended' && reject(isUnknown(error) ? oldNode() : error),
+      (error: Error) => open.delete(reject) && task.state !== 'ended' && reject(error),
     );
   });
-}
-
-/** The node's process may be older than the package that its executors load, and not support requests of jobs. */
-function isUnknown(error: Error): boolean {
-  return error instanceof ClusterError && error.code === 'protocol_error';
-}
-
-function oldNode(): ClusterError {
-  return new ClusterError(
-    'version_mismatch',
-    'The node runs an older version that does not support requests of jobs; restart it.',
-  );
 }

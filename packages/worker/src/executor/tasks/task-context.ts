@@ -105,8 +105,6 @@ export class TaskContext implements JobContext {
           'bad_options',
           `ctx.waitUntil needs a promise; got ${shown(promise)}. Call it, and pass its result.`,
         );
-      if (!task.host.allowsLateWork)
-        throw new ClusterError('version_mismatch', 'The node runs an older version without ctx.waitUntil; restart it.');
       task.waitUntil(promise);
     };
   }

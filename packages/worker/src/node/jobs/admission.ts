@@ -3,7 +3,6 @@ import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
 import {
   ClusterError,
   formatRef,
-  isBatchPart,
   isLarge,
   largeValues,
   shardMoved,
@@ -174,11 +173,7 @@ export class Admission {
         `The jobs module that was loaded meanwhile has no matching job "${name}".`,
       );
     const poison = this.#jobs.limiter.refusal(task);
-    if (poison !== undefined) return new ClusterError('poisoned', poison);
-    if (isBatchPart(task.shard) && executor.understands?.('batches') === false) return oldExecutors('batches');
-    return executor.understands?.('large-values') === false && isLarge(task.args)
-      ? oldExecutors(largeValues)
-      : undefined;
+    return poison === undefined ? undefined : new ClusterError('poisoned', poison);
   }
 
   kindOf(entry: JobEntry | undefined, part: Uint8Array = noPart, cast?: Cast): JobKind {
@@ -209,9 +204,4 @@ export class Admission {
     });
     exits.send(session, counter, reason);
   }
-}
-
-function oldExecutors(lacked: string): ClusterError {
-  const text = `The executors of the node run an older version without ${lacked}; install the version of the node.`;
-  return new ClusterError('version_mismatch', text);
 }

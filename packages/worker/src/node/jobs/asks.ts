@@ -8,8 +8,6 @@ import type { Job } from './job.ts';
 import { soleKeyOf } from '../../contract/sole-keys.ts';
 
 export interface AsksOptions {
-  /** Why the job's coordinator does not support requests of jobs. Undefined: it does. */
-  readonly refusal: (job: Job) => ClusterError | undefined;
   /** Sends in the job's session. @throws ClusterError `not_serializable` for a message that is too large. */
   readonly send: (job: Pick<Job, 'session'>, message: Message) => void;
   /** The job starts to wait, and others may use its slot. @throws ClusterError `overloaded` */
@@ -126,10 +124,8 @@ export class Asks {
   }
 
   #send(open: Open, frame: AskFrame): void {
-    const { refusal, send, suspend, resume, max } = this.#options;
+    const { send, suspend, resume, max } = this.#options;
     const { job, waits } = open;
-    const refused = refusal(job);
-    if (refused !== undefined) throw refused;
     if (this.#open.size >= max)
       throw new ClusterError('overloaded', `The jobs of this node have ${max} open requests, which is the limit.`);
     if (waits) suspend(job);

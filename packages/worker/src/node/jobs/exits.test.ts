@@ -17,12 +17,3 @@ it('A timeout counts as a failure also if the coordinator kills the job first, a
   await Promise.all([b.kill(1), b.kill(2)]);
   expect(b.jobs.exits.failures.list).toMatchObject([{ code: 'deadline' }]);
 });
-
-it('A kill by an earlier release just before the timeout counts as that timeout', async () => {
-  const b = new JobsBench({ scripts: { hang: { steps: [{ do: 'hang' }] } } });
-  Object.assign(b.session, { supports: () => false });
-  await b.cast('hang', 1, { timeLeft: 1_000 });
-  await b.clock.pass(990);
-  await b.kill(1);
-  expect(b.jobs.exits.failures.list).toMatchObject([{ code: 'deadline' }]);
-});

@@ -50,8 +50,8 @@ export class JobEvents implements ExecutorEvents {
 
   reply(_task: number, value: Uint8Array, keys: readonly string[], goesOn = false): void {
     if (this.#isAlive()) checkEnd(this.#job, value, 'running');
-    const { counter, session } = this.#job;
-    const isSole = keys.length === 2 && keys[1] === soleMark && session.supports('sole-keys');
+    const { counter } = this.#job;
+    const isSole = keys.length === 2 && keys[1] === soleMark;
     this.#jobs.termination.reply(
       this.#job,
       { type: 'reply', counter, value: isSole ? marked(value) : value },

@@ -145,8 +145,6 @@ export interface Job extends JobView {
   slot: Slot | undefined;
   executor: Executor | undefined;
   window: Totals;
-  /** The window at the last ack. A wider one counts from the next ack on. */
-  ackedWindow: Totals;
   sent: Totals;
   acked: Totals;
   lastAck: number;
@@ -207,7 +205,6 @@ export function newJob(base: Admitted): Job {
     slot: undefined,
     executor: undefined,
     window: none,
-    ackedWindow: none,
     sent: none,
     acked: none,
     lastAck: since,

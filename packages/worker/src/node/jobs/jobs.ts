@@ -343,7 +343,7 @@ export class Jobs implements JobsContext {
   run(job: Job, executor: Executor, events: ExecutorEvents, changes?: Partial<Task>): void {
     const { task, entry } = job;
     job.state = 'sent';
-    if (job.release !== executor.jobsRelease && job.session.supports('releases'))
+    if (job.release !== executor.jobsRelease)
       this.port.send(job.session, { type: 'runs-on', counter: job.counter, release: executor.jobsRelease ?? '' });
     job.release = executor.jobsRelease;
     this.table.assign(job, executor);

@@ -3,7 +3,6 @@ import { ValueCodec } from '@muster/rexi';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { droppedLine, sizeOf } from '../../wire/notice.ts';
-import { isTooNew } from './check-keys.ts';
 import type { Job } from './job.ts';
 import type { Session } from '../sessions.ts';
 
@@ -124,9 +123,7 @@ export class Outlets {
 
   /** The last message of a notice reports when it has left. */
   #send(outlet: Outlet, job: Job, notice: Notice, size: number): void {
-    // Logging must never end a job. The node's own log has the line.
-    const lines = notice.lines.map((line) => (isTooNew(job.session, line) ? droppedLine(codec, 1) : line));
-    const messages = messagesOf(job.counter, { ...notice, lines });
+    const messages = messagesOf(job.counter, notice);
     const left = (): void => {
       outlet.ahead -= size;
       this.#answer(job, true);

@@ -2,7 +2,7 @@ import type { Cast } from '@muster/rexi';
 import { rounds } from '@muster/rexi/testing';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { JobsBench, type JobsBenchOptions, newSession } from '../../../test/jobs-bench.ts';
+import { JobsBench, type JobsBenchOptions } from '../../../test/jobs-bench.ts';
 import { type FakeExecutor, PoolBench } from '../../../test/pool-bench.ts';
 import type { PoolSettings } from '../../pool/pool-options.ts';
 import type { Job } from './job.ts';
@@ -235,14 +235,6 @@ describe('Calls of a job that has had children', () => {
       const calls = node.burst(3, parentOf(leaf(0)));
       await node.run(100);
       expect(calls.map((call) => node.bench.ends(call))).toEqual([[], [], ['exit overloaded']]);
-    });
-
-    it('are none of an earlier coordinator, which does not mark children', async () => {
-      const { node } = await full();
-      const session = { ...newSession(2), supports: () => false };
-      await node.bench.cast('parent', 1, {}, session);
-      await node.pool.clock.pass(500);
-      expect(node.bench.jobs.table.get(session, 1)?.state).toBe('sent');
     });
   });
 });

@@ -112,8 +112,7 @@ export class ParentPlaces {
   /** Holds the job back if it must not begin now. Returns whether it has. */
   holds(job: Job): boolean {
     const calls = this.#callsOf(job);
-    // An earlier coordinator does not say which jobs are children.
-    if (calls === undefined || this.#children.has(job) || !job.session.supports('child-casts')) return false;
+    if (calls === undefined || this.#children.has(job)) return false;
     const hasWaited = calls.released.has(job);
     const isNext = hasWaited || job.state === 'placing';
     if (calls.running.has(job) || ((isNext || calls.held.size === 0) && this.#hasRoom(calls, hasWaited))) return false;

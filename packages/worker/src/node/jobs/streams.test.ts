@@ -199,47 +199,6 @@ describe('a stream', () => {
   });
 });
 
-describe('a stream of an older coordinator, which sends acks only per quarter of the window', () => {
-  const rowsOf = (...sizes: readonly number[]): Partial<Script> => ({
-    steps: [{ do: 'rows', rows: sizes.map((size) => 'x'.repeat(size)) }],
-  });
-  const released = (script: Partial<Script>): JobsBench => {
-    const b = bench(script);
-    Object.assign(b.session, { supports: () => false });
-    return b;
-  };
-
-  it('ends at once if it could never get credit for its next row, and says to upgrade', async () => {
-    const b = released(rowsOf(1, 5_000));
-    await b.cast('stream', 1);
-    await b.start(1, 100, 1_000);
-    expect(b.said(1)).toEqual(['stream-init', 'rows x', 'exit version_mismatch credit']);
-    expect(b.sent.at(-1)).toMatchObject({ message: expect.stringContaining('Upgrade the coordinator') as string });
-  });
-
-  it('keeps waiting if an ack will come, or one that enlarges its window', async () => {
-    const b = released(rowsOf(300, 5_000, 1));
-    await b.cast('stream', 1);
-    await b.start(1, 100, 1_000);
-    expect(b.stateOf(1)).toBe('parked');
-    await b.start(1, 100, 4_000);
-    expect(b.stateOf(1)).toBe('parked');
-    await b.ack(1, 1);
-    await b.ack(1, 2);
-    expect(b.ends(1)).toEqual(['last after 3']);
-  });
-
-  it('waits for its credit if the coordinator acks everything that it has read', async () => {
-    const b = bench(rowsOf(1, 5_000));
-    await b.cast('stream', 1);
-    await b.start(1, 100, 1_000);
-    expect(b.stateOf(1)).toBe('parked');
-    await b.ack(1, 1);
-    await b.ack(1, 2);
-    expect(b.ends(1)).toEqual(['last after 2']);
-  });
-});
-
 describe('a value that no message can carry', () => {
   const tooLarge = (b: JobsBench): void => {
     b.largest = 100;

@@ -3,7 +3,7 @@ import { CloseCode, firstRows, guard, ProtocolError, valueLimits } from '@muster
 import type { Executor, Totals } from '../../contract/executor.ts';
 import type { Slot } from '../lanes/lane.ts';
 import type { Session } from '../sessions.ts';
-import type { Job, Reason } from './job.ts';
+import type { Job } from './job.ts';
 import { queueKeyOf, releaseSlot, slotSignal } from './job.ts';
 import type { Termination, TerminationContext } from './termination.ts';
 
@@ -46,7 +46,6 @@ export class Streams {
     // A wider window counts from the next ack on, which also wakes a parked job.
     if (job.sent.rows > 0 && job.state !== 'dying') job.executor?.start(job.task.id, job.window);
     if (job.state !== 'waiting') return;
-    job.ackedWindow = job.window;
     this.#awaitAck(job);
     this.resume(job, (executor) => executor.start(job.task.id, job.window));
   }
@@ -60,7 +59,6 @@ export class Streams {
     job.lastAck = clock.now();
     if (rows === job.acked.rows && bytes === job.acked.bytes) return;
     job.acked = { rows, bytes };
-    job.ackedWindow = job.window;
     if (job.state === 'parked')
       this.resume(job, (executor) => (history.resumed(job), executor.credit(job.task.id, job.acked)));
     else if (job.state === 'streaming') job.executor?.credit(job.task.id, job.acked);
@@ -89,8 +87,6 @@ export class Streams {
     job.state = 'parked';
     job.parkedSince = this.#jobs.clock.now();
     this.park(job);
-    const starved = starvation(job);
-    if (starved !== undefined) this.#jobs.termination.end(job, starved);
   }
 
   /** A waiting stream must not block others. */
@@ -156,19 +152,4 @@ function exceedsWindow({ window, sent, acked }: Job, rows: number, bytes: number
   const openRows = sent.rows + rows - acked.rows;
   const openBytes = sent.bytes + bytes - acked.bytes;
   return openRows > window.rows || (openBytes > window.bytes && openRows > 1);
-}
-
-/**
- * Why a stream that waits for credit will never get any. Undefined: it will. Without the capability `early-acks`, a
- * coordinator only acks in quarters of the window, so it will not ack a smaller amount.
- */
-function starvation({ session, sent, acked, ackedWindow: settled }: Job): Reason | undefined {
-  if (session.supports('early-acks')) return undefined;
-  const rows = sent.rows - acked.rows;
-  const bytes = sent.bytes - acked.bytes;
-  if (rows * 4 >= settled.rows || bytes * 4 >= settled.bytes) return undefined;
-  const message =
-    'The next row exceeds the remaining credit, and this version of the coordinator grants more only after it has read a quarter ' +
-    `of its window (${settled.bytes} bytes). Upgrade the coordinator, or yield smaller rows.`;
-  return { code: 'version_mismatch', detail: 'credit', message };
 }

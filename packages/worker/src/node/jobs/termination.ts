@@ -23,8 +23,6 @@ import { killExecutor, Stopping } from './stopping.ts';
 
 export type TerminationContext = AdmissionContext & { readonly admission: Admission };
 
-/** A kill for an expired timeout may arrive this long before the timeout, in ms, because the cast was delayed on its way. */
-const maxCastDelay = 100;
 const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
 const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
 const givenBack: Reason = { code: 'maintenance', detail: 'recalled', message: 'The job goes to another node.' };
@@ -407,8 +405,7 @@ function gone(job: Job): Promise<void> {
   return new Promise((resolve) => job.exitListeners.push(resolve));
 }
 
-/** Whether the job's timeout has expired. A coordinator of an earlier build may notice that first, and then kills without saying so. */
+/** Whether the job's timeout has expired. */
 function isOverdue(job: Job, now: number): boolean {
-  const early = job.session.supports('attempt-facts') ? 0 : maxCastDelay;
-  return now - timedSince(job, now) >= (job.task.timeLeft ?? Infinity) - early;
+  return now - timedSince(job, now) >= (job.task.timeLeft ?? Infinity);
 }

@@ -1,6 +1,6 @@
 /** The reports for operators and observers. They change nothing, and every list has a maximum length. */
 import type { FailureFacts, HoldFacts, JobFacts, NodeFacts, OperationAnswers, Peer, SessionFacts } from '@muster/rexi';
-import { featuresOfKinds, firstVersion, mostListed, ownBuild, shownName } from '@muster/rexi';
+import { featuresOfKinds, mostListed, ownBuild, shownName } from '@muster/rexi';
 import type { JobEntry } from '../../contract/executor.ts';
 import { isShown } from '../../contract/own-jobs.ts';
 import type { Job } from '../jobs/job.ts';
@@ -75,7 +75,7 @@ function featureOf({ name, actor, stream }: JobEntry): string | [] {
 
 function versionsOf(peers: readonly Peer[]): Record<string, number> {
   const count: Record<string, number> = {};
-  for (const { version } of peers) count[version || firstVersion] = (count[version || firstVersion] ?? 0) + 1;
+  for (const { version } of peers) count[version] = (count[version] ?? 0) + 1;
   return count;
 }
 

@@ -29,7 +29,7 @@ describe('The replicas of a node', () => {
     expect([0, 1].map((term) => replicas.refusal(partOf(term)) === undefined)).toEqual([true, false]);
   });
 
-  it('refuse a mover that would not guard writes, and stay frozen after a restart', async () => {
+  it('with jobs that write stay frozen after a restart', async () => {
     const replicas = new Replicas(
       () => [],
       undefined,
@@ -37,7 +37,6 @@ describe('The replicas of a node', () => {
     );
     const mover = { incarnation: 'one', term: 1, isThere: () => true };
     await replicas.obey({ do: 'claim' }, mover);
-    await expect(replicas.obey({ do: 'hold', shards: ['1'] }, mover)).rejects.toThrow(/Upgrade the service/);
     await replicas.obey({ do: 'freeze', shards: ['1'] }, mover);
     await replicas.obey({ do: 'hold', shards: ['1'] }, mover);
     const restarted = new Replicas(() => [], { found: replicas.holdings, write: async () => undefined });

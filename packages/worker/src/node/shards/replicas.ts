@@ -29,8 +29,6 @@ export class Replicas {
   readonly #running: () => RunningJob[];
   /** Whether the jobs module declares a job that writes. */
   readonly #hasWriters: () => boolean;
-  /** Whether the mover has yet to show, by a first `freeze`, that it guards writes. */
-  #expectsFreeze = false;
   #holdings: Holdings;
   #held: ReadonlySet<string> | undefined;
   /** Undefined: the last mover has finished, or the node has started since. */
@@ -78,15 +76,10 @@ export class Replicas {
     const { term } = this.#holdings;
     if (isOther || (order.do === 'claim' ? mover.term <= term : mover.term !== term)) return undefined;
     if (order.do === 'readers') return this.#readers();
-    if (order.do === 'hold' && this.#expectsFreeze)
-      throw new ClusterError(
-        'version_mismatch',
-        'The node has jobs that write. Upgrade the service that moves shards, or it would lose writes.',
-      );
     if (order.do !== 'release') await this.#write(holdingsAfter(this.#holdings, order, mover.term));
     this.#mover = order.do === 'release' ? undefined : mover;
-    this.#expectsFreeze = order.do === 'claim' && (this.#hasWriters() || Boolean(this.#holdings.frozen?.length));
-    return this.#expectsFreeze ? { ...this.#holdings, guardsWrites: true } : this.#holdings;
+    const guardsWrites = order.do === 'claim' && (this.#hasWriters() || Boolean(this.#holdings.frozen?.length));
+    return guardsWrites ? { ...this.#holdings, guardsWrites } : this.#holdings;
   }
 
   /** A job without a shard may write to any. The mover's own jobs must write. */

@@ -400,9 +400,8 @@ export class Router {
     const entry = entryOf(task.job);
     const tell = (say: string, ...args: unknown[]): void => void this.#send(from, id, say, args);
     if (entry?.actor === undefined || !hosting.shares(entry.actor.rules)) return tell('refused', this.#lacks(task));
-    // A store that copies share needs no search for logs, so the node does not wait to be introduced.
     const guest = this.#guests.get(from) ?? {
-      session: { incarnation: from, supports: (name: string) => name !== 'actor-homes', lostBy: undefined },
+      session: { incarnation: from, isGuest: true, supports: () => false, lostBy: undefined },
       visits: new Map<number, Visit>(),
     };
     this.#guests.set(from, guest);

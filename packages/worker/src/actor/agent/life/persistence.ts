@@ -87,6 +87,7 @@ export class Persistence {
       const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
+    // An executor of 0.6 refuses features without their flags.
     return codec.pack({ key, confirms: true, plans: true, steps: true, timers: true, recurs: true });
   }
 

@@ -23,7 +23,7 @@ export class Introductions {
 
   isOver(session: SessionView): boolean {
     if (this.#over.has(session)) return true;
-    if (session.supports('actor-homes') && this.#isNeeded()) return false;
+    if (session.isGuest !== true && this.#isNeeded()) return false;
     this.end(session);
     return true;
   }

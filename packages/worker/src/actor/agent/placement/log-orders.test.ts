@@ -10,10 +10,10 @@ import { LogOrders } from './log-orders.ts';
 
 const codec = new ValueCodec();
 
-/** A process of a node, and two coordinators that do not know rosters. */
+/** A process of a node, and two coordinators. */
 function processOn({ logs: store, memory }: NodeDisk) {
   const clock = virtualClock();
-  const sessions = [1, 2].map(() => ({ supports: () => false }) as Partial<Session> as Session);
+  const sessions = [1, 2].map(() => ({}) as Partial<Session> as Session);
   const [first, second] = sessions;
   const orders = new LogOrders({
     logs: new ActorLogs('a', store, { memory }),
@@ -37,38 +37,26 @@ async function giving(args: object = {}) {
   const node = processOn(disk);
   await node.ask('begin');
   const drain = { isOver: false };
-  void node.orders.givenAway(new AbortController().signal).then(() => (drain.isOver = true));
+  void node.orders
+    .givenAway(new AbortController().signal)
+    .catch(() => undefined)
+    .then(() => (drain.isOver = true));
   await node.ask('give', args);
   return { ...node, disk, drain };
 }
 
-describe('With a coordinator of an earlier build, which may take a left copy of a log for the newest one,', () => {
-  it('a draining node waits to hear that a log has arrived, also if that takes several seconds', async () => {
-    const { clock, ask, drain } = await giving();
-    await clock.pass(9_000);
-    expect([drain.isOver, await ask('where')]).toEqual([false, 'given']);
-    await ask('gone');
-    await clock.pass(1_500);
-    expect(drain.isOver).toBe(true);
-  });
+it('A draining node waits to hear that a log has arrived, until the coordinators have left', async () => {
+  const { clock, sessions, drain } = await giving();
+  await clock.pass(9_000);
+  expect(drain.isOver).toBe(false);
+  sessions.length = 0;
+  await clock.pass(1_500);
+  expect(drain.isOver).toBe(true);
+});
 
-  it('a draining node stops waiting when the move must have failed', async () => {
-    const { clock, drain } = await giving();
-    await clock.pass(16_000);
-    expect(drain.isOver).toBe(true);
-  });
-
-  it('a draining node stops waiting when the coordinator has left', async () => {
-    const { clock, sessions, drain } = await giving();
-    sessions.length = 0;
-    await clock.pass(1_500);
-    expect(drain.isOver).toBe(true);
-  });
-
-  it('a node that was killed in a move does not offer its copy, except to a later coordinator', async () => {
-    const { ask } = processOn((await giving()).disk);
-    expect([await ask('where'), await ask('where', { digest: '' })]).toEqual(['unknown', 'given']);
-  });
+it('A node that was killed in a move says that the log was leaving', async () => {
+  const { ask } = processOn((await giving()).disk);
+  expect(await ask('where', { digest: '' })).toBe('given');
 });
 
 describe.each([
@@ -109,7 +97,7 @@ describe.each([
 it('A draining node says that a log stays, also if its coordinator was done before the actors had ended', async () => {
   const { clock, sessions, orders, ask } = processOn(new NodeDisk());
   await ask('begin');
-  Object.assign(sessions[0] as Session, { supports: () => true });
+  sessions.pop();
   await ask('roster', { leave: true });
   const drained = orders.givenAway(new AbortController().signal).catch((error: Error) => error.message);
   await clock.pass(2_000);

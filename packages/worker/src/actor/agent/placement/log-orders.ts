@@ -52,7 +52,7 @@ interface Args extends Partial<LogPart> {
   readonly address?: string;
   readonly ifIdle?: boolean;
   readonly step?: 'expect' | 'give' | 'take' | 'gone' | 'drop';
-  /** Of `where`: an imported log stays in doubt. Earlier coordinators never say that, and take it as it is. */
+  /** Of `where`: an imported log stays in doubt. */
   readonly doubtsImport?: boolean;
   readonly logs?: readonly (Args & { readonly actor: string })[];
 }
@@ -65,8 +65,6 @@ interface Answer {
 const codec = new ValueCodec();
 /** Milliseconds without a question after which a draining node ends, unless it waits for a coordinator that will say when it is done. */
 const quietMs = 1_000;
-/** The same while an earlier coordinator carries a log: longer than that waits for the other node. */
-const carryingMs = 15_000;
 /** Milliseconds for which a node says that a log has just left it: longer than a coordinator waits for all answers. */
 const recentMs = 10_000;
 /** Names in one answer. */
@@ -155,11 +153,10 @@ export class LogOrders {
   async #perform(order: LogOrder, kind: string, actor: string, args: Args, session: SessionView): Promise<Answer> {
     const { logs, end, clock, kinds } = this.#options;
     // It opens no store for the sake of a kind that it never had.
-    if ((logs.isUnused || logs.isShared) && !kinds().has(kind))
-      return { reason: 'none', ...this.#facts(args, session) };
+    if ((logs.isUnused || logs.isShared) && !kinds().has(kind)) return { reason: 'none', ...this.#facts(args) };
     const given = await logs.given();
     if (logs.roster.isRestored && args.accept !== true)
-      return { reason: 'unknown', cause: restored(logs.node).text, ...this.#facts(args, session) };
+      return { reason: 'unknown', cause: restored(logs.node).text, ...this.#facts(args) };
     const { removed } = args;
     if (order === 'gone' && removed !== undefined)
       return logs.turns.take(actor, () => given.forget(actor, removed)).then(() => ({ reason: 'none' }));
@@ -177,7 +174,7 @@ export class LogOrders {
     if (order === 'give' && args.ifIdle !== true) await end(actor);
     if (order === 'give' && !args.after) await this.#carriers.waitFor(actor, session);
     return logs.turns.take(actor, async () => {
-      if (order === 'where') return this.#where(actor, args, session);
+      if (order === 'where') return this.#where(actor, args);
       if (args.ifIdle === true && this.#options.isBusy(actor)) return { reason: 'none' };
       if (logs.isGivenUp) throw givenUp(logs.node);
       return order === 'give' || order === 'gone'
@@ -186,12 +183,9 @@ export class LogOrders {
     });
   }
 
-  async #where(actor: string, args: Args, session: SessionView): Promise<Answer> {
+  async #where(actor: string, args: Args): Promise<Answer> {
     const { logs, clock } = this.#options;
     const reason = await logs.holding(actor);
-    // An earlier coordinator would take it back, although the log may have grown on a node that now drains or is away.
-    const isLeftCopy = reason === 'given' && !this.#carriers.has(actor);
-    if (args.digest === undefined) return { reason: isLeftCopy ? 'unknown' : reason };
     const ticket = this.#ticketFor(actor, args.isHome === true);
     const hasLeft = clock.now() - (this.#goneAt.get(actor) ?? -Infinity) < recentMs;
     const given = await logs.given();
@@ -206,7 +200,7 @@ export class LogOrders {
       ...leaves,
       ...(reason === 'here' && (await given.isImported(actor)) && { isImported: true }),
       ...(replaces.length > 0 && { replaces }),
-      ...this.#facts(args, session),
+      ...this.#facts(args),
       ...(ticket !== undefined && { ticket }),
       ...(hasLeft && { hasLeft }),
     };
@@ -281,7 +275,7 @@ export class LogOrders {
       args.joins === true && logs.roster.own?.state === 'holds' && (await (await logs.own())?.departed());
     return {
       reason: accepted ? 'accepted' : 'roster',
-      ...this.#facts(args, session),
+      ...this.#facts(args),
       ...(waits && { waits }),
       ...(departed && departed.length > 0 && { keys: departed.slice(0, maxNames) }),
     };
@@ -303,14 +297,7 @@ export class LogOrders {
     const { sessions, kinds } = this.#options;
     // A coordinator asks nothing of a node without actors.
     if (kinds().size === 0) return [];
-    return sessions().filter((session) => session.supports('actor-homes') && session.lostBy === undefined);
-  }
-
-  /** An earlier coordinator does not say when it is done. If the node ended before it hears of an arrival, it would keep a copy. */
-  #patience(): number {
-    const mayCarry = (session: SessionView): boolean =>
-      !session.supports('actor-homes') && session.lostBy === undefined;
-    return !this.#carriers.isEmpty && this.#options.sessions().some(mayCarry) ? carryingMs : quietMs;
+    return sessions().filter((session) => session.lostBy === undefined);
   }
 
   /** Whether the others would begin no new actor while this node is away. They also miss one that the roster does not name. */
@@ -333,9 +320,9 @@ export class LogOrders {
   }
 
   /** What the node says of its store, and its roster unless the coordinator has the same. */
-  #facts({ digest }: Args, session: SessionView): object {
+  #facts({ digest }: Args): object {
     const { roster, isShared } = this.#options.logs;
-    const isSame = digest === digestOfRoster(roster.entries, session.supports('log-batches'));
+    const isSame = digest === digestOfRoster(roster.entries);
     const { isRestored } = roster;
     return {
       store: roster.id,
@@ -361,7 +348,7 @@ export class LogOrders {
     // A quick coordinator has finished already.
     const isExpected = this.#movers().length > 0;
     const goesOn = (): boolean =>
-      !deadline.aborted && (hasJobs || this.#isAwaiting() || clock.now() - this.#askedAt <= this.#patience());
+      !deadline.aborted && (hasJobs || this.#isAwaiting() || clock.now() - this.#askedAt <= quietMs);
     // The last pause lets the answer leave.
     for (let waits = holds(); waits && goesOn(); await pause(quietMs / 10, { clock, signal: deadline }))
       waits = holds();
@@ -380,7 +367,7 @@ function pageOf(names: readonly string[], after: unknown): object {
   return { keys: rest.slice(0, maxNames), isLast: rest.length <= maxNames };
 }
 
-export function givenUp(node: string): ClusterError {
+function givenUp(node: string): ClusterError {
   const text =
     `The durable actors of node ${node} were given up, and may have begun anew elsewhere, so its logs no longer count. ` +
     'Stop the node, move the directory of its logs away, and start it again.';

@@ -92,7 +92,6 @@ export class SnapshotOrders {
     this.#isDraining = true;
     const until = clock.now() + patienceMs;
     const isAwaited = (session: SessionView): boolean =>
-      session.supports('moving-snapshots') &&
       session.lostBy === undefined &&
       (this.#lists.has(session) || (!this.#finished.has(session) && clock.now() < until));
     await ended;

@@ -26,7 +26,7 @@ export interface Snapshot {
   isUnchecked?: boolean;
 }
 
-/** Why a snapshot stays on its node: its caller has named the node, or is of an earlier build, which does not say so. */
+/** Why a snapshot stays on its node: its caller has named the node. Only stored marks say `possible`: the caller did not tell. */
 export type Pin = 'named' | 'possible';
 
 /** Stores the snapshots of actors. */
