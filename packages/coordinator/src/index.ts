@@ -47,7 +47,7 @@ export type { Bookmark } from './contract/results.ts';
 export type { RetryPolicy } from './contract/options.ts';
 export type { Collation, MergeBy } from './contract/options.ts';
 export { progressBar } from './progress/progress-bar.ts';
-export type { ProgressBar, ProgressOptions, ProgressStream } from './progress/progress-bar.ts';
+export type { ProgressBar, ProgressOptions } from './progress/progress-bar.ts';
 export { RowStream } from './request/row-stream.ts';
 export type { GatherStats } from './request/request-spec.ts';
 export { QuorumError } from './operations/quorum-error.ts';
@@ -58,7 +58,7 @@ export type { BroadcastResult, MapOutcome, PartOutcome, PartReply } from './cont
 export { ScatterError } from './request/exit-error.ts';
 export type { MissingPart } from './contract/results.ts';
 export type { ClusterJobs, FunctionVerbs, GeneratorVerbs, QueuedJobs } from './api/typed.ts';
-export type { Sendable, Wire } from './contract/sendable.ts';
+export type { Wire } from './contract/sendable.ts';
 export type { ActorLink, LinkDown } from './actor/link.ts';
 export type { ActorDown, ActorMonitor } from './actor/monitor.ts';
 export type { ActorCallOptions, ActorStreamOptions } from './contract/options.ts';
@@ -67,16 +67,8 @@ export type { NodeState } from './session/node.ts';
 
 // For people and their tools.
 export { operate, Operator } from './operator/operator.ts';
-export type {
-  Answers,
-  EventSelection,
-  JobSelection,
-  KillOutcome,
-  NodeAnswer,
-  NodeFailure,
-  Selection,
-} from './operator/operator.ts';
-export type { OperateOptions, OperateSeams, OperatingRole } from './operator/options.ts';
+export type { Answers, JobSelection, KillOutcome, NodeAnswer, NodeFailure, Selection } from './operator/operator.ts';
+export type { OperateOptions, OperatingRole } from './operator/options.ts';
 
 // For `muster actors`.
 export { LogKeepers } from './actor/placement/log-keepers.ts';
@@ -94,7 +86,5 @@ export { connectWhen } from './api/open.ts';
 
 // For simulations, which put another guardian behind the same pipe.
 export { newCluster } from './api/open.ts';
-export { GuardianCore } from './guardian/guardian-core.ts';
-export type { GuardianEffect } from './guardian/guardian-core.ts';
 export type { FromGuardian, ToGuardian } from './guardian/pipe.ts';
-export type { GuardianEvents, GuardianProcess, SpawnGuardian } from './guardian/guardianship.ts';
+export type { GuardianEvents, GuardianProcess } from './guardian/guardianship.ts';

@@ -31,8 +31,8 @@ export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';
 
 export { ClusterError, codes, JobError, ProtocolError } from '@muster/base';
-export type { ErrorCode, ErrorContext, Rule, Rules } from '@muster/base';
-export { aFunction, anObject, anything, aSwitch, aText, checkOptions, isObject, oneOf, shown } from '@muster/base';
+export type { ErrorCode, ErrorContext } from '@muster/base';
+export { checkOptions, isObject, shown } from '@muster/base';
 export {
   isOwnName,
   isReservedName,
@@ -46,7 +46,7 @@ export type { ReservedName } from './job-name.ts';
 export { kindsOf, verbsOf } from './verbs.ts';
 export type { Caller } from './verbs.ts';
 export { childVerbs } from './nested/child-messages.ts';
-export type { ChildActor, ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ChildVerb } from './nested/child-messages.ts';
+export type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ChildVerb } from './nested/child-messages.ts';
 export { endedBy } from './ended-by.ts';
 export { batchPart, isBatchPart } from './parts/batch-part.ts';
 export type { BatchReply, ItemExit } from './parts/batch-part.ts';
@@ -88,7 +88,6 @@ export type {
   KillOrder,
   LogLevel,
   NodeFacts,
-  Operation,
   OperationAnswers,
   OperationName,
   OperationTakes,
@@ -127,9 +126,7 @@ export type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow, ShuffleOrder
 export { layouts } from './message/layouts.ts';
 export {
   bytes,
-  fixed,
   flag,
-  group,
   malformed,
   mostListed,
   mostTombstones,
@@ -154,7 +151,7 @@ export { readFrame } from './channel/frame.ts';
 export { FrameMemory } from './channel/frame-memory.ts';
 export { Liveness } from './channel/liveness.ts';
 export { resume } from './channel/resume.ts';
-export type { ResumeAnswer, ResumeOptions } from './channel/resume.ts';
+export type { ResumeAnswer } from './channel/resume.ts';
 
 export { BatchWriter } from './value/batch-writer.ts';
 export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
@@ -176,14 +173,12 @@ export { backoff, lateAttempts } from './backoff.ts';
 export { acceptNodes } from './reverse-dial/accept-nodes.ts';
 export type { AcceptOptions, Entrance, OpenWaiting } from './reverse-dial/accept-nodes.ts';
 export { ReachedNodes } from './reverse-dial/reach-nodes.ts';
-export type { ReachOptions } from './reverse-dial/reach-nodes.ts';
 export { authorityOf } from './handshake/authority.ts';
 export { isId, newIdentity } from './handshake/identity.ts';
 export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-key.ts';
 export { Keyring, secretBytes, secretsIn, warnOfSecrets } from './handshake/keyring.ts';
 export { certificateEnds, followEnds } from './transport/certificate-ends.ts';
 export { subprotocol } from './handshake/transcript.ts';
-export { pinOf } from './handshake/certificate.ts';
 export { checkTls, connectionCode, loadDialling, prepareTransport, wsTransport } from './transport/ws.ts';
 export type { TlsOptions } from './transport/tls-source.ts';
 export type { WsOptions } from './transport/ws.ts';

@@ -1,15 +1,14 @@
 // For all users of objects.
 export { Store } from './store.ts';
-export type { GetOptions, StoreOptions } from './store.ts';
+export type { GetOptions } from './store.ts';
 export type { StoreCodec } from './serial/store-codec.ts';
-export { findStore, openStore, openStores, registerStore, unregisterStore } from './store-registry.ts';
+export { findStore, openStore, openStores, registerStore } from './store-registry.ts';
 export type { OpenStoreOptions, RegisteredStore, StoreConfig } from './store-registry.ts';
 export { onGivenAway } from './given-away.ts';
 export { referencesIn, storeCodec } from './serial/store-codec.ts';
 export { registerSerializer, unregisterSerializer } from './serial/serializers.ts';
 export type { Serializer } from './serial/serializers.ts';
 export type { Algorithm, CompressOptions } from './serial/compress.ts';
-export { latencyBounds } from './metrics.ts';
 export type { OperationMetrics, StoreMetrics } from './metrics.ts';
 export { routed, storeNameOf } from './store-names.ts';
 export { configFor, storeFor } from './store-registry.ts';
@@ -25,13 +24,13 @@ export type { Owned, BorrowOptions, OwnOptions } from './owned/owned.ts';
 export type { Borrowed } from './owned/borrowed.ts';
 export type { Future } from './owned/future.ts';
 export type { FollowOptions, Topic, TopicOptions } from './owned/topic.ts';
-export { processScope, Scope } from './owned/lifetimes.ts';
+export { Scope } from './owned/lifetimes.ts';
 export type { Lease } from './owned/lifetimes.ts';
 export { BlockingReader, serveBlocking } from './lazy/blocking.ts';
 export type { BlockingLink } from './lazy/blocking.ts';
 export { isObjectRef, keyOf, ObjectRef, refHook } from './object-ref.ts';
 export type { KeyLike, Resolver } from './object-ref.ts';
-export { blameAnotherCopy, isStoreErrorCode, StoreError, storeCodes } from './errors.ts';
+export { blameAnotherCopy, StoreError, storeCodes } from './errors.ts';
 export type { StoreErrorCode, StoreErrorContext } from './errors.ts';
 
 // For authors and users of connectors.
@@ -49,64 +48,43 @@ export { openConnector, registerConnector } from './connectors/open-connector.ts
 export type { OpenConnector } from './connectors/open-connector.ts';
 export { isStoreFile, readStoreFile } from './backend/store-file.ts';
 export { MemoryConnector } from './connectors/memory.ts';
-export type { MemoryConnectorOptions } from './connectors/memory.ts';
 export { BackendConnector } from './backend/backend-connector.ts';
 export type { BackendConnectorOptions, ConnectorSeams } from './backend/backend-connector.ts';
 export type { Backend, BackendItem } from './backend/backend.ts';
-export { engineOver, openEngine } from './connectors/storage-engine.ts';
+export { openEngine } from './connectors/storage-engine.ts';
 export type { StorageEngine } from './connectors/storage-engine.ts';
 
 // The object server: owners, borrowers, leases and futures.
 export { ServerConnector } from './server/server-connector.ts';
-export type { HoldOptions, KeepOptions, ServerConnectorOptions, ServerPorts } from './server/server-connector.ts';
-export { memoryPorts } from './server/memory-port.ts';
-export { CallHandler } from './server/call-handler.ts';
-export type { CallHandlerOptions, Spill } from './server/call-handler.ts';
-export type { KeeperOptions, KeeperStats, Terms } from './server/keeper.ts';
+export type { HoldOptions, KeepOptions } from './server/server-connector.ts';
+export type { KeeperStats } from './server/keeper.ts';
 export type { WhenFull } from './server/room.ts';
-export type { ServerAnswer, ServerCall, ServerPort } from './server/calls.ts';
 
 // For nodes that hold objects.
 export { IdSource } from './id-source.ts';
 export { objectOverhead, ObjectTable } from './objects/object-table.ts';
-export type {
-  Absence,
-  Dropped,
-  Found,
-  ObjectOwner,
-  ObjectTableOptions,
-  ObjectTableStats,
-} from './objects/object-table.ts';
+export type { Dropped, Found, ObjectOwner } from './objects/object-table.ts';
 export { passingSole, SoleRefs } from './objects/sole-refs.ts';
 export { ObjectService } from './objects/object-service.ts';
-export type { ObjectServiceOptions } from './objects/object-service.ts';
 export {
   atService,
   isServiceKey,
   soleMark,
   formatObjectKey,
-  formatObjectName,
   maxKeyBytes,
   parseObjectKey,
-  parseObjectName,
   looksLikeObjectKey,
 } from './objects/object-key.ts';
 export type { ObjectKey, ObjectName } from './objects/object-key.ts';
 
 // For clients of a node's objects.
 export { PeerResolver } from './objects/peer-resolver.ts';
-export type { PeerResolverOptions } from './objects/peer-resolver.ts';
 export { ObjectClient } from './objects/object-client.ts';
-export type { ObjectClientOptions, TransferOptions } from './objects/object-client.ts';
-export type { ObjectPort, ObjectPortHandler } from './objects/object-port.ts';
+export type { ObjectPort } from './objects/object-port.ts';
 export { channelPort } from './objects/channel-port.ts';
 export type { PassedPort } from './objects/channel-port.ts';
 export { ByteCache } from './byte-cache.ts';
 
 // The transfer protocol, for simulations and other shells.
-export { ObjectSender } from './objects/object-sender.ts';
-export type { SenderOptions } from './objects/object-sender.ts';
-export { ObjectReceiver } from './objects/object-receiver.ts';
-export type { ReceiverOptions } from './objects/object-receiver.ts';
-export { chunkFor, defaultCredit, isObjectAsk, maxCredit, maxTransfers } from './objects/transfer.ts';
-export type { AskEvent, AskingMachine, GiveUp, ObjectAnswer, ObjectAsk, Outcome, Step } from './objects/transfer.ts';
+export { chunkFor, isObjectAsk } from './objects/transfer.ts';
+export type { ObjectAsk } from './objects/transfer.ts';

@@ -2,7 +2,7 @@
 export { readSecret } from './bin/secret.ts';
 export { checkReuse } from './contract/reuse.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
-export { initOfChildren } from './native/init.ts';
+export { initOfChildren, writeInit } from './native/init.ts';
 export { loadServicePool } from './start/load-service-pool.ts';
 export { processes, statOf } from './reaper/processes.ts';
 export { removeTree } from './reaper/remove-tree.ts';

@@ -1,9 +1,7 @@
 export { startNode } from './start/start.ts';
 export type { WorkerNode } from './start/start.ts';
 export type { NodeOptions } from './start/extensions.ts';
-export type { HealthAddress } from './node/health/health-server.ts';
 export type { LaneOptions } from './node/lanes/lanes.ts';
-export { isLogLevel } from './log/log.ts';
 export type { Facts, Log } from './log/log.ts';
 export * from './jobs.ts';
 
@@ -30,7 +28,7 @@ export { checkReuse } from './contract/reuse.ts';
 export type { ReuseOptions } from './contract/reuse.ts';
 export { checkLimits } from './contract/limits.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
-export { initOfChildren } from './native/init.ts';
+export { initOfChildren, writeInit } from './native/init.ts';
 export { processes, statOf } from './reaper/processes.ts';
 
 // For `Cluster.start`.
@@ -39,11 +37,9 @@ export type { RunnerChild } from './node/options.ts';
 
 // The layer below the agent, for tests and simulation.
 export { Agent } from './start/agent.ts';
-export type { AgentOptions } from './start/agent.ts';
 export { Lanes } from './node/lanes/lanes.ts';
 export { Objects } from './node/objects.ts';
 export type { ObjectsOptions } from './node/objects.ts';
-export { Sessions } from './node/sessions.ts';
 export type * from './contract/executor.ts';
 
 // The supervisor, usable on its own.

@@ -17,9 +17,6 @@ export { entryKinds, readEntry } from '../actor/agent/journal/journal-entry.ts';
 export { memorySnapshots } from '../actor/agent/snapshots/snapshots.ts';
 export { rulesOf } from '../actor/define/actor-rules.ts';
 
-// The subreaper of a chaos lab.
-export { writeInit } from '../native/init.ts';
-
 // The decisions of a reaper, for simulations.
 export { interval, newReaper, reap } from '../reaper/reaper-core.ts';
 export type { ReaperEffect, ReaperEvent, ReaperState } from '../reaper/reaper-core.ts';

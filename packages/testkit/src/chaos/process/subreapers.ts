@@ -1,5 +1,5 @@
 import { orUndefined } from '@muster/base';
-import { writeInit } from '@muster/worker/testing';
+import { writeInit } from '@muster/worker';
 import type { ChildProcess, IOType, SpawnOptions } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readSync } from 'node:fs';

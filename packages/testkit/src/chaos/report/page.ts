@@ -1,5 +1,5 @@
 import { duration } from '@muster/base/text';
-import type { RunReport } from '../runs/run.ts';
+import type { RunReport } from '../runs/run-report.ts';
 import { drawStory, tellStory } from './drawing.ts';
 import { text } from './text.ts';
 

@@ -1,5 +1,5 @@
 import { table } from '@muster/base/text';
-import type { RunReport } from '../runs/run.ts';
+import type { RunReport } from '../runs/run-report.ts';
 import type { Course } from '../soak/flat.ts';
 import type { Scenario } from '../runs/scenario.ts';
 

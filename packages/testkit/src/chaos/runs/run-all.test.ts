@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import type { RunOrder, RunReport } from './run.ts';
+import type { RunOrder } from './run.ts';
+import type { RunReport } from './run-report.ts';
 import { runAll } from './run-all.ts';
 import { scenarios } from './table.ts';
 

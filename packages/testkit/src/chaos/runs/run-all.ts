@@ -1,4 +1,5 @@
-import type { RunOrder, RunReport } from './run.ts';
+import type { RunOrder } from './run.ts';
+import type { RunReport } from './run-report.ts';
 import { runBank } from '../bank/run-bank.ts';
 import { runBatch } from '../batch/run-batch.ts';
 import { runQueue } from '../queue/run-queue.ts';

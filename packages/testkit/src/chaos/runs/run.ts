@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
+import { jobSpans } from '../lab/timeline.ts';
 import { ChaosError } from '../chaos-error.ts';
 import type { Begun } from '../lab/chaos-lab.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
@@ -15,8 +16,8 @@ import { evidenceOf } from './evidence.ts';
 import { checkEvidence } from './history.ts';
 import { countDescriptors } from './descriptors.ts';
 import { broken, judge, type Broken } from './judge.ts';
-import type { Story } from './story.ts';
-import { storyOf } from './story.ts';
+import { lifeOf, storyOfNodes, type Story } from './story.ts';
+import type { RunReport } from './run-report.ts';
 import type { JobName, Scenario } from './scenario.ts';
 import { times } from './table.ts';
 import type { ChaosRun } from './run-state.ts';
@@ -51,29 +52,6 @@ export interface QueueOrder {
   readonly postgres?: string | undefined;
   /** Gets the progress. */
   readonly say?: (line: string) => void;
-}
-
-/** The result of one run. */
-export interface RunReport {
-  readonly scenario: string;
-  /** What happens, and the expected result. */
-  readonly says: string;
-  readonly seed: number;
-  /**
-   * `not run`: the fault had no effect, so the run proves nothing. `not judged`: something was late on a machine that other
-   * programs kept busy, which proves nothing either.
-   */
-  readonly verdict: 'passed' | 'failed' | 'not run' | 'not judged';
-  /** One sentence for each violated guarantee. */
-  readonly violations: readonly string[];
-  /** Kinds of faults that had an effect. */
-  readonly fired: readonly string[];
-  /** Time from the fault to the last sign of life of a job in ms. Undefined: nothing had to end. */
-  readonly cleanUp: number | undefined;
-  readonly bound: number;
-  /** Duration of the whole run in ms. */
-  readonly took: number;
-  readonly story: Story;
 }
 
 const everywhere = { over: 'nodes' } as const;
@@ -242,4 +220,20 @@ async function dwell(run: ChaosRun): Promise<Begun> {
 export function sentence(error: unknown): string {
   if (error instanceof ChaosError || error instanceof ClusterError) return error.message;
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
+}
+
+function storyOf({ lab, scenario }: ChaosRun, { deaths, guardians }: Watch, blow: number, to: number): Story {
+  const { dead, within } = scenario.expect;
+  const story = storyOfNodes(lab, blow, to);
+  return {
+    ...story,
+    parties: ['coordinator', 'guardian', ...lab.nodes.keys()],
+    due: dead === 'all' || dead === 'node' ? blow + within : undefined,
+    spans: lab.agents.flatMap((node) => jobSpans(node, deaths, to)),
+    lives: [
+      ...lab.coordinators.map((one) => lifeOf('coordinator', one, to)),
+      ...Array.from(guardians.values(), ({ pid, up, gone }) => lifeOf('guardian', { pid, begun: up }, gone ?? to)),
+      ...story.lives,
+    ],
+  };
 }

@@ -4,8 +4,6 @@ import type { Span } from '../lab/timeline.ts';
 import { jobSpans } from '../lab/timeline.ts';
 import type { LabEvent } from '../lab/timeline.ts';
 import type { ProxyEvent } from '../proxy/proxy.ts';
-import type { ChaosRun } from './run-state.ts';
-import type { Watch } from './watch.ts';
 
 /** The events of a run for a visualisation. Times are in ms since the epoch. */
 export interface Story {
@@ -36,22 +34,6 @@ export function storyOfNodes(lab: ChaosLab, blow: number, to: number = now()): S
     spans: [],
     lives: lab.agents.map((node) => lifeOf(node.id, node, to)),
     links: [...lab.proxies].flatMap(([node, { log }]) => log.map((event) => ({ ...event, node }))),
-  };
-}
-
-export function storyOf({ lab, scenario }: ChaosRun, { deaths, guardians }: Watch, blow: number, to: number): Story {
-  const { dead, within } = scenario.expect;
-  const story = storyOfNodes(lab, blow, to);
-  return {
-    ...story,
-    parties: ['coordinator', 'guardian', ...lab.nodes.keys()],
-    due: dead === 'all' || dead === 'node' ? blow + within : undefined,
-    spans: lab.agents.flatMap((node) => jobSpans(node, deaths, to)),
-    lives: [
-      ...lab.coordinators.map((one) => lifeOf('coordinator', one, to)),
-      ...Array.from(guardians.values(), ({ pid, up, gone }) => lifeOf('guardian', { pid, begun: up }, gone ?? to)),
-      ...story.lives,
-    ],
   };
 }
 
