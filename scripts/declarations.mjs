@@ -49,10 +49,10 @@ function withExportsOfSources({ code, moduleIds }, program) {
   return `${code}export { ${[...new Set(hidden)].join(', ')} };\n`;
 }
 
-/** The bundler leaves `declare module` with a path of the sources. It has to name the chunk that declares its interface or class. */
+/** The bundler leaves `declare module` with a path of the sources. It has to name the chunk that declares its interface. */
 function withAugmentationsPlaced(code, chunks) {
-  return code.replace(/^declare module '[^']+'(?= \{\s+(?:interface|namespace) (\w+))/gm, (_, name) => {
-    const found = chunks.filter((chunk) => new RegExp(`^(?:interface|declare class) ${name}\\b`, 'm').test(chunk.code));
+  return code.replace(/^declare module '[^']+'(?= \{\s+interface (\w+))/gm, (_, name) => {
+    const found = chunks.filter((chunk) => new RegExp(`^interface ${name}\\b`, 'm').test(chunk.code));
     if (found.length !== 1) throw new Error(`${found.length} chunks declare ${name}, which is augmented. Rename one.`);
     return `declare module './${found[0].fileName.replace(/\.d\.ts$/, '.js')}'`;
   });

@@ -176,7 +176,7 @@ function linksTo(reflections, words) {
 }
 
 function tidy(parent, order) {
-  const isShown = (child) => !child.isReference();
+  const isShown = (child) => !child.isReference() && !(parent.name === 'Cluster' && child.flags.isStatic);
   parent.children = parent.children?.filter(isShown);
   for (const group of parent.groups ?? []) group.children = group.children.filter(isShown).toSorted(order);
   parent.groups = parent.groups?.filter((group) => group.children.length > 0);

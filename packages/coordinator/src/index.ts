@@ -1,6 +1,6 @@
 export { connect } from './api/connect.ts';
 export { Cluster } from './api/cluster.ts';
-export type { ClusterLoad } from './api/cluster.ts';
+export type { ClusterLoad, ClusterStarters } from './api/cluster.ts';
 export type { ShutdownOptions } from './api/shutdown.ts';
 export type { DiscoveryInfo, NodeInfo } from './members/node-info.ts';
 export type { AdmissionLimits } from './limits/admission.ts';

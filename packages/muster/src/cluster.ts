@@ -4,9 +4,9 @@ import { startCluster } from './start/start-cluster.ts';
 
 // Users get the class of `connect` itself: `instanceof Cluster` holds for all, and their declarations can name it.
 declare module '@muster/coordinator' {
-  namespace Cluster {
-    export const local: typeof localCluster;
-    export const start: typeof startCluster;
+  interface ClusterStarters {
+    readonly local: typeof localCluster;
+    readonly start: typeof startCluster;
   }
 }
 

@@ -85,6 +85,6 @@ export { channelPort } from './objects/channel-port.ts';
 export type { PassedPort } from './objects/channel-port.ts';
 export { ByteCache } from './byte-cache.ts';
 
-// The transfer protocol, for simulations and other shells.
+// The transfer protocol.
 export { chunkFor, isObjectAsk } from './objects/transfer.ts';
 export type { ObjectAsk } from './objects/transfer.ts';

@@ -64,6 +64,11 @@ export function assembleWith(loaded: Assemble): void {
   assemble = loaded;
 }
 
+/** The package `muster` adds the functions that start nodes, which this package may not import. */
+export interface ClusterStarters {}
+
+type Starter<Name extends string> = ClusterStarters extends Record<Name, infer Start> ? Start : never;
+
 /** What a coordinator has to do, and holds. */
 export interface ClusterLoad {
   /** Requests in flight, and requests that wait for one of them to end. */
@@ -86,6 +91,9 @@ export interface ClusterLoad {
  * in flight keep the process alive, the handle alone does not.
  */
 export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterEvents> implements AsyncDisposable {
+  declare static readonly start: Starter<'start'>;
+  declare static readonly local: Starter<'local'>;
+
   /** The jobs of `typeof jobs`, by name: call, stream, scatter, reduce. */
   readonly jobs: ClusterJobs<Jobs>;
   /**
