@@ -89,17 +89,9 @@ describe('An ordinary function as a job', { timeout: 120_000 }, () => {
       };
       for (const [message, line] of lines) expect(line).toEqual([message.slice(0, 3), fields]);
       const { status } = (await failureOf(cluster.call('missing'))) as JobError;
-      expect(status).toBe(kind === 'Cluster.start' ? 404 : undefined);
+      expect(status).toBe(404);
     },
   );
-
-  it('warns once if an argument is a view of shared memory', async () => {
-    const { errors } = await new Project(source).run(`
-      await cluster.jobs.echo(new Uint8Array(8));
-      console.error('so far');
-      for (let n = 0; n < 2; n += 1) await cluster.jobs.echo({ cells: new Uint8Array(new SharedArrayBuffer(8)) });`);
-    expect(errors.match(/so far|MUSTER_SHARED_MEMORY/g)).toEqual(['so far', 'MUSTER_SHARED_MEMORY']);
-  });
 });
 
 type Json = string | number | boolean | null | Json[] | { [key: string]: Json };

@@ -28,7 +28,7 @@ export {
   isInteger,
   defined,
   isObject,
-  oneOf,
+  oneOf, refuseUnknown, unknownText,
   shown,
   withoutSecrets,
 } from './rules.ts';
@@ -54,5 +54,5 @@ export type { Carrier, TraceContext } from './tracing.ts';
 export { TurnoverMap } from './turnover-map.ts';
 export { asBuffer, orUndefined, survivesJson } from './values.ts';
 export { isDoneWithin, untilAborted, within } from './wait.ts';
-export { messageOf, warn, warnOfUnknown } from './warn.ts';
+export { messageOf, warn } from './warn.ts';
 export { serviceEnvironment } from './service-environment.ts';

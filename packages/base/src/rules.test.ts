@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { aSecret, checkOptions, oneOf } from './rules.ts';
+import { aSecret, checkOptions, oneOf, refuseUnknown } from './rules.ts';
 
 const check = (options: object) => () => checkOptions(options, { password: aSecret, url: oneOf('') }, { of: 'it' });
 
@@ -34,3 +34,17 @@ it.each(['secret', 'se@cret', 'se/cret', 'a secret/', 'se\ncret'])(
     expect(check({ url: `redis://user:${word}@host` })).toThrow('got "redis://***@host".');
   },
 );
+
+it('An unknown option is refused, with the nearest known one', () => {
+  expect(() => refuseUnknown({ limit: 1 } as object, ['limits'], 'it')).toThrow(
+    'Unknown option "limit" for it; did you mean "limits"? Known options: limits.',
+  );
+});
+
+it.each<[string, object]>([
+  ['an undefined option', { absent: undefined }],
+  ['an instance of a class', Object.assign(new Map(), { other: 1 })],
+  ["a job's context", { signal: new AbortController().signal, log: () => {}, node: 'n1' }],
+])('The check of names accepts %s', (_, options) => {
+  expect(() => refuseUnknown(options, ['signal'], 'get')).not.toThrow();
+});

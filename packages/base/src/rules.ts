@@ -65,6 +65,27 @@ export function checkOptions(options: unknown, rules: Readonly<Record<string, Ru
   }
 }
 
+/**
+ * Checks only the names, for a function that checks the values itself. If `names` lacks an option of the type, the call does not compile.
+ * @throws ClusterError `bad_options`
+ */
+export function refuseUnknown<Options extends object, const Name extends string>(
+  options: Options | undefined,
+  names: readonly Name[] & NoInfer<keyof Options extends Name ? unknown : never>,
+  of: string,
+): void {
+  for (const name in options) {
+    if ((names as readonly string[]).includes(name) || options[name] === undefined) continue;
+    if (isMoreThanOptions(options)) return;
+    throw bad({ of }, name, unknownText(name, names, { of }));
+  }
+}
+
+/** An instance of a class has other properties by right. So has a job's context, passed for its signal, which is a plain object in tests. */
+function isMoreThanOptions(given: object): boolean {
+  return (given.constructor?.name ?? 'Object') !== 'Object' || ('signal' in given && 'log' in given);
+}
+
 function bad({ context = {} }: Subject, name: string, text: string): ClusterError {
   return new ClusterError('bad_options', text, typeof context === 'function' ? context(name) : context);
 }

@@ -1,4 +1,4 @@
-import { isObject, shown, unknownText } from './rules.ts';
+import { isObject, shown } from './rules.ts';
 
 /** Reports what no caller waits for. Node prints it to stderr, or passes it to listeners of `warning`, who see `kind` as its name or code. */
 export function warn(text: string, kind: `Muster${string}` | { readonly code: string } = 'MusterWarning'): void {
@@ -16,33 +16,6 @@ export function warn(text: string, kind: `Muster${string}` | { readonly code: st
  * that output, the warning waits until the process has turned out to be a service.
  */
 const longestScript = 60_000;
-
-/** The unknown options that this process has warned of. Their names may come from data, so there is a limit. */
-const warned = new Set<string>();
-const mostWarned = 100;
-
-/**
- * Warns once of each unknown option, for a function that was released without a check. A new function refuses them with `checkOptions`.
- * If `names` lacks an option of the type, the call does not compile.
- */
-export function warnOfUnknown<Options extends object, const Name extends string>(
-  options: Options | undefined,
-  names: readonly Name[] & NoInfer<keyof Options extends Name ? unknown : never>,
-  of: string,
-): void {
-  for (const name in options) {
-    if ((names as readonly string[]).includes(name)) continue;
-    if (isMoreThanOptions(options) || warned.size >= mostWarned) return;
-    if (options[name] === undefined || warned.has(`${of} ${name}`)) continue;
-    warned.add(`${of} ${name}`);
-    warn(`${unknownText(name, names, { of })} The option is ignored.`);
-  }
-}
-
-/** An instance of a class has other properties by right. So has a job's context, passed for its signal, which is a plain object in tests. */
-function isMoreThanOptions(given: object): boolean {
-  return given.constructor?.name !== 'Object' || ('signal' in given && 'log' in given);
-}
 
 /** The message of anything that was thrown. */
 export function messageOf(error: unknown): string {

@@ -7,7 +7,7 @@ import {
   systemClock,
   systemEntropy,
   wallClock,
-  warnOfUnknown,
+  refuseUnknown,
   type Clock,
   type SpacedWarnings,
   type Timer,
@@ -40,7 +40,7 @@ export interface CatalogHandle {
 
 /** A catalog in this process, for tests and for pipelines that need neither several processes nor to survive. */
 export function memoryCatalog(options: { readonly clock?: Clock } = {}): CatalogHandle {
-  warnOfUnknown(options, ['clock'], 'memoryCatalog');
+  refuseUnknown(options, ['clock'], 'memoryCatalog');
   const { clock = systemClock } = options;
   const catalog = new Catalog();
   const start = wallClock() - clock.now();

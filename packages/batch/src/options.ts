@@ -5,7 +5,7 @@ import {
   ClusterError,
   isObject,
   shown,
-  warnOfUnknown,
+  refuseUnknown,
   type Clock,
   type Rule,
   type Rules,
@@ -142,7 +142,7 @@ function mustBeOptions(of: string, options: unknown): void {
 export function boundsIn(of: string, options: CallBounds, ...others: readonly string[]): CallBounds {
   mustBeOptions(of, options);
   // A copy of a meta may stand in the place of options.
-  if (!('columns' in options)) warnOfUnknown(options, ['timeout', 'signal', ...others], of);
+  if (!('columns' in options)) refuseUnknown(options, ['timeout', 'signal', ...others], of);
   const own = { timeout: options.timeout ?? undefined, signal: options.signal ?? undefined };
   if ((own.timeout ?? own.signal) !== undefined) checkOptions(own, bounds, { of });
   return own;

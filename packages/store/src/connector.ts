@@ -117,6 +117,6 @@ export interface ConnectorConfig {
   readonly [option: string]: unknown;
 }
 
-/** The names of the options of calls, for `warnOfUnknown`. */
+/** The names of the options of calls, for `refuseUnknown`. */
 export const ofCalls = ['signal', 'timeout', 'deadline'] as const;
 export const ofHolds = [...ofCalls, 'ms'] as const;

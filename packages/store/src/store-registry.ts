@@ -1,5 +1,5 @@
 import { isAbsolute, resolve } from 'node:path';
-import { anything, CallerContext, checkOptions, ClusterError, isObject, warnOfUnknown, type Rules } from '@muster/base';
+import { anything, CallerContext, checkOptions, ClusterError, isObject, refuseUnknown, type Rules } from '@muster/base';
 import type { ConnectorSeams } from './backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from './connector.ts';
 import { StoreError } from './errors.ts';
@@ -104,7 +104,7 @@ export async function openStore(options: OpenStoreOptions): Promise<RegisteredSt
  * @throws StoreError `taken`, unless it is registered with the same config; ClusterError `bad_options`.
  */
 export function registerStore(config: StoreConfig, options: { readonly replace?: boolean } = {}): void {
-  warnOfUnknown(options, ['replace'], 'registerStore');
+  refuseUnknown(options, ['replace'], 'registerStore');
   const { replace = false } = options;
   const known = byName.get(config.name);
   if (known && !replace && isSame(known.config, config)) return;

@@ -1,5 +1,5 @@
 import type { StoreCodec } from './serial/store-codec.ts';
-import { ClusterError, systemClock, warnOfUnknown, type Clock } from '@muster/base';
+import { ClusterError, systemClock, refuseUnknown, type Clock } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
 import type { MaybePromise } from './backend/backend.ts';
 import { ByteCache } from './byte-cache.ts';
@@ -101,7 +101,7 @@ export class Store implements Resolver {
 
   /** @throws ClusterError `bad_options` */
   constructor(options: StoreOptions) {
-    warnOfUnknown(options, ofStores, 'a Store');
+    refuseUnknown(options, ofStores, 'a Store');
     const { name, connector, codec = storeCodec, clock = systemClock } = options;
     const { cacheBytes, values = 'fresh', compress, named = false } = options;
     if (values !== 'fresh' && values !== 'frozen')
@@ -131,7 +131,7 @@ export class Store implements Resolver {
    * @throws ClusterError `not_serializable`, StoreError `full`
    */
   async put<T>(value: T, options: PutOptions = {}): Promise<ObjectRef<T>> {
-    warnOfUnknown(options, ofPuts, 'put');
+    refuseUnknown(options, ofPuts, 'put');
     this.#mustBeOpen();
     const encoded = this.#encode(value, options);
     return this.putEncoded<T>(encoded instanceof Promise ? await encoded : encoded, options);
@@ -142,7 +142,7 @@ export class Store implements Resolver {
    * `full`
    */
   async putEncoded<T>(object: Uint8Array, options: PutOptions = {}): Promise<ObjectRef<T>> {
-    warnOfUnknown(options, ofPuts, 'putEncoded');
+    refuseUnknown(options, ofPuts, 'putEncoded');
     this.#mustBeOpen();
     if (!this.connector.keepsReferences) giveAway(object);
     return this.#metered('put', object.length, async () => {
@@ -170,7 +170,7 @@ export class Store implements Resolver {
    * @throws StoreError `missing`, `evicted`, `lost`, `timeout`, `cancelled`, `corrupt`, `bad_key` or `closed`.
    */
   async get(key: string, options: GetOptions = {}): Promise<unknown> {
-    warnOfUnknown(options, ofGets, 'get');
+    refuseUnknown(options, ofGets, 'get');
     this.#mustBeOpen(key);
     const cached = this.#cache.get(checkKeyText(key));
     if (cached === undefined) this.#misses += 1;
@@ -190,7 +190,7 @@ export class Store implements Resolver {
    * like `get`
    */
   async bytes(key: string, options: CallOptions = {}): Promise<Uint8Array> {
-    warnOfUnknown(options, ofCalls, 'bytes');
+    refuseUnknown(options, ofCalls, 'bytes');
     this.#mustBeOpen(key);
     return this.#cache.get(checkKeyText(key)) ?? this.#fetch(key, options);
   }
@@ -207,7 +207,7 @@ export class Store implements Resolver {
 
   /** Asks the connector, never the cache. */
   async exists(key: string, options: CallOptions = {}): Promise<boolean> {
-    warnOfUnknown(options, ofCalls, 'exists');
+    refuseUnknown(options, ofCalls, 'exists');
     this.#mustBeOpen(key);
     const inner = this.innerKey(key);
     return this.#metered('exists', 0, () => this.#within(key, options, (own) => this.connector.exists(inner, own)));
@@ -215,7 +215,7 @@ export class Store implements Resolver {
 
   /** Removes the object, from the cache at once. A missing key is not an error. */
   async drop(key: string, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'drop');
+    refuseUnknown(options, ofCalls, 'drop');
     this.#mustBeOpen(key);
     const inner = this.innerKey(key);
     this.forget(key);
@@ -224,7 +224,7 @@ export class Store implements Resolver {
 
   /** Fetches an object into the cache for a later get. */
   prefetch(key: string, options: CallOptions = {}): void {
-    warnOfUnknown(options, ofCalls, 'prefetch');
+    refuseUnknown(options, ofCalls, 'prefetch');
     this.#mustBeOpen(key);
     if (this.#cache.get(checkKeyText(key)) !== undefined) return;
     this.#fetch(key, options).catch(() => {}); // The following get tries again and reports the error.

@@ -91,12 +91,9 @@ describe('A wrong argument', () => {
     },
   );
 
-  it('that has always been ignored gives one warning', async () => {
-    const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    onTestFinished(() => warnings.mockRestore());
-    const sender = lab().producer();
-    for (const n of [1, 2]) await sender.send('t', n, wrong({ metdata: n }));
-    expect(warnings.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('"metdata"')]);
+  it('that is unknown is refused, with the nearest known one', async () => {
+    const sending = lab().producer().send('t', 1, wrong({ metdata: 1 }));
+    await expect(sending).rejects.toThrow('Unknown option "metdata" for send(); did you mean "metadata"?');
   });
 });
 

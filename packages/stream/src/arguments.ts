@@ -1,6 +1,5 @@
 import { types } from 'node:util';
-import { aText, ClusterError, isObject, shown, type Rule } from '@muster/base';
-import { warn } from './warning.ts';
+import { aText, badOptions, ClusterError, isObject, shown, unknownText, type Rule } from '@muster/base';
 
 type AnyRules = Readonly<Record<string, Rule>>;
 
@@ -44,28 +43,21 @@ export function checkTopic(topic: unknown): void {
   mustBe('topic', topic, aText);
 }
 
-const warned = new Set<string>();
-
 /**
- * For calls that have always ignored what they do not know, so that programs may pass it: that only gives a warning.
- * @throws ClusterError `bad_options` if a known option is of the wrong kind
+ * Like `checkOptions`, but it also sees inherited options, and takes null for absent.
+ * @throws ClusterError `bad_options`
  */
 export function checkKnown(options: unknown, rules: AnyRules, of: string): void {
-  if (options === undefined) return;
+  if (options === undefined || options === null) return;
   if (!isObject(options) || types.isDate(options) || options instanceof Error || aSignal.holds(options))
-    return ignored('an argument that is no object of options', rules, of);
+    throw badOptions(`The options of ${of} must be like { ${Object.keys(rules).join(', ')} }; got ${shown(options)}.`);
   for (const name in options) {
-    const [value, rule] = [Reflect.get(options, name) as unknown, Object.hasOwn(rules, name) ? rules[name] : undefined];
+    const value: unknown = Reflect.get(options, name);
+    const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
     if (value === undefined || value === null) continue;
-    if (rule) mustBe(name, value, rule);
-    else ignored(`the option "${name}"`, rules, of);
+    if (rule === undefined) throw badOptions(unknownText(name, Object.keys(rules), { of }));
+    mustBe(name, value, rule);
   }
-}
-
-function ignored(what: string, rules: AnyRules, of: string): void {
-  if (warned.has(of)) return;
-  warned.add(of);
-  warn(`${of} ignores ${what}. It takes { ${Object.keys(rules).join(', ')} }.`);
 }
 
 /** The options as they are now, also inherited ones. The caller may change its object for the next call. */

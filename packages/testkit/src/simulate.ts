@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- a rejection that nobody handles is told to the process */
-import { badOptions, shown, warnOfUnknown } from '@muster/base';
+import { badOptions, shown, refuseUnknown } from '@muster/base';
 import type { Constants, Failpoint } from '@muster/rexi';
 import type { Script } from '@muster/worker/testing';
 import type { Violation } from './checker/violation.ts';
@@ -131,7 +131,7 @@ const auditMs = 90_000;
 
 /** Runs a whole cluster under virtual time, ends it, and checks its history. */
 export async function simulate(options: SimulateOptions): Promise<SimulationResult> {
-  warnOfUnknown(
+  refuseUnknown(
     options,
     [
       ...(['seed', 'nodes', 'scenario', 'jobs', 'faults', 'mode', 'ending', 'duration'] as const),

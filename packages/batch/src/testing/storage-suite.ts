@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import assert from 'node:assert/strict';
 import type { Reply } from '@muster/store';
 import { BatchClient } from '../client.ts';
@@ -27,7 +27,7 @@ type Check = (sentence: string, body: (storage: BlockStore) => Promise<void>) =>
  *     storageSuite({ describe, it }, 'mine', { open: () => new MyBlocks() });
  */
 export function storageSuite({ describe, it }: TestTools, name: string, options: StorageSuiteOptions): void {
-  warnOfUnknown(options, ['open', 'count'], 'storageSuite');
+  refuseUnknown(options, ['open', 'count'], 'storageSuite');
   const check: Check = (sentence, body) =>
     it(sentence, async () => {
       const storage = await options.open();

@@ -1,4 +1,4 @@
-import { badOptions, warnOfUnknown } from '@muster/base';
+import { badOptions, refuseUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions, Queues } from '@muster/queue/client';
 import type { MapStream } from '@muster/rexi';
@@ -155,7 +155,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * for (const plan of cluster.requests({ limit: 10 })) console.log(String(plan));
    */
   requests(options: { readonly limit?: number } = {}): RequestPlan[] {
-    warnOfUnknown(options, ['limit'], 'requests');
+    refuseUnknown(options, ['limit'], 'requests');
     const { limit = 1_000 } = options;
     return this.#coordinator.incarnation?.plans(limit) ?? [];
   }

@@ -1,4 +1,4 @@
-import { ClusterError, systemClock, systemEntropy, warnOfUnknown } from '@muster/base';
+import { ClusterError, systemClock, systemEntropy, refuseUnknown } from '@muster/base';
 import { expectNode } from '@muster/base/files';
 import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
 import { mayAsk, newIdentity, wsTransport } from '@muster/rexi';
@@ -241,7 +241,7 @@ export class Operator implements AsyncDisposable {
   ): Asked<Name> {
     const asked: string = name;
     const { only } = selection;
-    warnOfUnknown(selection, ['only'], `the nodes that an operator asks (${name})`);
+    refuseUnknown(selection, ['only'], `the nodes that an operator asks (${name})`);
     if (!mayAsk(this.role, asked)) {
       throw new ClusterError('bad_options', `"${asked}" requires the role operator; this is an ${this.role}.`);
     }

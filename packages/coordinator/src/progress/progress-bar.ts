@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell owns the error stream that it draws on unless told otherwise */
 import type { Clock, Timer } from '@muster/base';
-import { systemClock, warnOfUnknown } from '@muster/base';
+import { systemClock, refuseUnknown } from '@muster/base';
 import type { NoticeSource } from '../contract/options.ts';
 import { Tally } from './tally.ts';
 import { progressText } from './text.ts';
@@ -50,7 +50,7 @@ const defaultWidth = 80;
  */
 export function progressBar(given: ProgressStream | ProgressOptions = {}): ProgressBar {
   const options: ProgressOptions = 'write' in given ? { stream: given } : given;
-  warnOfUnknown(options, ['stream', 'label', 'total', 'every', 'clock'], 'progressBar');
+  refuseUnknown(options, ['stream', 'label', 'total', 'every', 'clock'], 'progressBar');
   const { stream = process.stderr, label = '', total, every = defaultEvery, clock = systemClock } = options;
   const bar = new Bar({ stream, label, tally: new Tally(total), every, clock });
   return {

@@ -1,5 +1,5 @@
 import { readPage } from '../pages.ts';
-import { systemEntropy, warnOfUnknown, type Entropy } from '@muster/base';
+import { systemEntropy, refuseUnknown, type Entropy } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { NewNode } from './new-node.ts';
 import { rootType } from './new-node.ts';
@@ -45,7 +45,7 @@ export class Document extends Reader {
 
   /** Changes that become visible together. Declared paths are enforced. */
   begin(scope: Scope = {}): Transaction {
-    warnOfUnknown(scope, ['reads', 'writes', 'attempts'], 'a transaction');
+    refuseUnknown(scope, ['reads', 'writes', 'attempts'], 'a transaction');
     for (const pattern of [...(scope.reads ?? []), ...(scope.writes ?? [])]) checkPattern(pattern);
     return new Transaction({ port: this.#port, newId: this.#newId, scope });
   }
@@ -83,7 +83,7 @@ export class Document extends Reader {
    * @throws EngineError `gone` if `after` is too old
    */
   async *watch(options: WatchOptions = {}): AsyncIterable<DocumentChange> {
-    warnOfUnknown(options, ['after', 'signal'], 'watch');
+    refuseUnknown(options, ['after', 'signal'], 'watch');
     const { after, signal = new AbortController().signal } = options;
     for await (const { revision, changes } of this.#port.watch(after, signal))
       yield { revision, changes: changes.map((change) => ({ ...change, node: given(change.node) })) };

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { wrongValue } from './new-node.ts';
 import { parsePath, strictPath, withPaths } from './paths.ts';
@@ -51,7 +51,7 @@ export abstract class Reader {
   }
 
   async #list(is: 'children' | 'descendants', id: string, given: Filter): Promise<DocumentNode[]> {
-    warnOfUnknown(given, ['name', 'type', 'depth', 'count', 'after'], is);
+    refuseUnknown(given, ['name', 'type', 'depth', 'count', 'after'], is);
     // JSON, in which a transaction notes its questions, has no Infinity.
     const filter = {
       ...given,
@@ -104,7 +104,7 @@ export abstract class Reader {
    * @throws EngineError `not_found` for a path without any value
    */
   async substitute(text: string, options: TextOptions = {}): Promise<string> {
-    warnOfUnknown(options, ['separator', 'quote', 'optional'], 'substitute');
+    refuseUnknown(options, ['separator', 'quote', 'optional'], 'substitute');
     const strict = withPaths(text, (path) => `%{${strictPath(path, true)}}`);
     return (await this.ask({ is: 'text', text: strict, options: { ...options } }).catch((cause: unknown) => {
       if (!(cause instanceof EngineError && cause.code === 'not_found')) throw cause;

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { shallowLimits, valueLimits } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
 import type { Level, NewNode } from './new-node.ts';
@@ -402,7 +402,7 @@ export class Transaction extends Reader {
 function placeOf(parent: NodeRef, position: Position): ChildPosition {
   if (typeof position !== 'object' || 'id' in position)
     throw wrongValue('a place must be { before: node } or { after: node }', position);
-  warnOfUnknown(position, ['before', 'after'], 'a place');
+  refuseUnknown(position, ['before', 'after'], 'a place');
   const { before, after } = position;
   if (before !== undefined && after !== undefined)
     throw new EngineError('bad_options', { detail: '`before` cannot be combined with `after`' });

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { rowsName } from '@muster/rexi';
 import type { JobContext, JobLimits } from '@muster/worker/jobs';
 import { job } from '@muster/worker/jobs';
@@ -94,7 +94,7 @@ export function checkpoint(
   work: (args: never, ctx: CheckpointContext) => unknown,
   options: CheckpointSettings = {},
 ): CheckpointJob {
-  warnOfUnknown(options, ['lane', 'limits', 'check', 'version'], 'checkpoint');
+  refuseUnknown(options, ['lane', 'limits', 'check', 'version'], 'checkpoint');
   const { lane, limits, check, version } = options;
   const source = work.toString();
   const file = callerFile(checkpoint);

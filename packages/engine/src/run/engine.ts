@@ -9,7 +9,7 @@ import {
   oneOf,
   wallClock,
   warn,
-  warnOfUnknown,
+  refuseUnknown,
   within,
   type Rules,
 } from '@muster/base';
@@ -187,7 +187,7 @@ export class Engine extends Run {
    * @throws EngineError `bad_options` if it is not completed, `busy`, `changed` while nodes have different code, `unknown_run`
    */
   async accept(name: string, options: WaitOptions = {}): Promise<void> {
-    warnOfUnknown(options, ['signal', 'onWait'], 'accept');
+    refuseUnknown(options, ['signal', 'onWait'], 'accept');
     await this.#amend(name, false, options);
   }
 
@@ -196,7 +196,7 @@ export class Engine extends Run {
    * @throws EngineError `bad_options` if it waits for one that is not completed, `busy`, `changed` while nodes have different code
    */
   async markDone(name: string, options: WaitOptions = {}): Promise<void> {
-    warnOfUnknown(options, ['signal', 'onWait'], 'markDone');
+    refuseUnknown(options, ['signal', 'onWait'], 'markDone');
     await this.#amend(name, true, options);
   }
 

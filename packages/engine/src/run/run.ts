@@ -1,4 +1,4 @@
-import { ClusterError, isObject, pause, systemClock, wallClock, warnOfUnknown, within, type Clock } from '@muster/base';
+import { ClusterError, isObject, pause, systemClock, wallClock, refuseUnknown, within, type Clock } from '@muster/base';
 import { isPassing } from '@muster/own-actor';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
@@ -41,7 +41,7 @@ export async function removeRuns(
   cluster: EngineCluster,
   options: { readonly olderThan: number } & Pick<RunOptions, 'secrets'> & WaitOptions,
 ): Promise<string[]> {
-  warnOfUnknown(options, ['olderThan', 'secrets', 'signal', 'onWait'], 'removeRuns');
+  refuseUnknown(options, ['olderThan', 'secrets', 'signal', 'onWait'], 'removeRuns');
   const { olderThan, secrets, ...waits } = options;
   if (typeof olderThan !== 'number' || !(olderThan >= 0))
     throw bad(`\`olderThan\` must be 0 or more milliseconds; got ${String(olderThan)}`);
@@ -81,7 +81,7 @@ export class Run {
   readonly #cluster: WithActors;
 
   constructor(cluster: WithActors, options: RunOptions) {
-    warnOfUnknown(options, ['run', 'secrets', 'clock', 'command'], 'a run');
+    refuseUnknown(options, ['run', 'secrets', 'clock', 'command'], 'a run');
     const { run, clock = systemClock, secrets } = options;
     if (!aName.holds(run)) throw bad(`the name of a run must be ${aName.is}`);
     if (secrets !== undefined && !isObject(secrets)) throw bad('`secrets` must be an object of texts');
@@ -146,7 +146,7 @@ export class Run {
 
   /** Lines of all checkpoints, from all nodes: all, or the first `count`. @throws EngineError `unknown_run` */
   async log(filter: LineFilter = {}): Promise<RunLine[]> {
-    warnOfUnknown(filter, ['after', 'count', 'checkpoint', 'level'], 'the log of a run');
+    refuseUnknown(filter, ['after', 'count', 'checkpoint', 'level'], 'the log of a run');
     const lines = await this.client.log(filter);
     const isDoubtful = lines.length === 0 && (filter.after ?? 0) === 0 && !this.isDefined;
     if (isDoubtful && (await this.#isUnknown())) throw new EngineError('unknown_run', { detail: this.run });
@@ -175,7 +175,7 @@ export class Run {
    * same name begins anew. The signal also ends a `discard`. @throws EngineError `unknown_run`, `busy`, `failed`, `cancelled`
    */
   async remove(options: WaitOptions = {}): Promise<void> {
-    warnOfUnknown(options, ['signal', 'onWait'], 'remove');
+    refuseUnknown(options, ['signal', 'onWait'], 'remove');
     const { signal, onWait } = options;
     const cluster = this.#cluster as EngineCluster;
     const isStored = (await this.facts()).fence !== 0 || (await this.document.children()).length > 1;

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import assert from 'node:assert/strict';
 import type { Log, LogEntry, LogStore } from '../log.ts';
 import { agreesWithArray } from './array-check.ts';
@@ -33,7 +33,7 @@ type Check = (sentence: string, body: (rig: Rig) => Promise<void>) => void;
  *     logSuite({ describe, it }, 'mine', { open: () => new MyLogs() });
  */
 export function logSuite({ describe, it }: TestTools, name: string, options: LogSuiteOptions): void {
-  warnOfUnknown(options, ['open', 'again', 'seeds'], 'logSuite');
+  refuseUnknown(options, ['open', 'again', 'seeds'], 'logSuite');
   const check: Check = (sentence, body) => it(sentence, () => withRig(options, body));
   describe(`${name} is a log store:`, () => {
     keepsValues(check);

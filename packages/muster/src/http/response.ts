@@ -1,4 +1,4 @@
-import { systemClock, warnOfUnknown } from '@muster/base';
+import { systemClock, refuseUnknown } from '@muster/base';
 import { Body } from './body.ts';
 import type { Format, NdjsonOptions, SseOptions } from './format.ts';
 import { ndjson, sse } from './format.ts';
@@ -14,13 +14,13 @@ export function ndjsonResponse<Row>(
   rows: Rows<Row>,
   options: NdjsonOptions<Row> & ResponseInit = {},
 ): Promise<Response> {
-  warnOfUnknown(options, ['stringify', 'headers', 'status', 'statusText'], 'ndjsonResponse');
+  refuseUnknown(options, ['stringify', 'headers', 'status', 'statusText'], 'ndjsonResponse');
   return respond(rows, ndjson(options), options);
 }
 
 /** `sendSse` for frameworks that return a `Response`, such as Hono. */
 export function sseResponse<Row>(rows: Rows<Row>, options: SseOptions<Row> & ResponseInit = {}): Promise<Response> {
-  warnOfUnknown(options, ['stringify', 'event', 'id', 'heartbeat', 'headers', 'status', 'statusText'], 'sseResponse');
+  refuseUnknown(options, ['stringify', 'event', 'id', 'heartbeat', 'headers', 'status', 'statusText'], 'sseResponse');
   return respond(rows, sse(options), options);
 }
 

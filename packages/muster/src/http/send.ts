@@ -1,4 +1,4 @@
-import { badOptions, systemClock, warnOfUnknown } from '@muster/base';
+import { badOptions, systemClock, refuseUnknown } from '@muster/base';
 import type { ServerResponse } from 'node:http';
 import type { Http2ServerResponse } from 'node:http2';
 import { Body } from './body.ts';
@@ -28,7 +28,7 @@ export type HttpResponse = NodeResponse | HttpReply;
  * @throws ClusterError `bad_options` if this is not a response, or these are not rows.
  */
 export function sendNdjson<Row>(to: HttpResponse, rows: Rows<Row>, options: NdjsonOptions<Row> = {}): Promise<void> {
-  warnOfUnknown(options, ['stringify'], 'sendNdjson');
+  refuseUnknown(options, ['stringify'], 'sendNdjson');
   return send(to, rows, ndjson(options));
 }
 
@@ -39,7 +39,7 @@ export function sendNdjson<Row>(to: HttpResponse, rows: Rows<Row>, options: Ndjs
  * app.get('/events', (req, res) => sendSse(res, cluster.jobs.search.scatter({ text: req.query.q }), { event: 'hit' }));
  */
 export function sendSse<Row>(to: HttpResponse, rows: Rows<Row>, options: SseOptions<Row> = {}): Promise<void> {
-  warnOfUnknown(options, ['stringify', 'event', 'id', 'heartbeat'], 'sendSse');
+  refuseUnknown(options, ['stringify', 'event', 'id', 'heartbeat'], 'sendSse');
   return send(to, rows, sse(options));
 }
 

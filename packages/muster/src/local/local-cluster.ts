@@ -8,7 +8,7 @@ import {
   isObject,
   serviceEnvironment,
   shown,
-  warnOfUnknown,
+  refuseUnknown,
 } from '@muster/base';
 import { expectNodeForJobs } from '@muster/base/files';
 import type { Rule, Rules } from '@muster/base';
@@ -139,6 +139,6 @@ function check(options: LocalOptions): void {
   }
   for (const [name, lane] of Object.entries(options.lanes ?? {})) {
     if (!isObject(lane)) throw badOptions(`The lane "${name}" must be like { concurrency: 4 }; got ${shown(lane)}.`);
-    warnOfUnknown(lane, ['concurrency', 'queue', 'limits'], 'a lane of Cluster.local');
+    refuseUnknown(lane, ['concurrency', 'queue', 'limits'], 'a lane of Cluster.local');
   }
 }

@@ -1,4 +1,4 @@
-import { isDoneWithin, messageOf, orUndefined, systemClock, warnOfUnknown, within } from '@muster/base';
+import { isDoneWithin, messageOf, orUndefined, systemClock, refuseUnknown, within } from '@muster/base';
 import { ownFile, warnOnce } from '@muster/base/files';
 import { constants } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
@@ -99,7 +99,7 @@ export class NodeProcess {
   #show: Print | undefined;
 
   constructor(options: NodeProcessOptions) {
-    warnOfUnknown(
+    refuseUnknown(
       options,
       ['id', 'dataDir', 'temporary', 'secretFile', 'jobs', 'args', 'drainMs', 'service'],
       'NodeProcess',

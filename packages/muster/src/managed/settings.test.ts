@@ -55,6 +55,11 @@ describe.each([
   });
 });
 
+it('A wrong limit of a lane is refused', async () => {
+  const settings = localSettings({ jobs, lanes: { slow: { limits: { memory: 512 } } } });
+  await expect(flagsOf(settings)).rejects.toThrow('The lane "slow" has an invalid limit for memory');
+});
+
 it('The defaults of Cluster.start hold in both forms, also where an option is undefined', async () => {
   const settings = startSettings(jobs, { directory: undefined } as never);
   const pool = { directory: resolve('.'), maxWaitingPerProcessor: 4 };

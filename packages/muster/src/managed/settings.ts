@@ -5,7 +5,7 @@
 //
 // - An option of the node gets a row in `forms`, and a sample in settings.test.ts.
 // - Any other gets a row in `otherReaders`. One of the handle also goes into `toConnectOptions`.
-import { defined, messageOf, warn } from '@muster/base';
+import { defined } from '@muster/base';
 import type { ConnectOptions } from '@muster/coordinator';
 import type { NodeOptions, WorkerFlag } from '@muster/worker';
 import { join, resolve } from 'node:path';
@@ -160,18 +160,13 @@ async function laneFlags(lanes: NonNullable<Settings['lanes']>): Promise<string[
   return flags;
 }
 
-/** A wrong limit only gets a warning, because released versions have started with it. */
+/** @throws ClusterError `bad_options` */
 async function limitFlags(lane: string, limits: object): Promise<string[]> {
   // That module loads a whole node.
   const checkLimits: (limits: unknown, whose: string) => void = (await import('@muster/worker')).checkLimits;
   return Object.entries<number | undefined>({ ...limits }).flatMap(([name, most]) => {
     if (most !== undefined && most > Number.MAX_SAFE_INTEGER) return []; // Infinity means no limit.
-    try {
-      checkLimits({ [name]: most }, `The lane "${lane}"`);
-    } catch (error) {
-      warn(`${messageOf(error)} The limit is ignored.`);
-      return [];
-    }
+    checkLimits({ [name]: most }, `The lane "${lane}"`);
     return most === undefined ? [] : `--limit=${lane}:${name}=${name === 'cpu' ? most : Math.floor(most)}`;
   });
 }

@@ -57,7 +57,7 @@ function deferred(find: Find): Members {
   const result = async (): Promise<unknown> => (await once()).value;
   const waits: Members = {
     async *[Symbol.asyncIterator]() {
-      yield* (await result()) as AsyncIterable<unknown>;
+      yield* (await once()).value as AsyncIterable<unknown>;
     },
   };
   const member = (name: PropertyKey): Members =>

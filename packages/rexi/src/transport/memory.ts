@@ -1,4 +1,4 @@
-import { authority, hostAndPort, warnOfUnknown } from '@muster/base';
+import { authority, hostAndPort, refuseUnknown } from '@muster/base';
 import { defaults } from '../constants.ts';
 import { authorityOf, authoritySet } from '../handshake/authority.ts';
 import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
@@ -36,7 +36,7 @@ export interface MemoryNetwork extends Transport {
  * `clock.after`. With a virtual clock, a run depends only on its seed.
  */
 export function memoryNetwork(options: MemoryOptions): MemoryNetwork {
-  warnOfUnknown(options, ['clock', 'entropy', 'latency', 'buffer'], 'memoryNetwork');
+  refuseUnknown(options, ['clock', 'entropy', 'latency', 'buffer'], 'memoryNetwork');
   return new Network(options);
 }
 

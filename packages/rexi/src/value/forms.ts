@@ -12,7 +12,7 @@ interface FormWalk {
   plain(value: unknown): boolean;
   convert(value: unknown, step: Step, depth: number): unknown;
   weigh(items: number, bytes: number, depth: number): void;
-  share(view: View): boolean;
+  share(view: View, depth: number): boolean;
   mapKey(key: unknown, depth: number): void;
   refuse(why: string, step: Step | undefined, depth: number): never;
 }
@@ -88,7 +88,7 @@ function setForm(walk: FormWalk, value: Set<unknown>, depth: number): Set<unknow
 function bytesForm(walk: FormWalk, value: Uint8Array, depth: number): Buffer {
   walk.weigh(HEAVY - 1, value.byteLength, depth);
   const view = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
-  return walk.share(view) ? view : Buffer.from(view);
+  return walk.share(view, depth) ? view : Buffer.from(view);
 }
 
 function bufferForm(walk: FormWalk, value: ArrayBuffer, depth: number): ArrayBuffer {
@@ -110,7 +110,7 @@ function typedForm(made: TypedClass): [object, Form] {
   const form = (walk: FormWalk, value: Typed, depth: number): Typed => {
     walk.weigh(HEAVY - 1, value.byteLength, depth);
     // Always a new view, because the encoder uses `constructor`, which an object may override.
-    return walk.share(value)
+    return walk.share(value, depth)
       ? new made(value.buffer as never, value.byteOffset, value.length)
       : new made(value as never);
   };

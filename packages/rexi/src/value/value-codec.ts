@@ -1,5 +1,5 @@
 // The main module would load a native part at once.
-import { ClusterError, ProtocolError, warnOfUnknown } from '@muster/base';
+import { ClusterError, ProtocolError, refuseUnknown } from '@muster/base';
 import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
 import { CloseCode } from '../close-code.ts';
 import { addBallast } from '../ballast.ts';
@@ -67,7 +67,7 @@ export class ValueCodec {
   });
 
   constructor(options: ValueCodecOptions = {}) {
-    warnOfUnknown(options, ['limits', 'refs'], 'ValueCodec');
+    refuseUnknown(options, ['limits', 'refs'], 'ValueCodec');
     this.limits = { ...valueLimits, ...options.limits };
     this.#small = new SmallValues(this.limits);
     this.#writer = new ValueWriter(this.limits);

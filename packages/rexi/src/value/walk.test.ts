@@ -42,6 +42,8 @@ describe('what cannot travel is refused before it is packed', () => {
     ['a WeakMap', new WeakMap()],
     ['a DataView', new DataView(new ArrayBuffer(1))],
     ['a SharedArrayBuffer', new SharedArrayBuffer(1)],
+    ['a view of shared memory', new Int32Array(new SharedArrayBuffer(4))],
+    ['a Buffer in shared memory', Buffer.from(new SharedArrayBuffer(4))],
     ['a boxed string', Object('s')],
     ['a URL', new URL('http://a')],
     ['an object that only looks like a Map', Object.create(Map.prototype)],

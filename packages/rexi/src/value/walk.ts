@@ -1,4 +1,3 @@
-import { warn } from '@muster/base';
 import { types } from 'node:util';
 import { dataOf, flawOf, hasJsonForm, isConverting } from './conversion.ts';
 import { errorClass, errorFields, ownFields, withOwn } from './error-form.ts';
@@ -47,6 +46,10 @@ interface Copy {
 
 /** The walk remembers the containers in which its count of items passes a multiple of 2 to this power. */
 const rememberedBits = 8;
+
+/** Code from a thread pool expects the job's writes in its own memory. */
+const sharedMemory =
+  'it is a view of a SharedArrayBuffer, which a job in another process cannot write to; pass a copy (view.slice()), and return the data from the job';
 
 /** A walk over a value. It is also the resulting snapshot, to save an object per row. */
 export class Walk implements Snapshot {
@@ -122,8 +125,8 @@ export class Walk implements Snapshot {
   }
 
   /** Returns whether the bytes stay shared with the user's value. */
-  share(view: View): boolean {
-    if (this.#root === 'args' && types.isSharedArrayBuffer(view.buffer)) warnOfSharedMemory();
+  share(view: View, depth: number): boolean {
+    if (this.#root === 'args' && types.isSharedArrayBuffer(view.buffer)) this.refuse(sharedMemory, undefined, depth);
     const shared = view.byteLength >= SHARED_BYTES;
     if (shared) this.shares = true;
     return shared;
@@ -364,17 +367,6 @@ export class Walk implements Snapshot {
     this.bytes += key.length;
     return this.marked('ref', [['key', key]], depth);
   }
-}
-
-let hasWarned = false;
-
-/** Code from a thread pool expects the job's writes in its own memory. */
-function warnOfSharedMemory(): void {
-  if (hasWarned) return;
-  hasWarned = true;
-  const text =
-    'An argument is a view of a SharedArrayBuffer. Jobs run in other processes and get a copy, so their writes do not reach it.';
-  warn(`${text} Return the data from the job, or pass a copy: view.slice().`, { code: 'MUSTER_SHARED_MEMORY' });
 }
 
 function describe(value: object): string {

@@ -1,4 +1,4 @@
-import { ClusterError, isLoopback, warnOfUnknown } from '@muster/base';
+import { ClusterError, isLoopback, refuseUnknown } from '@muster/base';
 import { MetricsSnapshot, Registry } from '@muster/metrics';
 import type { PageAddress } from '@muster/metrics/server';
 import { authorityOf, certificateEnds, warnOfSecrets, type TlsOptions } from '@muster/rexi';
@@ -12,7 +12,7 @@ import { openSpill } from './spill-directory.ts';
  * @throws ClusterError `bad_options`, with the detail `EADDRINUSE` if a server with this name exists
  */
 export async function objectServer(settings: ServerSettings): Promise<ObjectServer> {
-  warnOfUnknown(settings, ofServers, 'objectServer');
+  refuseUnknown(settings, ofServers, 'objectServer');
   const { spill: disk, listen, plaintext = false, metrics, ...options } = settings;
   if (listen !== undefined) refusePlaintext(listen, plaintext);
   const spill = disk && (await openSpill(disk));

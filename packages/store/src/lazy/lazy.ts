@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { inspect } from 'node:util';
 import type { CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -45,7 +45,7 @@ class Unresolved {}
  * such as `Buffer.concat` need the result of `resolve`.
  */
 export function lazy<T>(ref: ObjectRef<T>, options: LazyOptions = {}): T {
-  warnOfUnknown(options, ['shape', 'block'], 'lazy');
+  refuseUnknown(options, ['shape', 'block'], 'lazy');
   const { shape = 'object', block } = options;
   const state: State = { ref, block, value: undefined, bound: new Map() };
   const proxy = new Proxy(placeholder(shape, state), handler(state));

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions } from '../connector.ts';
 import { formatTicket, Holding } from './holding.ts';
 
@@ -8,7 +8,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
 
   /** Replaces the value. @throws StoreError `not_owner` unless it was borrowed mutably */
   async update(value: T, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'update');
+    refuseUnknown(options, ofCalls, 'update');
     const { token } = this;
     await this.at(async ({ server, store }, inner) => {
       await server.update(inner, token, await store.pack(value), options);
@@ -21,7 +21,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
    * borrow expires. It is no longer borrowed here.
    */
   async handOn(options: CallOptions = {}): Promise<string> {
-    warnOfUnknown(options, ofCalls, 'handOn');
+    refuseUnknown(options, ofCalls, 'handOn');
     const { token, ms } = this;
     await this.at(({ server }, inner) => server.renew(inner, token, { ...options, ms }));
     this.letGo('it was handed on');
@@ -30,7 +30,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
 
   /** Ends the borrow. May be called twice. */
   async giveBack(options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'giveBack');
+    refuseUnknown(options, ofCalls, 'giveBack');
     if (this.hasEnded()) return;
     const { token } = this;
     await this.at(({ server }, inner) => server.giveBack(inner, token, options));

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions } from '../connector.ts';
 import type { ObjectRef } from '../object-ref.ts';
 import type { Ground } from './holding.ts';
@@ -19,7 +19,7 @@ export class Future<T> {
 
   /** Sets the value. @throws StoreError `settled` if it was already set or rejected */
   async fulfil(value: T, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'fulfil');
+    refuseUnknown(options, ofCalls, 'fulfil');
     const { server, store } = this.#ground;
     await server.set(store.innerKey(this.ref.key), await store.pack(value), options);
   }
@@ -29,7 +29,7 @@ export class Future<T> {
    * of an error. @throws StoreError `settled`
    */
   async reject(reason: string | Error, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'reject');
+    refuseUnknown(options, ofCalls, 'reject');
     const text = reason instanceof Error ? reason.message : reason;
     await this.#ground.server.reject(this.#ground.store.innerKey(this.ref.key), text, options);
   }

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions, type PutOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import type { ObjectRef } from '../object-ref.ts';
@@ -101,7 +101,7 @@ export class Lease implements AsyncDisposable, Disposable {
 
   /** @throws StoreError `evicted` after its end */
   async put<T>(value: T, options: CallOptions = {}): Promise<ObjectRef<T>> {
-    warnOfUnknown(options, ofCalls, 'put');
+    refuseUnknown(options, ofCalls, 'put');
     const { server, store } = this.#ground;
     const bytes = await store.pack(value);
     return store.ref<T>(store.wireKey(await server.keep(bytes, { ...calls(options), lease: this.id })));
@@ -109,20 +109,20 @@ export class Lease implements AsyncDisposable, Disposable {
 
   /** Adds an existing object, unless it has an owner. @throws StoreError `evicted` after its end */
   async add(ref: ObjectRef, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'add');
+    refuseUnknown(options, ofCalls, 'add');
     const { server, store } = this.#ground;
     await server.attach(this.id, store.innerKey(ref.key), options);
   }
 
   /** Lets the lease end in `ms` milliseconds, which can also shorten it. @throws StoreError `evicted` after its end */
   async extend(ms: number, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'extend');
+    refuseUnknown(options, ofCalls, 'extend');
     await this.#ground.server.extend(this.id, checkedMs(ms), options);
   }
 
   /** Ends the lease now, with its objects. May be called twice. */
   async end(options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'end');
+    refuseUnknown(options, ofCalls, 'end');
     await this.#ground.server.end(this.id, options);
   }
 

@@ -1,4 +1,4 @@
-import { ClusterError, isInteger, warnOfUnknown } from '@muster/base';
+import { ClusterError, isInteger, refuseUnknown } from '@muster/base';
 import { ofCalls, ofHolds, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { Borrowed } from './borrowed.ts';
@@ -52,7 +52,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** Replaces the value. Earlier readers keep the old one. @throws StoreError `borrowed` while it is lent */
   async update(value: T, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'update');
+    refuseUnknown(options, ofCalls, 'update');
     const { token } = this;
     await this.at(async ({ server, store }, inner) => {
       await server.update(inner, token, await store.pack(value), options);
@@ -62,7 +62,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** Creates a separate object with the same value and its own owner. */
   async clone(options: OwnOptions = {}): Promise<Owned<T>> {
-    warnOfUnknown(options, ofHolds, 'clone');
+    refuseUnknown(options, ofHolds, 'clone');
     void this.token;
     const ms = held(options.ms);
     return this.at(async (ground, inner) => {
@@ -78,7 +78,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
    * used, the object is removed. @throws StoreError `borrowed` while it is lent
    */
   async move(options: BorrowOptions = {}): Promise<string> {
-    warnOfUnknown(options, ofHolds, 'move');
+    refuseUnknown(options, ofHolds, 'move');
     const { ms = usualMove } = options;
     const { token } = this;
     const terms = { ...options, ms: checkedMs(ms), back: this.ms };
@@ -92,7 +92,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** The object stays without an owner. @throws StoreError `borrowed` while it is lent */
   async release(options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'release');
+    refuseUnknown(options, ofCalls, 'release');
     const { token } = this;
     await this.at(({ server }, inner) => server.release(inner, token, options));
     this.letGo('it was released');
@@ -100,7 +100,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** Removes the object. May be called twice. @throws StoreError `borrowed` while it is lent */
   async drop(options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'drop');
+    refuseUnknown(options, ofCalls, 'drop');
     if (this.hasEnded()) return;
     const { token } = this;
     await this.at(async ({ server, store }, inner) => {
@@ -132,7 +132,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
   }
 
   async #lend(options: BorrowOptions, mutable: boolean): Promise<Borrowed<T>> {
-    warnOfUnknown(options, ofHolds, 'borrow');
+    refuseUnknown(options, ofHolds, 'borrow');
     const { ms = usualBorrow } = options;
     const { token } = this;
     const terms = { ...options, ms: checkedMs(ms), mutable };

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { createHash } from 'node:crypto';
 import { ofCalls, ofHolds, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -25,7 +25,7 @@ export class Owners {
 
   /** Stores a value that this process owns. @throws errors of `store.put` */
   async put<T>(value: T, options: OwnOptions = {}): Promise<Owned<T>> {
-    warnOfUnknown(options, ofHolds, 'put');
+    refuseUnknown(options, ofHolds, 'put');
     const { server, store } = this.#ground;
     const owner = server.newToken();
     const ms = held(options.ms);
@@ -35,7 +35,7 @@ export class Owners {
 
   /** Takes ownership of an object without an owner. @throws StoreError `not_owner` if it has one */
   async own<T>(from: KeyLike, options: OwnOptions = {}): Promise<Owned<T>> {
-    warnOfUnknown(options, ofHolds, 'own');
+    refuseUnknown(options, ofHolds, 'own');
     const { server, store } = this.#ground;
     const key = keyOf(from);
     const token = server.newToken();
@@ -50,7 +50,7 @@ export class Owners {
    * @throws StoreError `evicted` if the ticket has expired, `not_owner` if somebody else has used it
    */
   async takeOver<T>(ticket: string, options: OwnOptions = {}): Promise<Owned<T>> {
-    warnOfUnknown(options, ofHolds, 'takeOver');
+    refuseUnknown(options, ofHolds, 'takeOver');
     const { server, store } = this.#ground;
     const { key, token } = parseTicket(ticket);
     const ms = held(options.ms);
@@ -61,7 +61,7 @@ export class Owners {
 
   /** Takes over a borrow with a ticket from `handOn`. @throws StoreError `not_owner` if the borrow has expired */
   async takeUp<T>(ticket: string, options: BorrowOptions = {}): Promise<Borrowed<T>> {
-    warnOfUnknown(options, ofHolds, 'takeUp');
+    refuseUnknown(options, ofHolds, 'takeUp');
     const { ms = usualBorrow } = options;
     const { key, token } = parseTicket(ticket);
     await this.#ground.server.renew(this.#ground.store.innerKey(key), token, { ...options, ms: checkedMs(ms) });
@@ -70,7 +70,7 @@ export class Owners {
 
   /** Creates an object whose value is set later. */
   async future<T>(options: CallOptions = {}): Promise<Future<T>> {
-    warnOfUnknown(options, ofCalls, 'future');
+    refuseUnknown(options, ofCalls, 'future');
     const { server, store } = this.#ground;
     return new Future<T>(this.#ground, store.ref<T>(store.wireKey(await server.promise(options))));
   }
@@ -85,7 +85,7 @@ export class Owners {
    * it was closed or its process has died. @throws ClusterError `bad_options`
    */
   topic<T>(options: TopicOptions = {}): Promise<Topic<T>> {
-    warnOfUnknown(options, [...ofHolds, 'batch'], 'topic');
+    refuseUnknown(options, [...ofHolds, 'batch'], 'topic');
     return openTopic<T>(this.#ground, options);
   }
 
@@ -94,13 +94,13 @@ export class Owners {
    * for each part. @throws StoreError `evicted` if its sender has died, or it was closed too long ago
    */
   follow<T>(key: KeyLike, options: FollowOptions = {}): AsyncGenerator<T, void, undefined> {
-    warnOfUnknown(options, [...ofCalls, 'drop'], 'follow');
+    refuseUnknown(options, [...ofCalls, 'drop'], 'follow');
     return followTopic<T>(this.#ground, key, options);
   }
 
   /** Creates a lease at the server that ends after `ms` milliseconds. */
   async lease(ms: number, options: CallOptions = {}): Promise<Lease> {
-    warnOfUnknown(options, ofCalls, 'lease');
+    refuseUnknown(options, ofCalls, 'lease');
     return new Lease(this.#ground, await this.#ground.server.lease(checkedMs(ms), options));
   }
 
@@ -109,7 +109,7 @@ export class Owners {
    * server's secret can use and end it.
    */
   async named(name: string, ms: number, options: CallOptions = {}): Promise<Lease> {
-    warnOfUnknown(options, ofCalls, 'named');
+    refuseUnknown(options, ofCalls, 'named');
     checkedMs(ms);
     const id = createHash('sha256').update(name).digest().subarray(0, 16).toString('base64url');
     try {

@@ -1,4 +1,4 @@
-import { ClusterError, isInteger, onAbort, warnOfUnknown } from '@muster/base';
+import { ClusterError, isInteger, onAbort, refuseUnknown } from '@muster/base';
 import { endedBy } from '@muster/rexi';
 import { ofCalls, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -100,7 +100,7 @@ export class Topic<T> implements AsyncDisposable {
    * @throws StoreError `closed`, `full`; unsent values are sent with the next ones
    */
   async send(value: T, options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'send');
+    refuseUnknown(options, ofCalls, 'send');
     if (this.#closing || this.#isOver || this.#doubtful?.isLast)
       throw new StoreError('closed', { key: this.key, detail: 'the topic was closed' });
     const unsent = this.#copy(value);
@@ -111,13 +111,13 @@ export class Topic<T> implements AsyncDisposable {
 
   /** Sends an incomplete batch now. */
   flush(options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'flush');
+    refuseUnknown(options, ofCalls, 'flush');
     return this.#inOrder(() => this.#send(options, false));
   }
 
   /** Sends the remaining values and the end. Values stay for `ms`. May be called twice. */
   close(options: CallOptions = {}): Promise<void> {
-    warnOfUnknown(options, ofCalls, 'close');
+    refuseUnknown(options, ofCalls, 'close');
     this.#closing ??= this.#inOrder(async () => {
       try {
         await this.#send(options, true);

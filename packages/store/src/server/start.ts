@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { ClusterError, newIdentity } from '@muster/rexi';
@@ -48,7 +48,7 @@ const patience = 10_000;
  * @throws ClusterError `bad_options`, `unauthorized` where it has another secret, `unreachable` where it does not answer.
  */
 export async function startObjectServer(settings: ServerSettings): Promise<StartedServer> {
-  warnOfUnknown(settings, ofServers, 'startObjectServer');
+  refuseUnknown(settings, ofServers, 'startObjectServer');
   const found = await findObjectServer(settings);
   if (found) return found;
   // One that lost the race finds the winner, or one that was just ending and is gone by then; it would be odd if that happened twice.

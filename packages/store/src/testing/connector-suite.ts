@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import type { Check } from './owned.ts';
 import assert from 'node:assert/strict';
 import type { Connector, ConnectorConfig } from '../connector.ts';
@@ -52,7 +52,7 @@ const defaultPatience = 15_000;
  *     connectorSuite({ describe, it }, 'mine', { open: () => new MyConnector() });
  */
 export function connectorSuite({ describe, it }: TestTools, name: string, options: SuiteOptions): void {
-  warnOfUnknown(
+  refuseUnknown(
     options,
     ['open', 'openSmall', 'reopen', 'count', 'faults', 'patience', 'seeds', 'batch'],
     'connectorSuite',

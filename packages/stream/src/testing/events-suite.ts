@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import type { Check, EventSystem } from './messages.ts';
 import assert from 'node:assert/strict';
 import { isDurable } from '../events.ts';
@@ -27,7 +27,7 @@ let topics = 0;
  *     eventsSuite({ describe, it }, 'mine', { open: () => ({ publisher, subscriber }), isDurable: false });
  */
 export function eventsSuite({ describe, it }: TestTools, name: string, options: EventsSuiteOptions): void {
-  warnOfUnknown(options, ['open', 'isDurable'], 'eventsSuite');
+  refuseUnknown(options, ['open', 'isDurable'], 'eventsSuite');
   const check: Check = (sentence, body) =>
     it(sentence, async () => {
       const system = await options.open();

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { until } from '../chaos/process/wait.ts';
 import { Random } from '../simulation/random.ts';
@@ -61,7 +61,7 @@ export class Differ implements AsyncDisposable {
   #runs = 0;
 
   constructor(options: DifferOptions = {}) {
-    warnOfUnknown(options, ['memory', 'patience', 'around'], 'Differ');
+    refuseUnknown(options, ['memory', 'patience', 'around'], 'Differ');
     const { memory = false, patience = 10_000, around = (cluster) => cluster } = options;
     this.#memory = memory;
     this.#patience = patience;

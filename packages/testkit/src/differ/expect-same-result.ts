@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import type { Cluster, ClusterJobs } from '@muster/coordinator';
 import { isObjectRef, resolveRefs } from '@muster/store';
 import type { JobContext } from '@muster/worker/jobs';
@@ -50,7 +50,7 @@ export class DifferentResultError extends Error {
 export async function expectSameResult<Jobs extends object, Name extends keyof ClusterJobs<Jobs> & string>(
   options: SameResultOptions<Jobs, Name>,
 ): Promise<void> {
-  warnOfUnknown(options, ['cluster', 'jobs', 'job', 'args', 'shard', 'node', 'context', 'compare'], 'expectSameResult');
+  refuseUnknown(options, ['cluster', 'jobs', 'job', 'args', 'shard', 'node', 'context', 'compare'], 'expectSameResult');
   const { cluster, jobs, job, args, shard, node, context } = options;
   const compare = (options.compare ?? ((result) => result)) as (result: unknown) => unknown;
   const place = { ...(shard !== undefined && { shard }), ...(node !== undefined && { node }) };

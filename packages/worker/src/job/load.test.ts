@@ -50,7 +50,7 @@ describe('loading a jobs module', () => {
   });
 
   it.each<[object, string]>([
-    [{ idempotnt: true }, 'The job "it" has the unknown option "idempotnt"; known options: args, isolation, lane'],
+    [{ idempotnt: true }, 'Unknown option "idempotnt" for the job "it"; did you mean "idempotent"?'],
     [{ resumable: 'yes' }, 'The job "it": resumable must be true or false; got "yes"'],
     [{ idempotent: 1 }, 'The job "it": idempotent must be true or false; got 1'],
     [{ lane: '' }, 'The job "it": lane must be the name of a lane; got ""'],

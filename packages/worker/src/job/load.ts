@@ -1,4 +1,4 @@
-import { badOptions, finiteMark } from '@muster/base';
+import { badOptions, finiteMark, unknownText } from '@muster/base';
 import { isReservedName, rowsName } from '@muster/rexi';
 import { resolveRefs } from '@muster/store';
 import type { Isolation, JobEntry } from '../contract/executor.ts';
@@ -150,9 +150,7 @@ export function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>):
 function checkOptions(name: string, described: Partial<Job>): void {
   const unknownOption = Object.keys(described).find((option) => !options.includes(option));
   if (unknownOption !== undefined)
-    throw badOptions(
-      `The job "${name}" has the unknown option "${unknownOption}"; known options: ${options.join(', ')}.`,
-    );
+    throw badOptions(unknownText(unknownOption, options, { of: `the job "${name}"` }));
   const { lane, idempotent, resumable, ranged, writes, stream } = described as Readonly<Record<string, unknown>>;
   if (lane !== undefined && (typeof lane !== 'string' || lane === ''))
     throw badOptions(`The job "${name}": lane must be the name of a lane; got ${JSON.stringify(lane)}.`);

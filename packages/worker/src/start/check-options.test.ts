@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { checkOptions, listenWarning, withAbsoluteFiles } from './check-options.ts';
 import type { NodeOptions } from './extensions.ts';
 
@@ -95,9 +95,8 @@ describe('a node that listens on all addresses', () => {
   });
 });
 
-it('A node accepts a mistyped option with a warning, also in its pool', () => {
-  using warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+it('A node refuses a mistyped option, also in its pool', () => {
   const right = { id: 'a', listen: 'ws://127.0.0.1:0', secret: 'x'.repeat(16), jobs: 'jobs.mjs', dataDir: 'a' };
-  checkOptions({ ...right, limit: { wall: 100 }, pool: { spare: 1 } } as never);
-  expect(warned.mock.calls.join()).toMatch(/"limit" for startNode; did you mean "limits".*"spare" for pool/);
+  expect(() => checkOptions({ ...right, limit: {} } as never)).toThrow('"limit" for startNode; did you mean "limits"');
+  expect(() => checkOptions({ ...right, pool: { spare: 1 } } as never)).toThrow('did you mean "spares"');
 });

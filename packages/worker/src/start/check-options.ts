@@ -1,4 +1,4 @@
-import { messageOf, warnOfUnknown } from '@muster/base';
+import { messageOf, refuseUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { Keyring, temporaryDataMark } from '@muster/rexi';
 import { mkdir, rmdir, stat } from 'node:fs/promises';
@@ -18,7 +18,7 @@ import { vanishing } from '../node/temporary.ts';
  */
 export function checkOptions(options: NodeOptions): void {
   const { id, listen, advertise = [], dial = [], plaintext, tls } = options;
-  warnOfTypos(options);
+  refuseTypos(options);
   expectString('listen', listen);
   if (options.seams?.executors === undefined) expectString('jobs', options.jobs);
   for (const option of ['dataDir', 'snapshots'] as const)
@@ -117,14 +117,14 @@ const ofPool = [
   'keepsStdout',
 ] as const;
 
-function warnOfTypos(options: NodeOptions): void {
-  warnOfUnknown(options, names, 'startNode');
-  warnOfUnknown(options.pool, ofPool, 'pool of startNode');
-  warnOfUnknown(options.pool?.limits, ['executors', 'shared', 'suspended'], 'pool.limits of startNode');
-  warnOfUnknown(options.tls, ['ca', 'cert', 'key', 'pins'], 'tls of startNode');
-  for (const page of ['health', 'metrics'] as const) warnOfUnknown(options[page], ['port', 'host'], page);
+function refuseTypos(options: NodeOptions): void {
+  refuseUnknown(options, names, 'startNode');
+  refuseUnknown(options.pool, ofPool, 'pool of startNode');
+  refuseUnknown(options.pool?.limits, ['executors', 'shared', 'suspended'], 'pool.limits of startNode');
+  refuseUnknown(options.tls, ['ca', 'cert', 'key', 'pins'], 'tls of startNode');
+  for (const page of ['health', 'metrics'] as const) refuseUnknown(options[page], ['port', 'host'], page);
   for (const lane of Object.values(options.lanes ?? {}))
-    warnOfUnknown(lane, ['concurrency', 'queue', 'limits'], 'a lane');
+    refuseUnknown(lane, ['concurrency', 'queue', 'limits'], 'a lane');
 }
 
 function expectString(option: keyof NodeOptions, value: unknown): void {

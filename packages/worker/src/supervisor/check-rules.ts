@@ -1,4 +1,4 @@
-import { checkOptions, ClusterError, oneOf, warnOfUnknown } from '@muster/base';
+import { checkOptions, ClusterError, oneOf, refuseUnknown } from '@muster/base';
 import type { AutoShutdown, ChildSpec, RestartPolicy, Shutdown, SupervisorRules } from './spec.ts';
 
 const restarts: readonly unknown[] = ['permanent', 'transient', 'temporary'] satisfies RestartPolicy[];
@@ -12,7 +12,7 @@ const valueRules = {
 
 /** @throws ClusterError `bad_options` with the child's ID as `detail`. */
 export function checkSpec(spec: ChildSpec, autoShutdown: AutoShutdown): void {
-  warnOfUnknown(spec, ['id', 'start', 'restart', 'shutdown', 'startMs', 'significant', 'kind'], 'a child');
+  refuseUnknown(spec, ['id', 'start', 'restart', 'shutdown', 'startMs', 'significant', 'kind'], 'a child');
   const { id, start, restart = 'permanent', shutdown = 0, startMs = 1, significant = false } = spec;
   const check = (holds: boolean, what: string): void => assertRule(holds, id, `Child "${id}": ${what}`);
   check(typeof id === 'string' && id !== '', 'id must be a non-empty string.');
@@ -33,7 +33,7 @@ export function checkSpec(spec: ChildSpec, autoShutdown: AutoShutdown): void {
 
 /** @throws ClusterError `bad_options` with the option or the child's ID as `detail`. */
 export function checkRules(rules: SupervisorRules): void {
-  warnOfUnknown(rules, names, 'a supervisor');
+  refuseUnknown(rules, names, 'a supervisor');
   const { strategy = 'one-for-one', children = [], autoShutdown = 'never', killMs = 0 } = rules;
   checkOptions({ strategy, autoShutdown, killMs }, valueRules, {
     of: 'a supervisor',

@@ -5,7 +5,7 @@ import { getEventListeners } from 'node:events';
 import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { virtualClock } from '@muster/base/testing';
 import { MapStream } from './map-stream.ts';
 import type { MappingOptions, Settled } from './mapping.ts';
@@ -384,14 +384,10 @@ describe('a map that is left', () => {
   });
 });
 
-it.each([true, false])('A map that is awaited warns once, unless it is read (%s)', async (isRead) => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  const { results, clock, read, seen } = mapOf([{ n: 1 }]);
-  await Promise.resolve(await Promise.resolve(results));
-  if (isRead) await read();
+it('A map that is awaited runs its jobs once, and gives their results', async () => {
+  const { results, clock, seen } = mapOf([{ n: 1 }, { n: 2 }]);
+  const twice = Promise.all([results, results]);
   await clock.pass(3_000);
-  const warnings = warn.mock.calls.map(([text]) => text);
-  warn.mockRestore();
-  expect(warnings).toEqual(isRead ? [] : [expect.stringContaining('awaited but not read')]);
-  expect(seen.holds.size).toBe(0);
+  expect(await twice).toEqual([[2, 4], [2, 4]]);
+  expect(seen.calls).toHaveLength(2);
 });

@@ -1,5 +1,5 @@
 import type { Clock, ErrorCode } from '@muster/base';
-import { backoffDelay, ClusterError, JobError, onAbort, warn } from '@muster/base';
+import { backoffDelay, ClusterError, JobError, onAbort } from '@muster/base';
 import type { RowSource } from '../../row-reader.ts';
 import { Items } from './items.ts';
 import { Line } from './line.ts';
@@ -72,9 +72,6 @@ interface Entry {
 /** A batch with so many bytes is full. */
 const batchBytes = 2 ** 20;
 
-/** A map that was awaited warns if it is not read within so many ms. One that an async function returns looks the same at first. */
-const unreadMs = 2_000;
-
 const pauses = { first: 50, max: 500 };
 
 /** No later item would fare better, so these errors end a map also with `partial`. */
@@ -107,7 +104,6 @@ export class Mapping<Result> implements RowSource<Result> {
   #isAsking = false;
   #wake: (() => void) | undefined;
   #unlisten: (() => void) | undefined;
-  #cancelWarning: (() => void) | undefined;
 
   /** The options must be valid. @throws ClusterError `bad_options` if the items are not iterable */
   constructor(job: string, items: unknown, options: MappingOptions, port: MapPort) {
@@ -141,27 +137,11 @@ export class Mapping<Result> implements RowSource<Result> {
 
   end(unread: readonly unknown[] = []): void {
     this.#unlisten?.();
-    this.#cancelWarning?.();
     this.#port.release?.([...unread, ...this.#line.take(Infinity)]);
     this.#finish(undefined);
   }
 
-  /** The caller may believe that this has run the jobs. */
-  awaited(): void {
-    if (this.#state !== 'new' || this.#cancelWarning !== undefined) return;
-    const tell = (): void => {
-      this.#cancelWarning?.();
-      warn(
-        `A map of "${this.job}" was awaited but not read, so no job has run; use \`await map(…).toArray()\` or \`for await\`.`,
-      );
-    };
-    const cancel = this.#after(unreadMs, tell);
-    const unlisten = this.#port.closed && onAbort(this.#port.closed, tell);
-    this.#cancelWarning = () => ((this.#cancelWarning = () => undefined), cancel(), unlisten?.());
-  }
-
   #begin(): void {
-    this.#cancelWarning?.();
     this.#state = 'taking';
     const { closed } = this.#port;
     if (closed !== undefined)

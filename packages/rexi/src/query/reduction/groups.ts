@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { SumColumn } from './column.ts';
 import type { Tally } from './frequent.ts';
 import { piecesOfTally } from './frequent.ts';
@@ -32,7 +32,7 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
 
   /** `level`: the number of key elements to use. */
   constructor(grouping: Grouping<Row, Key, Results>, level: number = Infinity) {
-    warnOfUnknown(grouping, ['by', 'of', 'dialect'], 'a grouping');
+    refuseUnknown(grouping, ['by', 'of', 'dialect'], 'a grouping');
     const { by = () => [] as unknown as Key, of, dialect } = grouping;
     this.#by = level === Infinity ? by : (row) => by(row).slice(0, level);
     this.#measures = Object.values(of);

@@ -1,4 +1,4 @@
-import { badOptions, isInteger, shown, warn, warnOfUnknown, type ClusterError } from '@muster/base';
+import { badOptions, isInteger, shown, warn, refuseUnknown, type ClusterError } from '@muster/base';
 import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
@@ -458,7 +458,7 @@ function directionOf(options: { readonly direction?: unknown }): 'asc' | 'desc' 
 }
 
 function comparesNumbers(options: object, measure: string): boolean {
-  warnOfUnknown(options, measure === 'top' ? ['compare', 'direction'] : ['compare'], measure);
+  refuseUnknown(options, measure === 'top' ? ['compare', 'direction'] : ['compare'], measure);
   const compare: unknown = typeof options === 'object' ? (options as Comparing | null)?.compare : options;
   if (compare === undefined) return false;
   if (compare === 'number' && typeof options === 'object') return true;

@@ -1,4 +1,4 @@
-import { anObject, anything, aSwitch, aText, checkOptions, warnOfUnknown } from '@muster/base';
+import { anObject, anything, aSwitch, aText, checkOptions, refuseUnknown } from '@muster/base';
 import { warnOnce } from '@muster/base/files';
 import { type ConnectOptions } from '@muster/coordinator';
 import { randomBytes } from 'node:crypto';
@@ -123,7 +123,7 @@ export class ChaosLab {
   }
 
   static async open(options: ChaosLabOptions): Promise<ChaosLab> {
-    warnOfUnknown(
+    refuseUnknown(
       options,
       ['nodes', 'jobs', 'constants', 'shards', 'seed', 'disk', 'namespaces', 'wallClock', 'args', 'env', 'coordinator'],
       'chaosLab',

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '@muster/base';
+import { refuseUnknown } from '@muster/base';
 import { once } from 'node:events';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
@@ -57,7 +57,7 @@ export class Proxy {
   }
 
   static async open(options: ProxyOptions = {}): Promise<Proxy> {
-    warnOfUnknown(options, ['seed'], 'Proxy.open');
+    refuseUnknown(options, ['seed'], 'Proxy.open');
     const server = createServer({ pauseOnConnect: false });
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
