@@ -1,7 +1,6 @@
 # Three nodes and their database on one machine. The project needs the package pg.
 # Set CLUSTER_SECRET and DATABASE_PASSWORD (letters and digits) in deploy/.env, then: docker compose -f deploy/compose.yaml up --build -d
 # Services on this machine connect to ws://127.0.0.1:7101, :7102 and :7103, and those in containers to ws://a:7101 and so on.
-# They pass defaults: 'start' to connect.
 
 x-node: &node
   image: jobs
@@ -25,7 +24,7 @@ services:
     command: >-
       --id a --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise a:7101,127.0.0.1:7101
       --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
-      --defaults start --health-port 7180
+      --health-port 7180
     ports: ['127.0.0.1:7101:7101']
     volumes: ['node-a:/data']
   b:
@@ -33,7 +32,7 @@ services:
     command: >-
       --id b --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise b:7101,127.0.0.1:7102
       --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
-      --defaults start --health-port 7180
+      --health-port 7180
     ports: ['127.0.0.1:7102:7101']
     volumes: ['node-b:/data']
   c:
@@ -41,7 +40,7 @@ services:
     command: >-
       --id c --secret /run/secrets/muster --listen ws://0.0.0.0:7101 --plaintext --advertise c:7101,127.0.0.1:7103
       --peers ws://a:7101,ws://b:7101,ws://c:7101 --logs /run/store.json
-      --defaults start --health-port 7180
+      --health-port 7180
     ports: ['127.0.0.1:7103:7101']
     volumes: ['node-c:/data']
   database:

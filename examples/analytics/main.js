@@ -13,7 +13,6 @@ const map = ring({ shards: 4, replicas: 2, nodes: nodes.slice(0, 3).map((name) =
 const [folder, official] = await Promise.all([generate(scale, map), officialAnswers(scale)]);
 const cluster = await Cluster.local({
   jobs: new URL('jobs.js', import.meta.url),
-  directory: '.',
   nodes: nodes.length,
   shards: map,
 });

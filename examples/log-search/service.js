@@ -6,7 +6,7 @@ import { fromRequest, sendNdjson } from 'muster/http';
 const { NODES, SECRET = 'secret', PORT = '8080' } = process.env;
 const cluster = NODES
   ? await connect({ nodes: NODES.split(','), secretFile: SECRET })
-  : await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), directory: '.', nodes: 2 });
+  : await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), nodes: 2 });
 
 const server = createServer(async (req, res) => {
   const { pathname, searchParams } = new URL(req.url, 'http://localhost');

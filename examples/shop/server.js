@@ -3,7 +3,7 @@ import { Cluster, connect } from 'muster';
 import { query, sql } from 'muster/sql';
 
 const cluster = process.env.MUSTER_NODES
-  ? await connect({ defaults: 'start' })
+  ? await connect()
   : await Cluster.start(new URL('jobs.js', import.meta.url), { database: process.env.DATABASE_URL });
 
 const app = express();

@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
 import { hasEnded } from '../harness/one-executor.ts';
+import { Project } from '../harness/project.ts';
 import { throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -133,6 +134,15 @@ describe('The work of ctx.waitUntil', () => {
     expect(await result).toHaveProperty('pid');
   });
 
+  it('keeps a script alive that has nothing else to do', async () => {
+    const project = new Project(`
+      export async function checkout(_, ctx) {
+        ctx.waitUntil(sleep(1_500).then(() => writeFileSync('receipt', 'sent')));
+      }`);
+    expect(await project.run('await cluster.jobs.checkout();')).toEqual({ code: 0, output: '', errors: '' });
+    expect(readFileSync(project.path('receipt'), 'utf8')).toBe('sent');
+  });
+
   it('ends with its service', async () => {
     const service = await lab.cluster([node.address]);
     const { pid } = (await service.call('later', urlOf('never'))) as Later;
@@ -148,7 +158,6 @@ describe('The work of ctx.waitUntil', () => {
     await logged(/the node drains/);
     await answer('drain');
     await logged(/finished .*drain/);
-    await node.ended;
-    expect(node.errors.match(/A job has written|Jobs lack variables/g)).toHaveLength(2);
+    expect((await node.ended).code).toBe(0);
   });
 });

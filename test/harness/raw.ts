@@ -76,6 +76,7 @@ export const samples: { readonly [Type in MessageType]: Extract<Message, { type:
   answer: { type: 'answer', counter: 1, id: 1, head: new Uint8Array(0), body: new Uint8Array(0) },
   'drain-time': { type: 'drain-time', left: 1 },
   'runs-on': { type: 'runs-on', counter: 1, release: 'v2' },
+  'late-work': { type: 'late-work', isPending: true },
   overdue: { type: 'overdue', code: 'deadline', counters: [1] },
   recall: { type: 'recall', counters: [1] },
   recast: { type: 'recast', counter: 2, number: 2, first: 1 },

@@ -154,7 +154,7 @@ describe('The program in', () => {
 
   it('the guide to nodes calls a job on nodes that somebody has started', async () => {
     const jobs = printed.path('packages/muster/README.md', 'jobs.mjs');
-    const { address } = await lab.node('c', { jobs, args: ['--defaults', 'start'] });
+    const { address } = await lab.node('c', { jobs });
     expect(await outputOf('docs/guides/run-nodes.md', 'main.ts', address)).toEqual(['3']);
   });
 

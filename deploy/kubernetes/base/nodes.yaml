@@ -30,7 +30,6 @@ spec:
             - --advertise=$(POD_NAME).muster.$(POD_NAMESPACE).svc.cluster.local:7101
             - --peers=dns:_muster._tcp.muster.$(POD_NAMESPACE).svc.cluster.local
             - --secret=/secrets/muster
-            - --defaults=start
             - --health-port=0.0.0.0:7180
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }

@@ -28,7 +28,9 @@ export {
   isInteger,
   defined,
   isObject,
-  oneOf, refuseUnknown, unknownText,
+  oneOf,
+  refuseUnknown,
+  unknownText,
   shown,
   withoutSecrets,
 } from './rules.ts';

@@ -36,7 +36,7 @@ it.each(['secret', 'se@cret', 'se/cret', 'a secret/', 'se\ncret'])(
 );
 
 it('An unknown option is refused, with the nearest known one', () => {
-  expect(() => refuseUnknown({ limit: 1 } as object, ['limits'], 'it')).toThrow(
+  expect(() => refuseUnknown<object, 'limits'>({ limit: 1 }, ['limits'], 'it')).toThrow(
     'Unknown option "limit" for it; did you mean "limits"? Known options: limits.',
   );
 });

@@ -38,6 +38,7 @@ export const capabilities: Readonly<
     | 'start-defaults'
     | 'large-casts'
     | 'second-secret'
+    | 'late-work'
     | 'deep-values',
     string
   >
@@ -80,6 +81,7 @@ export const capabilities: Readonly<
   'kept-files': 'Keeps files of a job until its `kill`, or sends that when its parent ends (section 4.1).',
   'start-defaults': 'Says, or reads, whether a node has `--defaults start`: `defaults` in `session-accepted`.',
   'large-casts': 'Reads a `cast` above `message` also if it has added fields (section 3).',
+  'late-work': 'Says, or reads, whether work goes on after the replies of a session: `late-work`.',
 };
 
 export type Capability = keyof typeof capabilities;

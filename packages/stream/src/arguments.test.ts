@@ -92,7 +92,9 @@ describe('A wrong argument', () => {
   );
 
   it('that is unknown is refused, with the nearest known one', async () => {
-    const sending = lab().producer().send('t', 1, wrong({ metdata: 1 }));
+    const sending = lab()
+      .producer()
+      .send('t', 1, wrong({ metdata: 1 }));
     await expect(sending).rejects.toThrow('Unknown option "metdata" for send(); did you mean "metadata"?');
   });
 });

@@ -3,6 +3,7 @@ export { readSecret } from './bin/secret.ts';
 export { checkReuse } from './contract/reuse.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren, writeInit } from './native/init.ts';
+export { hasPreloads, inheritedFlags, sortFlags, wordsOf } from './pool/node-flags.ts';
 export { loadServicePool } from './start/load-service-pool.ts';
 export { processes, statOf } from './reaper/processes.ts';
 export { removeTree } from './reaper/remove-tree.ts';

@@ -192,6 +192,7 @@ export class Incarnation {
           ...about,
           ...hooks,
           discard: options.discard,
+          hold: options.hold,
           addresses,
           lost: () => this.metrics.sessionsLost.add(),
           slowness: ({ name }) => speeds.slownessOf(name, clock.now()),

@@ -21,6 +21,8 @@ export interface SessionOptions {
   readonly identity: Identity;
   readonly guardian: Guardianship;
   readonly note?: Note | undefined;
+  /** Keeps the process alive until the returned function is called. */
+  readonly hold?: (() => () => void) | undefined;
   /** Gets each reply that nobody will read. */
   readonly discard?: ((reply: Uint8Array) => void) | undefined;
 }
@@ -46,6 +48,8 @@ interface Open {
   /** After this silence in ms, the node's own lease has ended all jobs of the session. */
   readonly bound: number;
   silence?: Timer;
+  /** Present while jobs go on after their replies. It lets the process end again. */
+  release?: (() => void) | undefined;
   /** The open question whether the node still has the session. */
   probe?: Promise<unknown> | undefined;
 }
@@ -130,7 +134,16 @@ export class Session {
     if ('counter' in message && message.type !== 'ask') this.#pass(message);
     else if (message.type === 'heartbeat') this.#renew(message.stamp);
     else if (message.type === 'killed') this.#kills.confirmed(message.confirm);
+    else if (message.type === 'late-work') this.#holdForLateWork(message.isPending);
     else this.#events.message(message);
+  }
+
+  /** The end of this process would kill that work. The node limits its time. */
+  #holdForLateWork(isPending: boolean): void {
+    const state = this.#state;
+    if (state.is !== 'open') return;
+    state.release?.();
+    state.release = isPending ? this.#options.hold?.() : undefined;
   }
 
   /** Passes a worker's message to its cast. @throws ProtocolError for a message that a worker may not send */
@@ -301,6 +314,7 @@ export class Session {
   /** The node has accepted the session on this channel. From now on, this side and the guardian renew its lease. */
   accept(channel: Channel, message: Extract<Message, { type: 'session-accepted' }>): void {
     if (this.#state.is === 'open') this.#state.silence?.cancel();
+    this.#holdForLateWork(false);
     const bound = surelyDeadAfter(message);
     const state: Open = (this.#state = { is: 'open', channel, bound });
     this.#guarded.vouch(this.number, bound);
@@ -351,6 +365,7 @@ export class Session {
     const state = this.#state;
     if (state.is === 'open') {
       state.silence?.cancel();
+      state.release?.();
       this.note('session-down', () => ({ why: error.message }));
       const guardians = this.#guarded.giveUp(this.number);
       this.#surelyDead.lost({ bound: state.bound, own: this.newestTimestamp, guardians });

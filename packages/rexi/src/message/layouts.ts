@@ -183,4 +183,5 @@ export const layouts: { readonly [Type in MessageType]: Layout<Extract<Message, 
     fields: { code: name, counters: list(u48, 6) },
   },
   'runs-on': { tag: 130, lane: 'control', from: worker, needs: 'releases', fields: { counter: u48, release: name } },
+  'late-work': { tag: 131, lane: 'control', from: worker, needs: 'late-work', fields: { isPending: flag } },
 };

@@ -281,6 +281,13 @@ export interface DrainTime {
   readonly left: number;
 }
 
+/** Jobs of the session go on after their replies, as with `ctx.waitUntil`, or the last one has ended. It is sent ahead of the reply. */
+export interface LateWork {
+  readonly type: 'late-work';
+  /** While it is set, the coordinator keeps its process alive. */
+  readonly isPending: boolean;
+}
+
 /** The `kill` that follows for these jobs is because of a timeout, so the node counts them as failed. */
 export interface Overdue {
   readonly type: 'overdue';
@@ -461,6 +468,7 @@ export type Message =
   | Overdue
   | Recall
   | Recast
-  | RunsOn;
+  | RunsOn
+  | LateWork;
 
 export type MessageType = Message['type'];

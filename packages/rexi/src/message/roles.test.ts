@@ -53,6 +53,7 @@ const allowed: Readonly<Record<MessageType, string>> = {
   'drain-time': '...w..',
   overdue: 'c.....',
   'runs-on': '...w..',
+  'late-work': '...w..',
   recast: 'c.....',
   recall: 'c.....',
 };

@@ -149,8 +149,7 @@ export function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>):
 /** Finds invalid options, e.g. typos. */
 function checkOptions(name: string, described: Partial<Job>): void {
   const unknownOption = Object.keys(described).find((option) => !options.includes(option));
-  if (unknownOption !== undefined)
-    throw badOptions(unknownText(unknownOption, options, { of: `the job "${name}"` }));
+  if (unknownOption !== undefined) throw badOptions(unknownText(unknownOption, options, { of: `the job "${name}"` }));
   const { lane, idempotent, resumable, ranged, writes, stream } = described as Readonly<Record<string, unknown>>;
   if (lane !== undefined && (typeof lane !== 'string' || lane === ''))
     throw badOptions(`The job "${name}": lane must be the name of a lane; got ${JSON.stringify(lane)}.`);

@@ -388,6 +388,9 @@ it('A map that is awaited runs its jobs once, and gives their results', async ()
   const { results, clock, seen } = mapOf([{ n: 1 }, { n: 2 }]);
   const twice = Promise.all([results, results]);
   await clock.pass(3_000);
-  expect(await twice).toEqual([[2, 4], [2, 4]]);
+  expect(await twice).toEqual([
+    [2, 4],
+    [2, 4],
+  ]);
   expect(seen.calls).toHaveLength(2);
 });

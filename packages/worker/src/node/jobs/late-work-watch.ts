@@ -1,18 +1,39 @@
 import type { JobsContext } from './context.ts';
+import type { Session } from '../sessions.ts';
+import type { Job } from './job.ts';
 import { isHandedOver } from './job.ts';
 
 const lookMs = 1_000;
 /** So many processes for late work are worth a warning before any job waits. */
 const manyProcesses = 8;
 
-/** Warns, once for each job's name, when work after replies crowds the node. Its callers have their results, and cannot see that cause. */
+/**
+ * Follows the work that goes on after replies, which callers cannot see. It tells their coordinators to stay alive for it, and warns, once
+ * for each job's name, when it crowds the node.
+ */
 export class LateWorkWatch {
   readonly #jobs: JobsContext;
   readonly #named: Set<string> = new Set();
+  /** The number of such jobs in each session. */
+  readonly #pending: WeakMap<Session, number> = new WeakMap();
   #willLook = false;
 
   constructor(jobs: JobsContext) {
     this.#jobs = jobs;
+  }
+
+  /** Call it before the reply leaves, since a script may end as soon as it has that. */
+  announce({ session, exitListeners }: Job): void {
+    if (!session.supports('late-work')) return;
+    this.#count(session, 1);
+    exitListeners.push(() => this.#count(session, -1));
+  }
+
+  #count(session: Session, by: 1 | -1): void {
+    const before = this.#pending.get(session) ?? 0;
+    const now = before + by;
+    this.#pending.set(session, now);
+    if (before === 0 || now === 0) this.#jobs.port.send(session, { type: 'late-work', isPending: now > 0 });
   }
 
   /** Looks from time to time, until no late work is left. */

@@ -67,6 +67,7 @@ export class Termination {
     const { limiter, outlets, port, table } = this.#jobs;
     if (job.state !== 'dying') limiter.allows(job, { bytes: message.value.length });
     if (job.state !== 'dying') outlets.flush(job);
+    if (goesOn && job.state !== 'dying') this.#lateWork.announce(job);
     const isHeld = job.kind.repliesWhenClean?.(job, goesOn) === true;
     if (isHeld && job.state !== 'dying' && job.executor !== undefined)
       this.#replyWhenClean(job, job.executor, message, keys);
