@@ -66,8 +66,7 @@ const mayImport = {
     session: ['guardian', 'limits'],
     placement: ['contract', 'cover', 'session'],
     members: ['placement', 'session'],
-    deprecated: ['type hub'], // upward: hub
-    hub: ['contract', 'deprecated', 'explain', 'guardian', 'limits', 'members', 'metrics', 'placement', 'session'],
+    hub: ['contract', 'explain', 'guardian', 'limits', 'members', 'metrics', 'placement', 'session'],
     request: ['contract', 'cover', 'explain', 'hub', 'limits', 'members', 'placement', 'session'],
     operations: ['contract', 'explain', 'hub', 'limits', 'placement', 'request', 'session'],
     move: ['hub', 'operations', 'placement'],
@@ -217,7 +216,7 @@ const reserved = {
 };
 
 /** Folders without the forms of plain.lint.mjs, and without long functions. Add each new folder. */
-const plain = ['muster/src/{managed,start,local,plugin}', 'coordinator/src/deprecated'];
+const plain = ['muster/src/{managed,start,local,plugin}'];
 
 /** Nodes are started in one place, so that their defaults, logs and ends cannot drift apart. */
 const startOfNodes = {

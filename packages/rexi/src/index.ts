@@ -76,7 +76,7 @@ export { constants, defaults, graceAtEnd, surelyDeadAfter } from './constants.ts
 export type { Constants } from './constants.ts';
 export { startDefaults } from './start-defaults.ts';
 
-export { compareRefs, formatRef, incarnationOf, maxCounter, parseRef } from './ref.ts';
+export { formatRef, incarnationOf, maxCounter, parseRef } from './ref.ts';
 export type { Ref } from './ref.ts';
 
 export type * from './message/message.ts';

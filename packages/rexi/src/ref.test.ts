@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { newIdentity } from './handshake/identity.ts';
 import { privateKey, publicKeyOf } from './handshake/identity.ts';
-import { compareRefs, formatRef, incarnationOf, maxCounter, parseRef, type Ref } from './ref.ts';
+import { formatRef, incarnationOf, maxCounter, parseRef, type Ref } from './ref.ts';
 import { seededEntropy } from './testing/seeded-entropy.ts';
 
 const digits = fc.constantFrom(...'0123456789abcdef'.split(''));
@@ -54,19 +54,6 @@ describe('A reference', () => {
   it('has a counter of up to 48 bits', () => {
     expect(parseRef('89abcdef01234567-ffffffffffff').counter).toBe(maxCounter);
     expect(maxCounter).toBe(281_474_976_710_655);
-  });
-
-  it('is ordered by incarnation, then by submission', () => {
-    fc.assert(
-      fc.property(anyRef, anyRef, (a, b) => {
-        const padded = ({ incarnation, counter }: Ref): string => incarnation + counter.toString().padStart(20, '0');
-        const obvious = padded(a) < padded(b) ? -1 : padded(a) > padded(b) ? 1 : 0;
-        expect(Math.sign(compareRefs(a, b))).toBe(obvious);
-      }),
-      bounded,
-    );
-    const [one, two] = [9, 16].map((counter) => ({ incarnation: '0'.repeat(16), counter })) as [Ref, Ref];
-    expect(compareRefs(one, two)).toBeLessThan(0);
   });
 
   it('starts with the first 64 bits of the SHA-256 of its key, like in the handshake', () => {

@@ -44,12 +44,6 @@ export function parseRef(text: string): Ref {
   return { incarnation, counter };
 }
 
-/** Orders by incarnation, then by submission. */
-export function compareRefs(a: Ref, b: Ref): number {
-  if (a.incarnation !== b.incarnation) return a.incarnation < b.incarnation ? -1 : 1;
-  return a.counter - b.counter;
-}
-
 /** The incarnation of a public key: the first 64 bits of its SHA-256. */
 export function incarnationOf(publicKey: Uint8Array): string {
   return createHash('sha256').update(publicKey).digest('hex').slice(0, 16);

@@ -1,6 +1,6 @@
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { CallHandler } from '../src/server/call-handler.ts';
-import { memoryPorts } from '../src/server/memory-port.ts';
+import { memoryPorts } from './memory-port.ts';
 import { ServerConnector } from '../src/server/server-connector.ts';
 import { Store } from '../src/store.ts';
 import { Owners } from '../src/owned/owners.ts';

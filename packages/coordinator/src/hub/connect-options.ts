@@ -21,7 +21,6 @@ import type { NodeSource } from '../members/node-source.ts';
 import { checkedMapOf } from '../placement/ring.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { Note } from '../session/session.ts';
-import type { FormerSeams } from '../deprecated/former-seams.ts';
 import type { NodeOwner } from './node-owner.ts';
 
 /** Options of `connect`. */
@@ -106,7 +105,7 @@ export interface AcceptOptions {
   readonly plaintext?: boolean;
 }
 
-export interface Seams extends FormerSeams {
+export interface Seams {
   readonly clock: Clock;
   readonly entropy: Entropy;
   readonly transport: Transport;

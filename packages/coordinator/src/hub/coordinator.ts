@@ -1,15 +1,7 @@
 import { CallerContext, ClusterError, systemClock, warn } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
-import {
-  certificateEnds,
-  constants,
-  Keyring,
-  largeLimits,
-  newIdentity,
-  startDefaults,
-  ValueCodec,
-} from '@muster/rexi';
+import { certificateEnds, constants, Keyring, largeLimits, newIdentity, startDefaults, ValueCodec } from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
 import { holdingHook, isHolding, lookingHook, refHook, routed, SoleRefs, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';
@@ -36,7 +28,6 @@ import { Incarnation } from './incarnation.ts';
 import { jobWarnings, type WarnOfJob } from './job-warnings.ts';
 import { MapFollower } from './map-follower.ts';
 import { Callers } from './callers.ts';
-import { nodeOwnerIn } from '../deprecated/former-seams.ts';
 import type { NodeOwner } from './node-owner.ts';
 
 /** What a cluster handle emits. */
@@ -112,7 +103,7 @@ export class Coordinator {
     this.#list = source === undefined ? checkNodes(options.nodes) : [];
     this.options = { ...options, httpErrors: options.httpErrors ?? startDefaults.httpErrors };
     this.seams = seams;
-    const { nodeOwner = nodeOwnerIn(seams) } = seams;
+    const { nodeOwner = {} } = seams;
     this.nodeOwner = nodeOwner;
     this.warnOfJob = jobWarnings(nodeOwner.warn);
     this.callers = nodeOwner.findsCallers && new Callers(clock, () => this.incarnation);

@@ -1,6 +1,6 @@
 import { warn } from '@muster/base';
 import type { JobWarning, Selection } from '@muster/rexi';
-import type { Seams } from './connect-options.ts';
+import type { NodeOwner } from './node-owner.ts';
 
 /** Jobs choose the texts, so there is a limit. */
 const maxWarnings = 1_000;
@@ -15,7 +15,7 @@ export type WarnOfJob = (
 ) => void;
 
 /** Passes each warning of jobs on once. */
-export function jobWarnings(report: Seams['warn'] = (text, code) => warn(text, { code })): WarnOfJob {
+export function jobWarnings(report: NodeOwner['warn'] = (text, code) => warn(text, { code })): WarnOfJob {
   const warned = new Set<string>();
   return ({ message, code, overShards, ordersKey }, { job, parts, selection = {} }) => {
     const text = overShards ? `The job "${job}" ran on several shards. ${message}` : message;

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { refHook } from '../object-ref.ts';
 import { CallHandler } from '../server/call-handler.ts';
-import { memoryPorts } from '../server/memory-port.ts';
+import { memoryPorts } from '../../test/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { openStore, type RegisteredStore } from '../store-registry.ts';
 import { Store } from '../store.ts';

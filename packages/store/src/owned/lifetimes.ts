@@ -5,7 +5,6 @@ import type { ObjectRef } from '../object-ref.ts';
 import type { Store } from '../store.ts';
 import { calls, checkedMs } from './owned.ts';
 import type { Ground } from './holding.ts';
-import { atProcessEnd } from './own-process.ts';
 
 /**
  * Drops several objects together at the end of a block: `await using scope = new Scope(store)`. Works with any
@@ -67,21 +66,6 @@ export class Scope implements AsyncDisposable, Disposable {
   #closed(): StoreError {
     return new StoreError('closed', { store: this.#store.name, detail: 'the scope of the object is over' });
   }
-}
-
-const ofProcess = new WeakMap<Store, Scope>();
-
-/**
- * A scope for objects that live as long as this process. Each store has one, which is closed when the process has
- * nothing more to do. `process.exit` and kills drop nothing; use a lease or an owner for that.
- */
-export function processScope(store: Store, atEnd: (end: () => unknown) => void = atProcessEnd): Scope {
-  const known = ofProcess.get(store);
-  if (known !== undefined) return known;
-  const scope = new Scope(store);
-  ofProcess.set(store, scope);
-  atEnd(() => scope.close());
-  return scope;
 }
 
 /**

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { oneServer } from '../../test/one-server.ts';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { Store } from '../store.ts';
-import { processScope, Scope } from './lifetimes.ts';
+import { Scope } from './lifetimes.ts';
 import { Owners } from './owners.ts';
 
 describe('an owned object', () => {
@@ -273,18 +273,6 @@ describe('a lifetime', () => {
     await clock.pass(101);
     expect(objects()).toBe(0);
     expect((await here.owners.named('nightly', 1_000)).id).toBe(mine.id);
-  });
-
-  it('of a process ends when the process has nothing more to do', async () => {
-    const connector = new MemoryConnector({ entropy: seededEntropy(1) });
-    const store = new Store({ name: 'things', connector, clock: virtualClock() });
-    const ends: (() => unknown)[] = [];
-    const scope = processScope(store, (end) => void ends.push(end));
-    expect(processScope(store)).toBe(scope);
-    await scope.put(1);
-    expect([connector.count, ends.length]).toEqual([1, 1]);
-    await ends[0]?.();
-    expect(connector.count).toBe(0);
   });
 });
 

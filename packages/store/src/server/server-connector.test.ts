@@ -6,7 +6,7 @@ import { MemoryConnector } from '../connectors/memory.ts';
 import { connectorSuite } from '../testing/connector-suite.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { CallHandler, type CallHandlerOptions } from './call-handler.ts';
-import { memoryPorts } from './memory-port.ts';
+import { memoryPorts } from '../../test/memory-port.ts';
 import { ServerConnector } from './server-connector.ts';
 
 const one = '0000000000000001';

@@ -4,7 +4,7 @@ import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { StoreError } from '../errors.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { CallHandler } from './call-handler.ts';
-import { memoryPorts } from './memory-port.ts';
+import { memoryPorts } from '../../test/memory-port.ts';
 import { ServerConnector } from './server-connector.ts';
 
 /** What must be under a key, and who has it. Times are those of the virtual clock. */

@@ -17,10 +17,6 @@ export interface Log {
   withhold?(secrets: readonly string[]): void;
 }
 
-export function isLogLevel(value: unknown): value is LogLevel {
-  return (logLevels as readonly unknown[]).includes(value);
-}
-
 /** Discards everything. */
 export const noLog: Log = { level: 'silent', has: () => false, write: () => undefined };
 

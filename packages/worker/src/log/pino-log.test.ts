@@ -2,8 +2,6 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyCharacter } from '@muster/rigs/characters';
 import type { Facts, Log } from './log.ts';
-import { logLevels } from '@muster/rexi';
-import { isLogLevel } from './log.ts';
 import { pinoLog } from './pino-log.ts';
 
 const at = Date.UTC(2026, 0, 2, 3, 4, 5, 6);
@@ -134,9 +132,4 @@ describe('a line of the log', () => {
     const said = lines.map((line) => (JSON.parse(line) as { msg: string }).msg);
     expect(said).toEqual(['error', 'warn', 'error', 'warn', 'info', 'debug']);
   });
-});
-
-it('accepts only known levels', () => {
-  expect(logLevels.every(isLogLevel)).toBe(true);
-  for (const none of ['trace', 'INFO', '', undefined, 30]) expect(isLogLevel(none)).toBe(false);
 });

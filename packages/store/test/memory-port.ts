@@ -1,11 +1,9 @@
-import { StoreError } from '../errors.ts';
-import type { ServerAnswer, ServerCall, ServerPort } from './calls.ts';
-import type { CallHandler } from './call-handler.ts';
-import type { ServerPorts } from './server-connector.ts';
+import { StoreError } from '../src/errors.ts';
+import type { ServerAnswer, ServerCall, ServerPort } from '../src/server/calls.ts';
+import type { CallHandler } from '../src/server/call-handler.ts';
+import type { ServerPorts } from '../src/server/server-connector.ts';
 
-/**
- * Connections to servers in this process by instance, for tests, and for owners and leases without a separate server.
- */
+/** Connections to servers in this process, by instance. */
 export function memoryPorts(desks: ReadonlyMap<string, CallHandler>, home: string): ServerPorts {
   return {
     home: { instance: home, address: undefined },
