@@ -48,7 +48,8 @@ async function obey(onSignal: OnSignal): Promise<void> {
 async function serveOwner(onSignal: OnSignal): Promise<void> {
   let orphaned = (): void => process.exit(0);
   process.on('disconnect', () => orphaned());
-  const settings = await new Promise<ServerSettings>((resolve) => {
+  // The flag is for a server of 0.6.
+  const { isToldToStop: _, ...settings } = await new Promise<ServerSettings & { isToldToStop?: true }>((resolve) => {
     process.once('message', (message) => resolve(message as ServerSettings));
   });
   // Process managers also send their signals to this process, but its owner may still need the objects.
