@@ -15,6 +15,8 @@ const cluster = await Cluster.local({
   jobs: new URL('jobs.js', import.meta.url),
   nodes: nodes.length,
   shards: map,
+  // Each run loads its rows, and moves shards.
+  temporary: true,
 });
 await load(cluster, folder, nodes);
 

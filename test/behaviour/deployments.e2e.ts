@@ -5,6 +5,7 @@ import type { Cluster } from '@muster/coordinator';
 import { startRedis } from '@muster/rigs/servers';
 import type { ObjectRef } from '@muster/store';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { muster } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
@@ -34,7 +35,7 @@ async function pair(...args: string[]) {
   return { a, b, cluster: await lab.cluster([a.address, b.address]) };
 }
 
-it('Snapshots follow their actors through a restart under the load of two services, and only a lost node causes a warning', async () => {
+it('Snapshots follow their actors through a restart under the load of two services, and wait for a lost node until it is given up', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   onTestFinished(() => warn.mockRestore());
   const warnings = () => warn.mock.calls.filter(([text]) => String(text).includes('snapshots'));
@@ -59,8 +60,13 @@ it('Snapshots follow their actors through a restart under the load of two servic
 
   await stop(back, 'SIGKILL');
   await until('a is lost', () => cluster.nodes().some(({ state }) => state === 'dialling'));
+  const refusal = { code: 'unavailable', message: expect.stringContaining('muster actors give-up a') as unknown };
+  await expect(add(cluster, 0)).rejects.toMatchObject(refusal);
+  const nodes = cluster.nodes().map(({ address }) => address);
+  const command = await muster('actors', 'give-up', 'a', '--nodes', nodes.join(), '--secret', lab.secretFile);
+  expect([command.errors, command.ending]).toEqual(['', { code: 0 }]);
   expect(new Set(await add(cluster, 0))).toEqual(new Set([110, 111]));
-  expect(warnings()).toHaveLength(1);
+  expect(warnings()).toEqual([]);
 }, 120_000);
 
 it('Snapshots go to a shared log store as its nodes restart with it, and a node with an empty disk finds them there', async () => {
@@ -71,15 +77,16 @@ it('Snapshots go to a shared log store as its nodes restart with it, and a node 
   const { a, b, cluster } = await pair();
   await add(cluster, 100);
   await stop(a);
-  const back = await again(a, '--logs', logs, '--snapshots-in-logs');
+  const back = await again(a, '--logs', logs);
   await whenUp(cluster, 2);
   expect(await add(cluster, 1)).toEqual([101]);
   await stop(b);
   await stop(back);
   const c = await lab.node('c', { jobs, args: ['--logs', logs, '--snapshots-in-logs'] });
   expect(await add(await lab.cluster([c.address]), 1)).toEqual([102]);
+  await stop(c);
   const unasked = await lab.node('d', { jobs, args: ['--logs', logs] });
-  expect(await add(await lab.cluster([unasked.address]), 1)).toEqual([1]);
+  expect(await add(await lab.cluster([unasked.address]), 1)).toEqual([103]);
 }, 120_000);
 
 it('A name that is pinned to several nodes has its own snapshot on each, also after a drain', async () => {

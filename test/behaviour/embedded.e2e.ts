@@ -53,7 +53,14 @@ async function embed(code: string, options: Partial<LocalOptions> = {}) {
   const at = (level: string) => (fields: object, message: string) =>
     void lines.push(`${level} ${message} ${JSON.stringify(fields)}`);
   const logger = { info: at('info'), warn: at('warn'), error: at('error') };
-  const cluster = await Cluster.local({ jobs: join(folder, 'jobs.mjs'), nodes: 1, spares: 0, logger, ...options });
+  const cluster = await Cluster.local({
+    jobs: join(folder, 'jobs.mjs'),
+    nodes: 1,
+    spares: 0,
+    logger,
+    temporary: options.dataDir === undefined,
+    ...options,
+  });
   onTestFinished(() => cluster.close());
   const logged = (pattern: RegExp) =>
     until(`the log has ${pattern}`, () => lines.find((line) => pattern.test(line)), 100_000);
@@ -116,7 +123,7 @@ describe('Cluster.local in a service', () => {
     await logged(/^error an actor has crashed too often/);
   });
 
-  it('warns that the state of actors is temporary, abandons a listener that left, and kills one that starves its process', async () => {
+  it('abandons a listener that left, and kills one that starves its process', async () => {
     const { cluster, logged } = await embed(`
       import { setTimeout as sleep } from 'node:timers/promises';
       import { actor } from '${pathToFileURL(built('jobs.js')).href}';
@@ -131,8 +138,6 @@ describe('Cluster.local in a service', () => {
       export const account = actor({ ...kind, durable: true, apply() {} });`);
     const [room, account] = [cluster.actor('room', 'a'), cluster.actor('account', 'a')];
     const [pid] = [await room.call('pid'), await account.call('pid')];
-    await logged(/^warn The snapshots of actors are temporary.*dataDir.*MUSTER_TEMPORARY/);
-    await logged(/^warn The logs of durable actors are temporary.*dataDir.*MUSTER_TEMPORARY/);
     await failureOf(room.stream('follow', undefined, { signal: AbortSignal.timeout(1_000) }).toArray());
     await failureOf(room.call('poll', undefined, { timeout: 1_000 }));
     await failureOf(account.call('starve', undefined, { timeout: 1_000 }));

@@ -1,4 +1,4 @@
-// What a service with `Cluster.start` keeps over a restart, and what it says of the rest.
+// What a service with `Cluster.start` keeps over a restart.
 import { lacksPostgres, newDatabase, sql } from '@muster/rigs/postgres';
 import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,46 +12,6 @@ const slow = { timeout: 120_000 };
 const linesOf = (text: string): string[] => text.split('\n').filter(Boolean);
 
 const withQueue = "import { queue } from 'muster/queue'; export const mails = queue();";
-
-describe('The default folder for state', slow, () => {
-  const close = 'await cluster.close();';
-  const env = { NODE_ENV: 'production' };
-
-  it('causes one warning when it is made in production, and none when it is there or was chosen', async () => {
-    const project = new Project(withQueue);
-    const { errors } = await project.run(close, { env });
-    expect(linesOf(errors)).toEqual([
-      expect.stringMatching(/State begins empty in .*\.muster.state.*dataDir.*database/),
-    ]);
-    expect((await project.run(close, { env })).errors).toBe('');
-    expect((await project.run(close, { env, options: { dataDir: 'volume' } })).errors).toBe('');
-  });
-
-  it('causes that warning for files in ctx.dataDir too, but not for a job that only asks for the path', async () => {
-    const project = new Project(`
-      export const ask = (_, ctx) => ctx.dataDir;
-      export const write = (_, ctx) => writeFileSync(ctx.dataDir + '/rows', '');`);
-    const service = project.start(
-      "await cluster.jobs.ask(); await sleep(1_500); console.error('asked'); await cluster.jobs.write(); await whenThere('never');",
-      { env },
-    );
-    await until('it has warned', () => service.errors.includes('State begins empty'), 60_000);
-    expect(linesOf(errorsOf(service))).toEqual(['asked', expect.stringContaining('dataDir')]);
-  });
-
-  it('causes one warning in a test, however many clusters that starts, and none with temporary', async () => {
-    const project = new Project(withQueue);
-    const test = (options: object): string => `
-      import { test } from 'node:test';
-      import { Cluster } from 'muster';
-      for (const name of 'ab') test(name, async () => (await Cluster.start('jobs.js', ${JSON.stringify(options)})).close());`;
-    project.write('default.test.js', test({}));
-    project.write('temporary.test.js', test({ temporary: true }));
-    const run = project.node(['--test', 'default.test.js', 'temporary.test.js']);
-    expect((await run.gone('the tests', 90_000)).code).toBe(0);
-    expect(run.output.match(/This test keeps state in .*temporary: true/g)).toHaveLength(1);
-  });
-});
 
 describe('A page token', slow, () => {
   const posts = `

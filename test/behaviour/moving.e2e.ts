@@ -123,66 +123,25 @@ describe('A node', { timeout: 120_000 }, () => {
     const first = await lab.node('first', { jobs });
     await until('it names the folder', () => first.errors.includes(`muster actors move ${folder}`));
     await stop(first);
-    const refused = lab.launch('refused', { jobs, args: ['--logs', database.url, '--defaults', 'start'] });
+    const refused = lab.launch('refused', { jobs, args: ['--logs', database.url] });
     expect([(await refused.ended).code, refused.errors]).toEqual([2, expect.stringContaining(`move ${folder}`)]);
-    expect((await muster('actors', 'move', folder, database.url)).output).toContain('--defaults start');
+    expect((await muster('actors', 'move', folder, database.url)).output).toContain('Moved 1 snapshot');
 
     const without = await lab.node('without', { jobs });
     await until('it names the move', () => without.errors.includes('was moved to a database'));
     await stop(without);
 
-    const second = await lab.node('second', { jobs, args: ['--logs', database.url] });
-    await until('it names the flag', () => second.errors.includes('--snapshots-in-logs or --defaults start'));
-    const refusal = await failureOf(addWith(await lab.cluster([second.address])));
-    expect([refusal.code, refusal.message]).toEqual(['unavailable', expect.stringContaining('--defaults start')]);
+    const args = ['--logs', database.url];
+    const second = await lab.node('second', { jobs, args });
+    expect(await addWith(await lab.cluster([second.address]))).toBe(2);
+    expect(second.errors).not.toMatch(/does not use|a copy of a service/);
+
+    const start = (): Promise<Cluster> => Cluster.start(jobs, { database: database.url });
+    await expect(start()).rejects.toMatchObject({ code: 'bad_options', text: expect.stringContaining('Nodes run') });
     await stop(second);
-
-    const third = await lab.node('third', { jobs, args: ['--logs', database.url, '--defaults', 'start'] });
-    expect(await addWith(await lab.cluster([third.address]))).toBe(2);
-    expect(third.errors).not.toMatch(/does not use|a copy of a service/);
-
-    const copy = await Cluster.start(jobs, { database: database.url });
-    onTestFinished(() => copy.close());
-    const late = await lab.node('late', { jobs, args: ['--logs', database.url] });
-    await until('both name the copy', () =>
-      [third, late].every(({ errors }) => errors.includes('a copy of a service')),
-    );
-    await Promise.all([copy.close(), stop(late)]);
-    await stop(third);
-  });
-});
-
-describe.skipIf(lacksPostgres())('A node on PostgreSQL without --defaults start', { timeout: 120_000 }, () => {
-  let server: TestServer;
-  beforeAll(async () => void (server = await startPostgres()), 120_000);
-  afterAll(() => server.stop());
-
-  it('that begins an actor while its database is away does not replace the snapshot of the service, and keeps its own', async () => {
-    const [jobs, database] = [projectWith(counter), await newDatabase(server)];
-    for (const count of [1, 2, 3]) expect(await addWith(await Cluster.start(jobs, { database }))).toBe(count);
-    const args = ['--logs', database, '--data-dir', join(jobs, '..', 'data')];
-    const addOnNode = async (...more: string[]): Promise<[unknown, string]> => {
-      const node = await lab.node('blind', { jobs, args: [...args, ...more] });
-      const count = await addWith(await lab.cluster([node.address]));
-      await stop(node);
-      return [count, node.errors];
-    };
-    await server.kill('SIGTERM');
-    const [anew] = await addOnNode().finally(() => server.revive());
-    expect([anew, (await addOnNode())[0]]).toEqual([1, 2]);
-
-    const [count, errors] = await addOnNode('--defaults', 'start');
-    expect(count).toBe(4);
-    const [, kept = '', name] = /(([^\s"=]+)\.\d+\.replaced)/.exec(errors) ?? [];
-    copyFileSync(kept, `${name}.snapshot`);
-    expect((await addOnNode('--defaults', 'start'))[0]).toBe(3);
-  });
-
-  it('leaves it to a migration or a restore to create the table, until it needs one', async () => {
-    const url = await newDatabase(server);
-    const node = await lab.node('early', { jobs: projectWith(counter), args: ['--logs', url] });
-    expect(await addWith(await lab.cluster([node.address]))).toBe(1);
-    await stop(node);
-    expect(await sql({ url }, `select from pg_namespace where nspname = 'muster'`)).toEqual([]);
+    await using copy = await start();
+    expect(await copy.actor('counter', 'ada').call('add')).toBe(3);
+    const late = lab.launch('late', { jobs, args });
+    expect([(await late.ended).code, late.errors]).toEqual([2, expect.stringContaining('Stop all copies')]);
   });
 });

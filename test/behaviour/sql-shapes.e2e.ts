@@ -85,15 +85,6 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     ]);
   });
 
-  it('warn once of writes into a temporary data directory, and of no others', async () => {
-    expect(warningsOf(/temporary/)).toEqual([]);
-    await using brief = await Cluster.local({ jobs, nodes: 1, executors: 1, shards: shards.slice(0, 2), logger });
-    await brief.all('postgres_write', { text: 'SELECT 1' });
-    expect(warningsOf(/temporary/)).toEqual([]);
-    await brief.all('sqlite_write', { text: 'SELECT 1' });
-    expect(warningsOf(/temporary/)).toEqual([expect.stringContaining('Set dataDir')]);
-  });
-
   it("count days in UTC, in a named zone or in the server's, and warn only if none was chosen", async () => {
     const text = "SELECT t, t::date AS day, t::timestamp AS clock FROM (SELECT timestamptz '2025-07-01 20:00Z') x(t)";
     const t = '2025-07-01T20:00:00.000000Z';
@@ -315,8 +306,8 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     await sql(server, "CREATE ROLE app LOGIN CREATEDB PASSWORD 'secret'; CREATE ROLE analyst");
     vi.stubEnv('SQL_SHAPES_URL', server.url.replace('postgres@', 'app:secret@'));
     const mapAt = (version: number) => ({ version, shards: [{ id: 'shop', nodes: [`n${version}`] }] });
-    await using limited = await Cluster.local({ jobs, spares: 0, shards: mapAt(1), logger }).finally(() =>
-      vi.unstubAllEnvs(),
+    await using limited = await Cluster.local({ jobs, spares: 0, shards: mapAt(1), logger, temporary: true }).finally(
+      () => vi.unstubAllEnvs(),
     );
     await limited.all('postgres_write', { text: 'CREATE TABLE orders (id int)' });
     await sql(

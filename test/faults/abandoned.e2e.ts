@@ -32,7 +32,7 @@ it('The mark of a killed node is not waited for, although another process has it
   writeFileSync(join(left, 'snapshots.json'), JSON.stringify(snapshots));
   writeFileSync(join(left, `ending-${process.pid}-1`), '');
   const jobs = new URL('../fixtures/jobs/abandoned.mjs', import.meta.url);
-  await using cluster = await Cluster.local({ jobs, snapshots, nodes: 1, spares: 0 });
+  await using cluster = await Cluster.local({ jobs, snapshots, logs: { kind: 'memory' }, nodes: 1, spares: 0 });
   expect(cluster.nodes()).toHaveLength(1);
 });
 

@@ -218,8 +218,8 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
       'use',
       'create table muster.relay (n bigint, version int, recipient text, at timestamptz, head bytea, body bytea)',
     ],
-  ])('run durable actors where they are called if they may not %s the relay, and say so once', async (_, table) => {
-    const { url, start, local, said } = await service();
+  ])('do not start if they may not %s the relay', async (_, table) => {
+    const { url, start, local } = await service();
     const first = await start('a');
     await first.actor('account', 'first').call('add');
     await first.close();
@@ -230,16 +230,12 @@ describe.skipIf(lacksPostgres())('Copies that share only a database', () => {
       grant all on all tables in schema muster to ${role}; ${table}`,
     );
     const logs = { kind: 'postgres', url: url.replace('postgres@', `${role}:secret@`) } as const;
-    const b = await local('b', { logs, nodes: 2 });
-    await callAll(b, 'account', 'add');
-    const c = await local('c', { logs, nodes: 1 });
-    expect(await callAll(c, 'account', 'add')).toEqual(keys.map(() => 2));
-    expect(await callAll(b, 'account', 'add')).toEqual(keys.map(() => 3));
-    const warning = expect.stringMatching(/cannot reach the others.*permission denied/) as unknown;
-    // The queue may have met the missing relay first, and then has a warning of its own.
-    await expect
-      .poll(() => said.filter((line) => line.includes('cannot reach the others')), patience)
-      .toEqual([warning, warning]);
+    const refusal = {
+      code: 'bad_options',
+      message: expect.stringMatching(/table relay.*permission denied/s) as unknown,
+    };
+    await expect(start('b', { database: logs.url })).rejects.toMatchObject(refusal);
+    await expect(local('c', { logs, nodes: 1 })).rejects.toMatchObject(refusal);
   });
 
   it('share plain actors with Cluster.local too, unless an option keeps them apart', async () => {

@@ -48,7 +48,7 @@ describe('Read-only folders that a job has left are removed, and not what its li
   it('when Cluster.local closes, also in the temporary data directory of its node', async () => {
     const program = `import { Cluster } from 'muster';
       const [jobs, linked] = process.argv.slice(1);
-      const cluster = await Cluster.local({ jobs, nodes: 1, spares: 0 });
+      const cluster = await Cluster.local({ jobs, nodes: 1, spares: 0, temporary: true });
       console.log((await cluster.call('unpack', { linked, isKept: true })).tree);
       await cluster.close();`;
     const command = asOwner(process.execPath, ['--input-type=module', '-e', program, options.jobs, linked]);

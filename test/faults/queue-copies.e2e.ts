@@ -56,12 +56,12 @@ it.skipIf(lacksPgBouncer())(
 
 it.skipIf(lacksPgBouncer())('A node with a list of peers shares the queue of a copy, and takes it over', async () => {
   const url = await newDatabase(await lazyServer());
-  const owner = await startCopy('postgres', url);
+  const owner = await startCopy('postgres', url, 'copies-queue');
   const { id } = await owner.mails.add('echo', 1);
   const lab = new Lab({ spares: 0, timeouts: 'real' });
   onTestFinished(() => lab.close());
   const address = `ws://127.0.0.1:${await freePort()}`;
-  const jobs = fileURLToPath(new URL('../fixtures/jobs/copies.mjs', import.meta.url));
+  const jobs = fileURLToPath(new URL('../fixtures/jobs/copies-queue.mjs', import.meta.url));
   await lab.node('n1', { jobs, args: ['--logs', url, '--listen', address, '--peers', address] });
   const mails = (await lab.cluster([address])).queue('mails', patience);
   await expect.poll(async () => (await mails.stats()).nodes, patience).toHaveLength(2);

@@ -63,7 +63,7 @@ it.skipIf(lacksPgBouncer())(
 );
 
 it.skipIf(lacksPgBouncer())(
-  'A temporary queue says so, and leaves committed jobs in the inbox until they have finished',
+  'A temporary queue leaves committed jobs in the inbox until they have finished',
   async () => {
     const server = await lazyServer();
     const inbox = { url: server.url, schema: 'passing' };
@@ -71,13 +71,11 @@ it.skipIf(lacksPgBouncer())(
     const transaction = new pg.Client(server.url);
     await transaction.connect();
     onTestFinished(() => transaction.end());
-    const said: string[] = [];
-    const note = (facts: object): void => void said.push(JSON.stringify(facts));
     const options = {
       jobs: moduleWith(lab, { work: { inbox } }),
       nodes: 1,
       spares: 0,
-      logger: { info: note, warn: note, error: note },
+      temporary: true,
     };
     await using first = await Cluster.local(options);
     const work = first.queue('work', { schema: inbox.schema });
@@ -85,7 +83,6 @@ it.skipIf(lacksPgBouncer())(
     await (await work.add('echo', 2, { transaction })).result();
     await until('one row is left', async () => (await sql(server, 'select from passing.inbox')).length === 1);
     await first.close();
-    expect(said.filter((line) => /is temporary.*dataDir/.test(line))).toHaveLength(1);
     await using second = await Cluster.local(options);
     expect(await second.queue('work').get(id)).toMatchObject({ state: 'delayed', args: 1 });
   },

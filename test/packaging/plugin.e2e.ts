@@ -175,13 +175,13 @@ describe('A build', () => {
     expect(await run('main.mjs', output)).toBe('Hello 1 2 3 4 Named\n');
   });
 
-  it('starts the cluster at its first call, runs no queued job, keeps no state, and ends', async () => {
+  it('starts the cluster at its first call, runs no queued job, refuses to read state, and ends', async () => {
     const during = `
       const { cluster, work } = service;
       console.log(cluster.nodes().length);
       console.log((await (await service.rows()).text()).trim(), cluster.nodes().length);
       await work.jobs.greet.add();
-      console.log(await cluster.jobs.greet(), (await work.stats()).waiting);
+      console.log(await cluster.jobs.greet(), await work.stats().catch(({ message }) => message));
       await cluster.shutdown();`;
     const app = appWith({
       'build.js': building(during),
@@ -198,7 +198,7 @@ describe('A build', () => {
         export const rows = () => ndjsonResponse(cluster.jobs.rows.stream());
         export const work = cluster.on('trouble', () => {}).queue('work');`,
     });
-    expect(await run('build.js', app)).toMatch(/^0\n"row" 1\nHello 1\n.*actors and queues are empty.*\n$/);
+    expect(await run('build.js', app)).toMatch(/^0\n"row" 1\nHello During a build.*Do not prerender.*\n$/);
     expect(existsSync(join(app, '.muster'))).toBe(false);
   });
 

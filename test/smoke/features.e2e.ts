@@ -8,7 +8,7 @@ describe('On a local cluster of two nodes,', () => {
   let cluster: Cluster;
   beforeAll(async () => {
     const jobs = new URL('../fixtures/jobs/features.mjs', import.meta.url);
-    cluster = await Cluster.local({ jobs, spares: 0, constants: patient });
+    cluster = await Cluster.local({ jobs, spares: 0, constants: patient, temporary: true });
   });
   afterAll(() => cluster.close());
 

@@ -204,7 +204,7 @@ export {
   storedPart,
 } from './parts/stored-shards.ts';
 export type { Holdings, ShardOrder, ShardPart, StoredMap } from './parts/stored-shards.ts';
-export { temporaryDataMark, warningFields, warningIn } from './job-warning.ts';
+export { warningFields, warningIn } from './job-warning.ts';
 export type { JobWarning } from './job-warning.ts';
 export { aboutFormerQueue, isOfQueue, temporaryMark, workHandler } from './runner-pipe.ts';
 export type { QueueQuestion } from './runner-pipe.ts';

@@ -1,8 +1,5 @@
 // Muster's own jobs warn their caller in a log line. A coordinator that does not know such lines passes them to `onLog`.
 
-/** An empty folder in the data directory of a node that is removed with it. */
-export const temporaryDataMark = 'muster-temporary';
-
 /** A coordinator passes each on once, however many jobs send it. */
 export interface JobWarning {
   readonly code: `MUSTER_${string}`;

@@ -23,6 +23,8 @@ export type SnapshotOrder =
   | { readonly do: 'where'; readonly home?: string }
   /** `fence`: only if that is still the number of its fence; 0 for none. */
   | { readonly do: 'claim'; readonly fence?: number }
+  /** No actor has to wait for the snapshots of the nodes with these names or addresses; `await` takes that back. */
+  | { readonly do: 'release' | 'await'; readonly nodes: readonly string[] }
   | { readonly do: 'reclaim'; readonly ids?: readonly string[] }
   | { readonly do: 'read'; readonly id: string; readonly offset: number }
   | { readonly do: 'take'; readonly pieces: readonly SnapshotPiece[] };
@@ -40,4 +42,6 @@ export interface SnapshotAnswer {
   /** The last search that wanted the actor elsewhere, and how many ms ago. */
   readonly fence?: { readonly number: number; readonly home: string; readonly age: number };
   readonly pieces?: readonly SnapshotPiece[];
+  /** The nodes that have drained, or were given up. */
+  readonly released?: readonly string[];
 }

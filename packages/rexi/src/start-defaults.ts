@@ -5,7 +5,6 @@ export const startDefaults = {
   leftovers: 'keep',
   spares: 1,
   /** If the logs are on a server. */
-  snapshotsInLogs: true,
   /** If copies of a service share a database. */
   plainActors: 'shared',
   httpErrors: true,

@@ -18,6 +18,9 @@ export { loadJobs } from './start/load-jobs.ts';
 // For `muster actors`.
 export { entriesOf, explain, StoredActors } from './actor/agent/archive/log-archive.ts';
 export { moveLogs } from './actor/agent/archive/move-logs.ts';
+export { expectMoved } from './actor/agent/archive/unmoved-folder.ts';
+export { isSharedKind } from './actor/log-code.ts';
+export { makeIgnoredDirectory } from './contract/ignored-directory.ts';
 export { moveSnapshots } from './actor/agent/archive/stored-snapshots.ts';
 
 // For processes that start nodes as their children.

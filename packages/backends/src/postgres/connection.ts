@@ -108,13 +108,6 @@ export class PostgresConnection {
     }
   }
 
-  /** Whether the table exists. Creates nothing. @throws like `open` */
-  static async finds(options: PostgresOptions, user: PostgresUser): Promise<boolean> {
-    const connection = new PostgresConnection(options, user, (await loadClient(user.kind)) as never);
-    const text = `${reading} select to_regclass('${connection.table}')`;
-    return Boolean((await connection.#run({ text }).finally(() => connection.close()))[0]?.[0]);
-  }
-
   /** The rows of the last statement. @throws BackendError */
   async query(query: Query): Promise<Row[]> {
     try {

@@ -15,4 +15,4 @@ export { makeDirectory } from './make-directory.ts';
 export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';
 export { privateDirectory } from './private-directory.ts';
 export { projectAroundOutput, projectOf, sourceProjectOf } from './project.ts';
-export { defaultFolder, holdsState, movedFile, nodeId } from './state-folder.ts';
+export { defaultFolder, holdsState, isMissingInProduction, movedFile, nodeId } from './state-folder.ts';

@@ -1,5 +1,7 @@
-import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
+import { serviceEnvironment } from '../service-environment.ts';
+import { orUndefined } from '../values.ts';
 import { projectAroundOutput, sourceProjectOf } from './project.ts';
 
 /** The name of the node of `Cluster.start`, and of its folder. `Cluster.local` has the same layout, so one can go on with the state of the other. */
@@ -28,7 +30,18 @@ function hasRoomForState(project: string): boolean {
   }
 }
 
+/** Whether the folder of a service has logs or snapshots that were not moved to a database. */
 export function holdsState(folder: string): boolean {
-  const has = (...path: string[]): boolean => existsSync(join(folder, ...path));
-  return (has(nodeId, 'log-store') || has('snapshots')) && !has(movedFile);
+  const namesIn = (...path: string[]): string[] => orUndefined(() => readdirSync(join(folder, ...path))) ?? [];
+  const names = namesIn();
+  if (names.includes(movedFile)) return false;
+  const nodes = names.filter((name) => /^n\d+$/.test(name));
+  const snapshots = [namesIn('snapshots'), ...nodes.map((node) => namesIn(node, 'snapshots'))].flat();
+  const hasLogs = (node: string): boolean => ['log-store', 'logs'].every((name) => namesIn(node).includes(name));
+  return nodes.some(hasLogs) || snapshots.some((name) => name.endsWith('.snapshot'));
+}
+
+/** Such a default folder is not made: nothing says that it would outlast a deploy. */
+export function isMissingInProduction(folder: string): boolean {
+  return serviceEnvironment()['NODE_ENV'] === 'production' && !existsSync(folder);
 }

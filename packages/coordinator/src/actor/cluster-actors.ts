@@ -85,6 +85,7 @@ export class ClusterActors {
     this.#options = options;
     this.#snapshots = new SnapshotMoves({
       clock: options.clock ?? systemClock,
+      patience: options.patience,
       nodes: () => options.nodes().all,
       ask: async ({ name: node }, name, order) => {
         const departure = { actor: actorOf(name), node };
@@ -112,6 +113,10 @@ export class ClusterActors {
       found: (name, node) => this.#homes.claimed(actorOf(name), node),
     });
     this.logMoves = new LogMoves(this.#holders, journey, options.clock);
+  }
+
+  get snapshotMoves(): SnapshotMoves {
+    return this.#snapshots;
   }
 
   get rosters(): Rosters {

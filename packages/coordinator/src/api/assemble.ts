@@ -2,7 +2,7 @@
 import { Queues } from '@muster/queue/client';
 import type { EventEmitter } from 'node:events';
 import { lifeCheck } from '../actor/placement/life-check.ts';
-import { logMovesOf, rostersOf } from '../actor/placement/log-keepers.ts';
+import { logMovesOf, rostersOf, snapshotMovesOf } from '../actor/placement/log-keepers.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { PlainActor } from '../actor/typed-actor.ts';
 import { subscribe } from '../actor/subscription.ts';
@@ -100,6 +100,7 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
   coordinatorOf.set(cluster, coordinator);
   rostersOf.set(cluster, actors.rosters);
   logMovesOf.set(cluster, actors.logMoves);
+  snapshotMovesOf.set(cluster, actors.snapshotMoves);
   const wakeUps = new WakeUps({
     clock: seams.clock,
     ask: async (node, waitMs) =>

@@ -1,6 +1,6 @@
 /** One attempt of a checkpoint, in the process that runs it. */
 import { shortened } from '@muster/base/text';
-import { systemClock, systemEntropy, type Entropy, type Timer } from '@muster/base';
+import { orUndefined, systemClock, systemEntropy, type Entropy, type Timer } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { types } from 'node:util';
 import type { Draft } from '../document/owner.ts';
@@ -109,7 +109,7 @@ const mostText = 1_000;
 const mostRead = 32_768;
 
 export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<readonly SpooledLine[]> {
-  return await readSpool(ctx.dataDir, order.attempt, order, order.isLast);
+  return await readSpool(spoolsOf(ctx), order.attempt, order, order.isLast);
 }
 
 /** The context of a job whose process can be kept from further jobs. */
@@ -127,7 +127,7 @@ export async function perform(
   runsScripts: boolean,
 ): Promise<Outcome> {
   const { attempt, args, scope, isDryRun, dropsValue = false, secrets = {}, takesLeft = false } = order;
-  const spool = new Spool(ctx.dataDir, { ...attempt, isDryRun }, formsOf(secrets));
+  const spool = new Spool(spoolsOf(ctx), { ...attempt, isDryRun }, formsOf(secrets));
   ctx.report?.({ is: 'began', number: attempt.attempt, series: `${attempt.run}/${attempt.checkpoint}` });
   if (takesLeft) await spool.takeLeft();
   const output = Output.capture(spool, () => ctx.watchWork?.(false));
@@ -165,10 +165,13 @@ export async function perform(
   const readings = new Readings();
   const seams = { readings, port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse, onAsk };
   const document = new Transaction(seams);
-  const { signal, ref, trace, node, shard, deadline, dataDir, store } = ctx;
+  const { signal, ref, trace, node, shard, deadline, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
-    ...{ signal, ref, trace, node, shard, deadline, dataDir, store, document, isDryRun, attempt: attempt.attempt },
+    ...{ signal, ref, trace, node, shard, deadline, store, document, isDryRun, attempt: attempt.attempt },
+    get dataDir() {
+      return ctx.dataDir;
+    },
     get tmpDir() {
       return ctx.tmpDir;
     },
@@ -306,4 +309,9 @@ function ids(entropy: Entropy): () => string {
     count += 1;
     return prefix + count.toString(36);
   };
+}
+
+/** A spool serves only while its attempt's node lives, so a temporary directory does if the node has no other. */
+function spoolsOf(ctx: JobContext): string {
+  return orUndefined(() => ctx.dataDir) ?? ctx.nodeDir ?? ctx.dataDir;
 }

@@ -55,19 +55,21 @@ export interface LocalOptions extends SharedOptions {
    */
   readonly execArgv?: readonly string[];
   /**
-   * A directory in which the nodes keep their data for the next time: logs and snapshots of actors, runs, and what jobs write to
-   * `ctx.dataDir`. One cluster can use it at a time. Default: a temporary one, which is removed with the cluster.
+   * The folder for state, for the key of page tokens, and for what jobs write to `ctx.dataDir`. One cluster with state can use it at a time.
+   * Default: the same as that of `Cluster.start`.
    * @example
    * dataDir: new URL('data', import.meta.url)
    */
   readonly dataDir?: string | URL;
+  /** For tests: state begins empty and ends with the cluster, whatever `dataDir`, `logs` and `snapshots` say. Default: false. */
+  readonly temporary?: boolean | undefined;
   /**
    * The log store of durable actors, as plain data. Default: each node's own, in its data directory.
    * @example
    * logs: { kind: 'redis', url: 'redis://127.0.0.1:6379' }
    */
   readonly logs?: NonNullable<NodeOptions['logs']>;
-  /** The connector for snapshots of actors, in the same form and with the same default. */
+  /** The connector for snapshots of actors, in the same form. Default: `logs` if that is a server, or else `dataDir`. */
   readonly snapshots?: Exclude<NodeOptions['snapshots'], string | undefined>;
   /** Show what jobs print, on standard output and standard error. Default: true. */
   readonly output?: boolean;
@@ -83,6 +85,7 @@ export const localRules: Rules<LocalOptions> = {
   jobs: aModule,
   nodes: anInteger(1, mostNodes),
   output: aSwitch,
+  temporary: aSwitch,
   logs: aStore,
   snapshots: aStore,
   // The nodes and `connect` check these, in their own words.
@@ -122,10 +125,13 @@ export function localSettings(options: LocalOptions): Settings {
   const jobs = moduleOf(options.jobs);
   // These may be getters of a class.
   const { dataDir, nodes, shards, timeout, httpErrors, constants } = options;
-  const given = { ...options, jobs, dataDir, nodes, shards, timeout, httpErrors, constants };
+  const stores = options.temporary
+    ? ({ dataDir: undefined, logs: { kind: 'memory' }, snapshots: undefined } as const)
+    : {};
+  const given = { ...options, jobs, dataDir, nodes, shards, timeout, httpErrors, constants, ...stores };
   const variables = { ...serviceEnvironment() };
   const execArgv = withSourceMaps(jobs, options.execArgv ?? inheritedFlags(variables));
-  const plainActors = options.logs?.kind === 'postgres' ? startDefaults.plainActors : undefined;
+  const plainActors = given.logs?.kind === 'postgres' ? startDefaults.plainActors : undefined;
   return { ...settingsOf(given, { ...defaults, plainActors, variables }), execArgv };
 }
 

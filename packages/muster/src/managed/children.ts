@@ -1,54 +1,61 @@
 /* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the nodes */
 import { ClusterError, orUndefined } from '@muster/base';
-import type { Cluster } from '@muster/coordinator';
+import { nodeId } from '@muster/base/files';
+import type { Cluster, ConnectOptions } from '@muster/coordinator';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { Supervisor } from '@muster/worker';
+import { isSharedKind } from '@muster/worker';
 import { join, resolve } from 'node:path';
+import type { Folder } from './default-folder.ts';
+import { folderOf } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ManagedNodes } from './lifecycle.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { print, ServiceLog } from './log.ts';
 import type { NodeProcessOptions } from './node-process.ts';
 import { NodeProcess } from './node-process.ts';
+import { pageAdvice, pageSecretOf } from './page-secret.ts';
 import type { Settings } from './settings.ts';
 import { storeFiles, toConnectOptions, toFlags } from './settings.ts';
+import { expectNothingLeft, expectNotMoved, folderForNodes, withoutFolder } from './state.ts';
 import { superviseNode } from './supervise-node.ts';
 
 /** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
 const startTime = 35_000;
 
+const database = 'a database in the option logs';
+
 /** Does the work of `Cluster.local`. `temporary`: the folder for temporary files at the time of that call. */
 export async function startChildren<Jobs>(settings: Settings, temporary: string): Promise<Cluster<Jobs>> {
-  const { dataDir, logs, snapshots, plainActors } = settings;
+  const { dataDir, logs } = settings;
   const directory = await ClusterDirectory.make(temporary);
+  const folder = folderOf(settings);
   const log = new ServiceLog(settings.logger);
-  const nodes = new ChildNodes(settings, directory, log);
-  const keepsQueues = logs === undefined ? dataDir !== undefined : logs.kind !== 'memory';
+  const nodes = new ChildNodes(settings, directory, folder, log);
+  const keepsQueues = logs?.kind !== 'memory';
   const hasCopies = logs?.kind === 'postgres';
   const lifecycle = new Lifecycle({
     nodes,
     directory,
     warn: log.warn,
-    savesAtClose: (dataDir ?? snapshots) !== undefined || plainActors === 'shared',
-    remedy: keepsQueues ? undefined : 'set dataDir to keep them',
+    savesAtClose: (folder ?? settings.snapshots) !== undefined,
+    remedy: keepsQueues ? undefined : `leave out the option ${settings.temporary ? 'temporary' : 'logs'} to keep them`,
+    release: async () => folder?.release?.(),
   });
   try {
+    // Nodes with a dataDir bring their logs along by themselves.
+    if (logs !== undefined && isSharedKind(logs.kind) && dataDir === undefined) await expectNothingLeft(folder, logs);
     await nodes.start();
     lifecycle.followSaves(resolve(settings.jobs));
-    directory.announceShards(settings.shards);
-    // The nodes load their own code meanwhile.
-    const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
+    const places = { folder, isNamed: dataDir !== undefined, logs: hasCopies ? logs : undefined };
+    const pageSecret = await pageSecretOf({ ...places, ending: lifecycle.ending, warn: (text) => log.warn(text, {}) });
     const resharded = (map: object): void => directory.announceShards(map);
-    const seams = lifecycle.seams({ ...log.hooks, hasCopies, resharded });
-    const options = { ...toConnectOptions(settings), secret: directory.secret, seams };
-    const cluster = await connectWhen<Jobs>(
-      nodes.ready().then((all) => ({ ...options, nodes: all, minNodes: all.length })),
-    );
-    // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
-    new LogKeepers(cluster).expectNoOthers();
+    const seams = lifecycle.seams({ ...log.hooks, hasCopies, resharded, pageSecret, pageAdvice });
+    directory.announceShards(settings.shards);
+    const cluster = await connectTo<Jobs>(nodes, { ...toConnectOptions(settings), secret: directory.secret, seams });
     await nodes.supervise(cluster);
     await lifecycle.watchQueues(cluster);
-    if (keepsQueues) await lifecycle.watchRuns(cluster, hasCopies);
+    if (keepsQueues && !nodes.lacksFolder) await lifecycle.watchRuns(cluster, hasCopies);
     return cluster;
   } catch (error) {
     await lifecycle.close();
@@ -56,61 +63,82 @@ export async function startChildren<Jobs>(settings: Settings, temporary: string)
   }
 }
 
-/** Nodes in processes of their own, which are restarted if they die. */
+async function connectTo<Jobs>(
+  nodes: ChildNodes,
+  options: Partial<ConnectOptions> & { readonly secret: string },
+): Promise<Cluster<Jobs>> {
+  // The nodes load their own code meanwhile.
+  const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
+  const cluster = await connectWhen<Jobs>(
+    nodes.ready().then((all) => ({ ...options, nodes: all, minNodes: all.length })),
+  );
+  // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
+  new LogKeepers(cluster).expectNoOthers();
+  return cluster;
+}
+
+/**
+ * Nodes in processes of their own, which are restarted if they die. Only the jobs module says whether there is state, and a cluster without
+ * any must neither make nor lock the default folder. So they first start beside it, and again in it if they need it.
+ */
 class ChildNodes implements ManagedNodes {
   readonly #settings: Settings;
   readonly #directory: ClusterDirectory;
+  readonly #folder: Folder | undefined;
   readonly #log: ServiceLog;
-  readonly #nodes: NodeProcess[] = [];
+  #nodes: NodeProcess[] = [];
   /** How each node was started. */
-  readonly #setups: NodeProcessOptions[] = [];
+  #setups: NodeProcessOptions[] = [];
   #supervisors: readonly Supervisor[] = [];
   #addresses: readonly string[] = [];
 
-  constructor(settings: Settings, directory: ClusterDirectory, log: ServiceLog) {
+  constructor(settings: Settings, directory: ClusterDirectory, folder: Folder | undefined, log: ServiceLog) {
     this.#settings = settings;
     this.#directory = directory;
+    this.#folder = folder;
     this.#log = log;
   }
 
-  async start(): Promise<void> {
-    const { jobs, nodes: count = 1, dataDir, snapshots, variables: env, work, plainActors } = this.#settings;
-    const { path: temporary, secret } = this.#directory;
-    this.#directory.write('secret', secret);
+  /** Whether the jobs module declares state that the nodes refuse. */
+  get lacksFolder(): boolean {
+    return this.#nodes.some(({ history }) => history.some((line) => 'lacksDataDir' in line));
+  }
+
+  start(): Promise<void> {
+    this.#directory.write('secret', this.#directory.secret);
     for (const [name, text] of storeFiles(this.#settings)) this.#directory.write(name, text);
+    return this.#launch(this.#settings.dataDir);
+  }
+
+  /** `kept`: the folder that the nodes take. Undefined: they have temporary directories. */
+  async #launch(kept: string | undefined): Promise<void> {
+    const { jobs, nodes: count = 1, logs, snapshots, variables: env, work, plainActors } = this.#settings;
+    const temporary = this.#directory.path;
     const flags = await toFlags(this.#settings, temporary);
     const drainMs = this.#settings.constants?.drain;
-    let kept: string | undefined;
-    if (dataDir === undefined) flags.push('--temporary');
-    else {
-      const { keptDirectory, sharedSnapshots } = await import('./kept-directory.ts');
-      kept = await keptDirectory(dataDir, count, 'nodes', drainMs);
-      if (snapshots === undefined) flags.push('--snapshots', await sharedSnapshots(kept));
+    if (kept !== undefined) {
+      if (logs === undefined) expectNotMoved(kept, 'logs');
+      const shared = await folderForNodes(kept, count, drainMs);
+      if (snapshots === undefined) flags.push('--snapshots', shared);
     }
     const service = { log: this.#log, cwd: orUndefined(() => process.cwd()), env };
     const secretFile = join(temporary, 'secret');
-    for (let index = 0; index < count; index += 1) {
+    this.#setups = Array.from({ length: count }, (_, index) => {
       const id = `n${index + 1}`;
       const neighbours = JSON.stringify({ service: process.pid, count, index, file: join(temporary, 'load') });
       const args = [...flags, '--local-nodes', neighbours, '--copies', JSON.stringify({ work, plainActors })];
-      this.#setups.push({
-        id,
-        dataDir: join(kept ?? temporary, id),
-        temporary,
-        secretFile,
-        jobs,
-        args,
-        drainMs,
-        service,
-      });
-    }
-    for (const setup of this.#setups) this.#nodes.push(new NodeProcess(setup));
+      if (kept === undefined && this.#folder !== undefined)
+        args.push('--temporary', JSON.stringify(withoutFolder(this.#folder, id, database)));
+      return { id, dataDir: join(kept ?? temporary, id), temporary, secretFile, jobs, args, drainMs, service };
+    });
+    this.#nodes = this.#setups.map((setup) => new NodeProcess(setup));
   }
 
   /** Resolves with their addresses when all are ready. */
   async ready(): Promise<readonly string[]> {
     const { jobs, snapshots, constants } = this.#settings;
     this.#addresses = await Promise.all(this.#nodes.map(ready));
+    if (this.#folder !== undefined && this.lacksFolder) await this.#takeFolder(this.#folder);
     // By now, the nodes of the program's last run have noticed its end. No actor starts before ours know each other.
     if (snapshots !== undefined) {
       const { whenSnapshotsAreStored } = await import('./kept-directory.ts');
@@ -119,6 +147,13 @@ class ChildNodes implements ManagedNodes {
     for (const node of this.#nodes) this.#admit(node);
     this.#directory.announce(this.#addresses, resolve(jobs));
     return this.#addresses;
+  }
+
+  async #takeFolder(folder: Folder): Promise<void> {
+    if (folder.refusal !== undefined) return this.#log.warn(withoutFolder(folder, nodeId, database).refusal, {});
+    await this.stop();
+    await this.#launch(folder.path);
+    this.#addresses = await Promise.all(this.#nodes.map(ready));
   }
 
   async supervise(cluster: Cluster): Promise<void> {

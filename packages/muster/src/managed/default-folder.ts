@@ -1,16 +1,84 @@
-import { serviceEnvironment } from '@muster/base';
-import { existsSync } from 'node:fs';
+/* oxlint-disable no-restricted-globals -- this shell finds out why its process runs, and notices its end */
+// The folder in which `Cluster.start` and `Cluster.local` keep state and the files of jobs.
+import { orUndefined, serviceEnvironment, systemEntropy } from '@muster/base';
+import { defaultFolder, isMissingInProduction } from '@muster/base/files';
+import { livenessOf, machineMark } from '@muster/base/os';
+import { readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Settings } from './settings.ts';
+import { inScratch } from './settings.ts';
+
+export interface Folder {
+  /** It is made when it is needed. */
+  readonly path: string;
+  /** Why it may not be made. */
+  readonly refusal?: string;
+  /** Only this process uses it, and it ends with that. */
+  readonly isOfTest?: boolean;
+  /** Called when the cluster has ended. */
+  readonly release?: () => void;
+}
 
 export function isTest(): boolean {
   const { NODE_ENV, NODE_TEST_CONTEXT, VITEST, JEST_WORKER_ID } = serviceEnvironment();
-  // Mocha and Jasmine set no variable.
-  return Boolean(NODE_ENV === 'test' || NODE_TEST_CONTEXT || VITEST || JEST_WORKER_ID || 'describe' in globalThis);
+  // Mocha and Jasmine set no variable. A service that is taken for a test would lose its state, so one global is not enough.
+  const hasGlobals = NODE_ENV !== 'production' && 'describe' in globalThis && 'it' in globalThis;
+  return Boolean(NODE_ENV === 'test' || NODE_TEST_CONTEXT || VITEST || JEST_WORKER_ID || hasGlobals);
 }
 
-/** What is wrong with keeping state in the default folder here. Ask before it is made. Undefined: nothing. */
-export function defaultFolderWarning(folder: string): string | undefined {
-  if (isTest())
-    return `This test keeps state in ${folder}, as your service does, which would run the jobs that it queues. Set temporary: true, or a dataDir for tests.`;
-  if (serviceEnvironment()['NODE_ENV'] !== 'production' || existsSync(folder)) return undefined;
-  return `State begins empty in ${folder}, and a deploy into a new folder or container leaves it behind. Set dataDir to a folder that lasts. Queues, actors and runs can use the option database instead.`;
+/** Undefined: state is to end with the cluster. */
+export function folderOf({ jobs, dataDir, logs, temporary }: Settings): Folder | undefined {
+  if (temporary) return undefined;
+  if (dataDir !== undefined) return { path: dataDir };
+  if (logs?.kind === 'memory') return undefined;
+  // A module that is missing fails the start.
+  const usual = orUndefined(() => defaultFolder(jobs));
+  if (usual === undefined) return undefined;
+  // The scratch folder of a sweep stands for one that exists, and outlasts the service.
+  if (process.env['MUSTER_CHAOS_DATA']) return { path: inScratch(usual) };
+  if (isTest()) return testFolder(usual);
+  if (!isMissingInProduction(usual)) return { path: usual };
+  const refusal = `With NODE_ENV=production, Muster does not create ${usual}, since a deploy would leave it behind. Set dataDir to a folder that lasts.`;
+  return { path: usual, refusal };
+}
+
+/** By the default folder for which each stands. */
+const testFolders = new Map<string, string>();
+const inUse = new Set<string>();
+
+function testFolder(usual: string): Folder {
+  if (testFolders.size === 0) {
+    removeEndedTestFolders();
+    process.on('exit', () => testFolders.forEach(remove));
+  }
+  const path = testFolders.get(usual) ?? newTestFolder();
+  testFolders.set(usual, path);
+  if (inUse.has(path)) {
+    const fresh = newTestFolder();
+    testFolders.set(fresh, fresh);
+    return { path: fresh, isOfTest: true, release: () => remove(fresh) };
+  }
+  inUse.add(path);
+  return { path, isOfTest: true, release: () => void inUse.delete(path) };
+}
+
+/** Only processes that can see each other have the same one. */
+const testPrefix = (): string => `muster-test-${(machineMark() ?? '').replaceAll(/\W/g, '').slice(-16)}-`;
+
+function newTestFolder(): string {
+  return join(tmpdir(), `${testPrefix()}${process.pid}-${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`);
+}
+
+/** Test runners kill their workers, which then cannot tidy up. */
+function removeEndedTestFolders(): void {
+  const prefix = testPrefix();
+  for (const name of orUndefined(() => readdirSync(tmpdir())) ?? []) {
+    const pid = name.startsWith(prefix) ? Number.parseInt(name.slice(prefix.length), 10) : 0;
+    if (pid > 0 && livenessOf(pid) === 'ended') remove(join(tmpdir(), name));
+  }
+}
+
+function remove(path: string): void {
+  orUndefined(() => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
 }

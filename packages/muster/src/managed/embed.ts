@@ -1,18 +1,18 @@
 /* oxlint-disable no-restricted-globals -- this shell notices the end of its process */
 // A node inside the service. Its executors start first, since only the jobs module says whether there is state. The code of the node
 // and of the coordinator is loaded meanwhile.
-import { defined, holdProcess, orUndefined, systemClock as clock, systemEntropy as entropy } from '@muster/base';
-import { defaultFolder, holdsState, nodeId } from '@muster/base/files';
+import { defined, holdProcess, systemClock as clock, systemEntropy as entropy } from '@muster/base';
+import { nodeId } from '@muster/base/files';
 import type { Cluster, NodeOwner } from '@muster/coordinator';
 import type { Constants, Link, Transport } from '@muster/rexi';
 import { constants as tableOf, graceAtEnd } from '@muster/rexi';
 import type { Executors, Log, WorkerNode } from '@muster/worker';
 import { hasPreloads, loadServicePool, wordsOf } from '@muster/worker';
-import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { Inside } from '../runner/node-runner.ts';
-import { defaultFolderWarning } from './default-folder.ts';
+import type { Folder } from './default-folder.ts';
+import { folderOf } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';
 import { InProcessNodes } from './in-process.ts';
 import { InsideRunner } from './inside-runner.ts';
@@ -20,12 +20,12 @@ import { Lifecycle } from './lifecycle.ts';
 import { nodeLog, ServiceLog } from './log.ts';
 import { mark } from './marks.ts';
 import type { PageSecret } from './page-secret.ts';
-import { pageAdvice, remembered, secretInDatabase, secretInFolder } from './page-secret.ts';
+import { pageAdvice, pageSecretOf } from './page-secret.ts';
 import type { Settings } from './settings.ts';
-import { inScratch, toConnectOptions, toNodeOptions } from './settings.ts';
+import { toConnectOptions, toNodeOptions } from './settings.ts';
 import { beforeFatalSignal } from './signals.ts';
 import type { State } from './state.ts';
-import { databaseState, folderState, statefulKinds, temporaryState } from './state.ts';
+import { databaseState, expectNothingLeft, folderState, statefulKinds, withoutFolder } from './state.ts';
 import type { Tap } from './under-chaos.ts';
 import type { Reloader } from './watcher.ts';
 
@@ -35,8 +35,10 @@ type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
 /** No other node can have another replica of a shard. */
 const ofOneNode: NodeOwner = { needsShardMap: false };
 
-/** The warnings that a process gives only once, however many clusters it starts. */
-const given: Set<string> = new Set();
+const duringBuild = {
+  refusal: 'During a build, actors and queues have no state to read. Do not prerender a page that uses them.',
+  acceptsJobs: true,
+};
 
 /** What a framework's plugin decides in place of the node. */
 export interface Framework {
@@ -96,7 +98,7 @@ class EmbeddedNode {
   #forgetSignals: (() => void) | undefined;
   #hasOtherCopies = false;
   #runsQueues = true;
-  #folderWarning: string | undefined;
+  #folder: Folder | undefined;
 
   constructor(
     settings: Settings & { readonly constants: Constants },
@@ -125,36 +127,33 @@ class EmbeddedNode {
 
   readonly #warn = (message: string, facts: object = {}): void => this.#log.write('warn', message, { ...facts });
 
-  #warnOnce(message: string): void {
-    if (!given.has(message)) this.#warn(message);
-    given.add(message);
-  }
-
   async start<Jobs>(framework?: Framework): Promise<Cluster<Jobs>> {
     this.#runsQueues = framework?.runsQueues ?? true;
-    const { jobs: module, temporary, database, dataDir, constants } = this.#settings;
-    const directory = this.#directory;
-    const own = join(directory.path, nodeId);
-    const lasting = temporary ? undefined : (dataDir ?? orUndefined(() => inScratch(defaultFolder(module))));
-    const folder = lasting ?? directory.path;
-    if (lasting !== undefined && dataDir === undefined) this.#folderWarning = defaultFolderWarning(folder);
+    const { jobs: module, database, constants } = this.#settings;
+    const own = join(this.#directory.path, nodeId);
+    const folder = folderOf(this.#settings);
+    this.#folder = folder;
+    const temporary = folder && withoutFolder(folder, nodeId, 'the option database');
     if (database !== undefined) this.#state = await databaseState(own, database);
-    const pageSecret = this.#pageSecret(lasting);
-    if (database !== undefined && holdsState(folder))
-      this.#warn(
-        `the state in ${folder} is not in the database; bring it into an empty one with "muster actors move ${folder} $DATABASE_URL", or remove it`,
-      );
-    const pool = await this.#startPool(join(folder, nodeId));
+    const logs = this.#state?.options.logs;
+    if (logs !== undefined) await expectNothingLeft(folder, logs);
+    const pageSecret = pageSecretOf({
+      folder,
+      logs,
+      isNamed: this.#settings.dataDir !== undefined,
+      ending: this.lifecycle.ending,
+      warn: this.#warn,
+    });
+    const pool = await this.#startPool(temporary?.filesDir ?? own, temporary?.filesRefusal);
     this.#executors = pool.executors;
     const { jobs } = pool.executors;
-    const hasState = !temporary && statefulKinds(jobs).length > 0;
-    this.#warnOfSnapshots(jobs);
-    if (!this.#runsQueues && statefulKinds(jobs).length > 0)
-      this.#warn('during a build, actors and queues are empty; do not prerender a page that shows their state');
+    const isDeclared = folder !== undefined && statefulKinds(jobs).length > 0;
+    const hasState = isDeclared && (database !== undefined || folder.refusal === undefined);
+    if (isDeclared && !hasState && temporary) this.#warn(temporary.refusal);
+    const refusing = this.#runsQueues ? temporary && { refusal: temporary.refusal } : duringBuild;
     this.#state ??= hasState
-      ? await folderState(folder, { jobs, drainMs: constants.drain, lock: pool.lock })
-      : temporaryState(own);
-    if (hasState && database === undefined && this.#folderWarning) this.#warnOnce(this.#folderWarning);
+      ? await folderState(folder.path, { jobs, drainMs: constants.drain, lock: pool.lock })
+      : { options: { dataDir: own, logs: { kind: 'memory' }, ...(refusing && { temporary: refusing }) } };
     const cluster = await this.#connect<Jobs>(pool, this.#state, await pageSecret);
     this.lifecycle.followSaves(module, framework?.follow);
     await this.lifecycle.watchQueues(cluster);
@@ -167,31 +166,20 @@ class EmbeddedNode {
     return cluster;
   }
 
-  /** A service without state gets no folder for its tokens unless it names one. */
-  async #pageSecret(folder: string | undefined): Promise<PageSecret> {
-    const logs = this.#state?.options.logs;
-    if (logs !== undefined) return remembered(await secretInDatabase(logs, this.lifecycle.ending), this.#warn);
-    const inFolder: PageSecret = () =>
-      folder !== undefined && (this.#settings.dataDir !== undefined || existsSync(folder))
-        ? secretInFolder(folder, this.#code.makeIgnoredDirectory)
-        : undefined;
-    return remembered(inFolder, this.#warn);
-  }
-
-  #startPool(dataDir: string): Promise<Pool> {
+  #startPool(filesDir: string, filesRefusal: string | undefined): Promise<Pool> {
     const { jobs, constants, execArgv = [], variables = {}, database, plainActors } = this.#settings;
     return this.#code.startServicePool({
       ...toNodeOptions(this.#settings).pool,
       jobs,
       node: nodeId,
       dataDir: this.#directory.path,
+      filesDir,
+      filesRefusal,
       lease: constants.lease,
-      warn: (line) => (line === this.#folderWarning ? this.#warnOnce(line) : this.#warn(line)),
+      warn: (line) => this.#warn(line),
       hasCopies: database !== undefined,
       sharesAllActors: () => this.#hasOtherCopies && plainActors === 'shared',
       service: {
-        dataDir,
-        dataDirWarning: this.#folderWarning,
         variables,
         hasPreloads: hasPreloads([...execArgv, ...wordsOf(variables['NODE_OPTIONS'])]),
         patience: constants.vouch,
@@ -259,16 +247,12 @@ class EmbeddedNode {
     state: State,
     seams: Inside['seams'] & { transport: Transport },
   ): Promise<WorkerNode> {
-    const { database, temporary, constants, work, plainActors } = this.#settings;
+    const { database, constants, work, plainActors } = this.#settings;
     const inside: Inside = {
       seams: { ...seams, isBackground: true },
       extraMs: database === undefined ? constants.vouch : 0,
       map: this.#map,
       copy: database && `${hostname()}:${process.pid}`,
-    };
-    const reloaded = (): void => {
-      if (state.options.isTemporary && !temporary && statefulKinds(executors.jobs).length > 0)
-        this.#warn('the jobs module now declares state, which lasts only after a restart of this service');
     };
     const met = (hasOthers: boolean): void => void (this.#hasOtherCopies = hasOthers);
     const left = (): void => this.lifecycle.copyLeft();
@@ -289,17 +273,8 @@ class EmbeddedNode {
         seams: { transport: seams.transport },
         ...(database !== undefined && { copies: { work, plainActors, met, left } }),
         ...(!this.#runsQueues && { copies: { work: false } }),
-        embedding: { executors, metrics, reloaded, startRunner: () => new InsideRunner(inside) },
+        embedding: { executors, metrics, startRunner: () => new InsideRunner(inside) },
       },
-    );
-  }
-
-  #warnOfSnapshots(jobs: Executors['jobs']): void {
-    if (this.#settings.database === undefined || this.#settings.plainActors === 'shared') return;
-    const kinds = new Set(statefulKinds(jobs).flatMap(({ kind, rules }) => (rules.durable ? [] : `"${kind}"`)));
-    if (kinds.size === 0) return;
-    this.#warn(
-      `each copy of this service runs its own actors of ${[...kinds].join(', ')}, and they overwrite each other's snapshots; leave out plainActors, or give them durable: true`,
     );
   }
 
@@ -343,6 +318,7 @@ class EmbeddedNode {
     // A node closes its executors, but it may not have started.
     if (this.#nodes.all.length === 0) await this.#executors?.close();
     await this.#state?.release?.();
+    this.#folder?.release?.();
   }
 }
 

@@ -1,14 +1,16 @@
-// The secret of the page tokens of `Cluster.start`. That of its node ends with the process, and opens the node to whoever has it.
-import { messageOf, retry, systemClock as clock, systemEntropy, within } from '@muster/base';
+// The secret of the page tokens of `Cluster.start` and `Cluster.local`. That of their nodes ends with the process, and opens them to whoever has it.
+import { messageOf, orUndefined, retry, systemClock as clock, systemEntropy, within } from '@muster/base';
 import type { LogStore, LogStoreConfig } from '@muster/log';
+import { makeIgnoredDirectory } from '@muster/worker';
 import { existsSync, linkSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Folder } from './default-folder.ts';
 
 /** Undefined: there is no place to keep it. */
 export type PageSecret = () => string | undefined;
 
 export const pageAdvice =
-  'Tokens of Cluster.start end with their process, unless it keeps their key in the option dataDir or database.';
+  'Tokens of Cluster.start and Cluster.local end with their process, unless it keeps their key in a dataDir or database.';
 
 /** The name of its folder and of its log. */
 const name = 'page-tokens';
@@ -23,8 +25,34 @@ function checked(secret: string, place: string): string {
   throw new Error(`${place} is damaged; remove it`);
 }
 
+interface Places {
+  readonly folder: Folder | undefined;
+  /** Whether the user has named the folder. Otherwise a service without state gets none for its tokens. */
+  readonly isNamed: boolean;
+  /** The database, if there is one. */
+  readonly logs: LogStoreConfig | undefined;
+  readonly ending: AbortSignal;
+  readonly warn: (text: string) => void;
+}
+
+export async function pageSecretOf({ folder, isNamed, logs, ending, warn }: Places): Promise<PageSecret> {
+  if (logs !== undefined) {
+    // A folder that has nothing else needs no move.
+    const former = folder && orUndefined(() => keyIn(folder.path));
+    return remembered(await secretInDatabase(logs, former ?? newSecret(), ending), warn);
+  }
+  if (folder === undefined) return () => undefined;
+  return remembered(() => (isNamed || existsSync(folder.path) ? secretInFolder(folder.path) : undefined), warn);
+}
+
+/** @throws the system's error */
+function keyIn(folder: string): string {
+  const file = join(folder, name, 'key');
+  return checked(readFileSync(file, 'utf8'), file);
+}
+
 /** Calls `find` until it has a secret. While that throws, tokens work as they do without one, which is better than failed requests. */
-export function remembered(find: PageSecret, warn: (text: string) => void): PageSecret {
+function remembered(find: PageSecret, warn: (text: string) => void): PageSecret {
   let secret: string | undefined;
   let hasWarned = false;
   return () => {
@@ -39,13 +67,13 @@ export function remembered(find: PageSecret, warn: (text: string) => void): Page
 }
 
 /** The first token makes it. @throws the system's error */
-export function secretInFolder(folder: string, makeDirectory: (path: string) => void): string {
+function secretInFolder(folder: string): string {
   const file = join(folder, name, 'key');
   if (!existsSync(file)) {
-    makeDirectory(join(folder, name));
+    makeIgnoredDirectory(join(folder, name));
     writeOnce(file, newSecret());
   }
-  return checked(readFileSync(file, 'utf8'), file);
+  return keyIn(folder);
 }
 
 /** Of two copies, the first one wins, since a link replaces nothing. */
@@ -64,7 +92,7 @@ function writeOnce(file: string, text: string): void {
 }
 
 /** Tokens are made and read synchronously, so it is fetched at the start. A database that is away is asked until `signal` is aborted. */
-export async function secretInDatabase(logs: LogStoreConfig, signal: AbortSignal): Promise<PageSecret> {
+async function secretInDatabase(logs: LogStoreConfig, offered: string, signal: AbortSignal): Promise<PageSecret> {
   let secret: string | undefined;
   let failure: unknown = new Error('the database has not answered yet');
   const firstAttempt = new Promise<void>((ended) => {
@@ -74,7 +102,7 @@ export async function secretInDatabase(logs: LogStoreConfig, signal: AbortSignal
       return true;
     };
     const fetch = async (): Promise<void> => {
-      secret = await fetchSecret(logs);
+      secret = await fetchSecret(logs, offered);
       ended();
     };
     retry(fetch, { clock, signal, backoff: { first: 250, max: 5_000 }, isTemporary }).catch(() => undefined);
@@ -86,12 +114,12 @@ export async function secretInDatabase(logs: LogStoreConfig, signal: AbortSignal
   };
 }
 
-async function fetchSecret(logs: LogStoreConfig): Promise<string> {
+async function fetchSecret(logs: LogStoreConfig, offered: string): Promise<string> {
   const { openLogs } = await import('@muster/log');
   // The node reports outages and unsafe settings.
   const store = await openLogs({ ...logs, report: () => undefined });
   try {
-    return await firstEntry(store, newSecret());
+    return await firstEntry(store, offered);
   } finally {
     await store.close();
   }
@@ -99,8 +127,7 @@ async function fetchSecret(logs: LogStoreConfig): Promise<string> {
 
 /** Brings the secret of a folder into a database, unless that has one. */
 export async function movePageSecret(folder: string, store: LogStore): Promise<void> {
-  const file = join(folder, name, 'key');
-  if (existsSync(file)) await firstEntry(store, checked(readFileSync(file, 'utf8'), file));
+  if (existsSync(join(folder, name, 'key'))) await firstEntry(store, keyIn(folder));
 }
 
 async function firstEntry(store: LogStore, offered: string): Promise<string> {

@@ -1,16 +1,16 @@
 import { badOptions, checkOptions, ClusterError } from '@muster/base';
-import { movedFile, nodeId } from '@muster/base/files';
-import { startDefaults } from '@muster/rexi';
+import { holdsState, movedFile, nodeId } from '@muster/base/files';
 import type { JobEntry, NodeOptions } from '@muster/worker';
-import { loadServicePool } from '@muster/worker';
+import { makeIgnoredDirectory } from '@muster/worker';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Folder } from './default-folder.ts';
 import { keptDirectory, sharedSnapshots } from './kept-directory.ts';
 import type { Settings } from './settings.ts';
 
 /** Where a node keeps its state. */
 export interface State {
-  readonly options: Pick<NodeOptions, 'dataDir' | 'logs' | 'snapshots' | 'snapshotsInLogs' | 'isTemporary'>;
+  readonly options: Pick<NodeOptions, 'dataDir' | 'logs' | 'snapshots' | 'temporary'>;
   /** A digest of the database's address and schema. */
   readonly database?: string;
   readonly release?: () => Promise<void>;
@@ -23,8 +23,36 @@ export function statefulKinds(jobs: ReadonlyMap<string, JobEntry>): NonNullable<
   );
 }
 
-export function temporaryState(dataDir: string): State {
-  return { options: { dataDir, logs: { kind: 'memory' }, isTemporary: true } };
+/**
+ * For a node whose own directory is temporary, because its jobs module has declared no state or the folder may not be made.
+ * `database`: how the entry takes one.
+ */
+export function withoutFolder(
+  { path, refusal }: Folder,
+  node: string,
+  database: string,
+): NonNullable<NodeOptions['temporary']> {
+  if (refusal !== undefined)
+    return { refusal: `${refusal} Queues, actors and workflows can use ${database} instead.`, filesRefusal: refusal };
+  const added =
+    'The jobs module has declared state only since it was reloaded. Restart this service, so that the state lasts.';
+  return { refusal: added, filesDir: join(path, node) };
+}
+
+/** @throws ClusterError `bad_options` */
+export function expectNotMoved(folder: string, option: string): void {
+  if (existsSync(join(folder, movedFile)))
+    throw badOptions(`The state in ${folder} was moved to a database. Set ${option} to it, or another dataDir.`);
+}
+
+/** A start with a database must not leave the state of the folder behind. @throws ClusterError `bad_options` */
+export async function expectNothingLeft(
+  folder: Folder | undefined,
+  logs: NonNullable<NodeOptions['logs']>,
+): Promise<void> {
+  // The state of earlier tests is of no use.
+  if (folder === undefined || folder.isOfTest || !holdsState(folder.path)) return;
+  await (await import('@muster/worker')).expectMoved(folder.path, logs);
 }
 
 /** @throws ClusterError `bad_options` for a wrong address, or without the driver */
@@ -35,7 +63,7 @@ export async function databaseState(dataDir: string, database: NonNullable<Setti
   await loadClient('option database');
   const { hash } = await import('node:crypto');
   return {
-    options: { dataDir, logs: { ...given, kind: 'postgres' }, snapshotsInLogs: startDefaults.snapshotsInLogs },
+    options: { dataDir, logs: { ...given, kind: 'postgres' } },
     database: hash('sha256', JSON.stringify(given, ['url', 'schema'])),
   };
 }
@@ -48,28 +76,50 @@ interface FolderOptions {
 
 /** @throws ClusterError `bad_options` without the driver, and if the folder cannot be written or is in use */
 export async function folderState(folder: string, { jobs, drainMs, lock }: FolderOptions): Promise<State> {
-  if (existsSync(join(folder, movedFile)))
-    throw badOptions(`The state in ${folder} was moved to a database. Set database to its URL, or another dataDir.`);
+  expectNotMoved(folder, 'database');
   const durable = statefulKinds(jobs).find(({ rules }) => rules.durable);
   if (durable) await (await import('@muster/backends/lmdb')).loadClient(`state of "${durable.kind}"`);
   const dataDir = join(folder, nodeId);
   await keptDirectory(folder, 1, 'the number of nodes', drainMs);
-  const { makeIgnoredDirectory } = await loadServicePool();
   try {
-    for (const path of [dataDir, join(folder, 'snapshots')]) makeIgnoredDirectory(path);
-    const release = await lock(dataDir);
-    return { options: { dataDir, snapshots: await sharedSnapshots(folder) }, release };
+    const snapshots = await makeFolder(folder, 1);
+    return { options: { dataDir, snapshots }, release: await lock(dataDir) };
   } catch (cause) {
-    throw await unusable(folder, cause);
+    throw await unusable(folder, cause, 'database');
   }
 }
 
-async function unusable(folder: string, cause: unknown): Promise<unknown> {
-  const pid = await (await import('@muster/worker')).ownerOf(join(folder, nodeId));
+/**
+ * Prepares the folder for the nodes of `Cluster.local`, which lock their parts of it. Returns the directory of their snapshots.
+ * @throws ClusterError `bad_options` if it cannot be written, is in use, or has logs of further nodes
+ */
+export async function folderForNodes(folder: string, count: number, drainMs: number | undefined): Promise<string> {
+  await keptDirectory(folder, count, 'nodes', drainMs);
+  try {
+    if ((await ownerIn(folder)) !== undefined) throw new Error('The folder is in use.');
+    return await makeFolder(folder, count);
+  } catch (cause) {
+    throw await unusable(folder, cause, 'logs');
+  }
+}
+
+function makeFolder(folder: string, count: number): Promise<string> {
+  for (let node = 1; node <= count; node += 1) makeIgnoredDirectory(join(folder, `n${node}`));
+  makeIgnoredDirectory(join(folder, 'snapshots'));
+  return sharedSnapshots(folder);
+}
+
+async function ownerIn(folder: string): Promise<number | undefined> {
+  return (await import('@muster/worker')).ownerOf(join(folder, nodeId));
+}
+
+/** `option`: the one that names a database. */
+async function unusable(folder: string, cause: unknown, option: string): Promise<unknown> {
+  const pid = await ownerIn(folder);
   if (pid === undefined && cause instanceof ClusterError) return cause;
   const text =
     pid === undefined
-      ? `The jobs module declares state, but ${folder} cannot be written (${(cause as NodeJS.ErrnoException).code}). Set dataDir to a folder that lasts, or database to the URL of PostgreSQL.`
-      : `Another copy of this service (PID ${pid}) keeps its state in ${folder}. For several copies, set database to the URL of PostgreSQL. Give another service its own dataDir.`;
+      ? `The jobs module declares state, but ${folder} cannot be written (${(cause as NodeJS.ErrnoException).code}). Set dataDir to a folder that lasts, or ${option} to a database.`
+      : `Another copy of this service (PID ${pid}) keeps its state in ${folder}. For several copies, set ${option} to a PostgreSQL database. Give another service its own dataDir.`;
   return new ClusterError('bad_options', `${text} Tests can set temporary: true.`, { detail: 'dataDir', cause });
 }

@@ -14,15 +14,18 @@ export interface Transaction extends AsyncDisposable {
   commit(): Promise<void>;
 }
 
-export function replicaOf({ shard, node, dataDir }: JobContext): Replica {
-  if (shard !== undefined) return { shard: shard.id, node, dataDir };
+/** Only databases in files ask for `dataDir`, which creates it. */
+export function replicaOf(ctx: JobContext): Replica {
+  if (ctx.shard !== undefined)
+    return {
+      shard: ctx.shard.id,
+      node: ctx.node,
+      get dataDir() {
+        return ctx.dataDir;
+      },
+    };
   throw badOptions('A job of muster/sql needs a shard; give the cluster a shard map, and call with shard or key.');
 }
-
-const temporary: Warning = {
-  code: 'MUSTER_SQL_TEMPORARY',
-  text: 'The databases of the shards are in a temporary directory, so their rows are lost when this program ends. Set dataDir to keep them (muster dev: --data).',
-};
 
 const warn = (ctx: JobContext, { code, text }: Warning): void => ctx.log(text, warningFields({ code }));
 
@@ -40,7 +43,7 @@ export class Connections {
   /** `takesTurns`: the job may run again, so it gives up soon. Its merge then frees the connections of its other parts, and asks again. */
   async begin(ctx: JobContext, access: Access, { takesTurns = false } = {}): Promise<Transaction> {
     const [driver, replica, { signal }] = [this.driver, replicaOf(ctx), ctx];
-    const key = JSON.stringify([replica, access]);
+    const key = JSON.stringify([replica.shard, replica.node, ctx.nodeDir ?? ctx.dataDir, access]);
     // What starts in this scope belongs to the process, and is no leftover of the job.
     const scope = await ctx.local('muster/sql', () => new AsyncResource('muster/sql'));
     await this.#awaitKept(key, this.#count(key, 1) - 1, signal);
@@ -85,7 +88,6 @@ export class Connections {
       signal.throwIfAborted();
       const warning = await connection.begin();
       if (warning !== undefined) warn(ctx, warning);
-      if (access === 'write' && driver.isTemporary?.(replica)) warn(ctx, temporary);
     } catch (error) {
       await release();
       throw error;

@@ -80,8 +80,6 @@ export interface Driver {
   readonly idleTime: number;
   /** The path of the file, or the name of the database on its server. */
   nameOf(replica: Replica): string;
-  /** Whether the database will be removed with its node. */
-  isTemporary?(replica: Replica): boolean;
   /** Only a writer creates a missing database. A reader would take it for an empty shard. */
   open(replica: Replica, access: Access): Promise<Connection>;
   /** Whether `open` has failed only because others use the database. */

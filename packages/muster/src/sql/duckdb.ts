@@ -1,9 +1,10 @@
 // Many processes can read a file of DuckDB, but none while one writes. So a writer changes a copy, which then replaces the file.
 import { existsSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type * as Api from '@duckdb/node-api';
-import { aFunction, anObject, checkOptions, ClusterError, messageOf } from '@muster/base';
+import { aFunction, anObject, checkOptions, ClusterError, messageOf, orUndefined } from '@muster/base';
 import { Database } from './database.ts';
 import type { Connection } from './driver.ts';
 import { KeptChecks } from './duckdb-checks.ts';
@@ -54,7 +55,7 @@ export function duckdb(options: DuckDbOptions = {}): Database {
     async open(replica, access) {
       const [path, setup] = [files.nameOf(replica), options.setup?.(replica)];
       // By default, all readers of a file would spill into the same temporary files.
-      const spills = join(replica.dataDir, `duckdb-${crypto.randomUUID()}.tmp`);
+      const spills = join(orUndefined(() => replica.dataDir) ?? tmpdir(), `duckdb-${crypto.randomUUID()}.tmp`);
       const settings = { temp_directory: spills, ...options.settings };
       if (access === 'write') return openCopy(path, settings, setup);
       let instance = readers.get(path);

@@ -1,10 +1,9 @@
 // What databases in files have in common.
 import { constants, existsSync, statSync } from 'node:fs';
 import { chmod, chown, copyFile, mkdir, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join, resolve, sep } from 'node:path';
+import { dirname, isAbsolute, resolve } from 'node:path';
 import { badOptions, ClusterError, encodeName } from '@muster/base';
 import { flush, flushPath } from '@muster/base/files';
-import { temporaryDataMark } from '@muster/rexi';
 import type { Driver, Replica } from './driver.ts';
 import { withIdAsName } from './names.ts';
 
@@ -20,18 +19,14 @@ export function inFiles(
   { file }: FileOptions,
   extension: string,
   companions: readonly string[],
-): Pick<Driver, 'nameOf' | 'restore' | 'drop' | 'idleTime' | 'isTemporary'> {
-  const nameOf = (replica: Replica): string =>
-    resolve(
-      replica.dataDir,
-      file ? withIdAsName(file(replica), replica) : `${encodeName(String(replica.shard))}.${extension}`,
-    );
+): Pick<Driver, 'nameOf' | 'restore' | 'drop' | 'idleTime'> {
+  const nameOf = (replica: Replica): string => {
+    const path = file ? withIdAsName(file(replica), replica) : `${encodeName(String(replica.shard))}.${extension}`;
+    return isAbsolute(path) ? resolve(path) : resolve(replica.dataDir, path);
+  };
   return {
     nameOf,
     idleTime: 60_000,
-    isTemporary: (replica) =>
-      existsSync(join(replica.dataDir, temporaryDataMark)) &&
-      nameOf(replica).startsWith(resolve(replica.dataDir) + sep),
     async restore(replica, dump, about) {
       const path = nameOf(replica);
       await mkdir(dirname(path), { recursive: true });

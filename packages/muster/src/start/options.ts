@@ -26,7 +26,8 @@ export interface StartOptions extends SharedOptions {
   /**
    * The folder for state, for the key of page tokens, and for what jobs write to `ctx.dataDir`. It is made when it is needed, and Git ignores it. Queues and durable
    * actors need the package `lmdb` there. Default: `.muster/state` beside the nearest `package.json` above the jobs module. One in a build
-   * folder of a project, such as `dist`, `.next` or `.output`, does not count.
+   * folder of a project, such as `dist`, `.next` or `.output`, does not count. With `NODE_ENV=production`, the default is used only if it
+   * exists. Under a test runner, it is a temporary folder that lasts as long as the process.
    */
   readonly dataDir?: string | URL | undefined;
   /** For tests: state begins empty and ends with the cluster, whatever `database` and `dataDir` say. Default: false. */

@@ -1,6 +1,6 @@
 import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base';
 import { temporaryMark } from '@muster/rexi';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { openRows } from '../inbox/prepare.ts';
 import { InboxReader } from '../inbox/reader.ts';
@@ -60,8 +60,6 @@ export class Life {
   readonly owner: QueueOwner;
   readonly handover: Handover;
   readonly #notes: Pick<QueueStats, 'isTemporary' | 'renamedTo'>;
-  /** What the first job makes it say about a temporary log. */
-  #warning: string | undefined;
   readonly #table: Table;
   readonly #ctx: ActorContext;
   readonly #values: LargeValues;
@@ -77,8 +75,7 @@ export class Life {
     this.#ctx = ctx;
     this.#name = name;
     const mark = ctx.dataDir && join(ctx.dataDir, temporaryMark);
-    this.#warning = mark && existsSync(mark) ? readFileSync(mark, 'utf8') : undefined;
-    this.#notes = { ...(this.#warning !== undefined && { isTemporary: true }), ...(renamedTo && { renamedTo }) };
+    this.#notes = { ...(mark && existsSync(mark) && { isTemporary: true }), ...(renamedTo && { renamedTo }) };
     const figures = (this.#figures = new Figures(name, table));
     const owner = (this.owner = new QueueOwner(table, settings, {
       entropy: systemEntropy,
@@ -226,9 +223,6 @@ export class Life {
   #notice(fact: Fact): void {
     this.#reportFailure(fact);
     if (fact[0] === 'end' || fact[0] === 'finish') this.#inbox?.ended(fact[1]);
-    if (fact[0] !== 'add' || !this.#warning) return;
-    this.#ctx.warn?.('trouble', { queue: this.#name, why: this.#warning });
-    this.#warning = undefined;
   }
 
   #warn(text: string): void {

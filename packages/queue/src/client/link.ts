@@ -73,6 +73,8 @@ export class Link {
 
   #told(cause: unknown, id: string | undefined): unknown {
     if (!(cause instanceof ClusterError) || cause.code === 'cancelled' || cause.code === 'closed') return cause;
+    // The node has no place for the queue, so nothing was done, and no retry helps.
+    if (cause.code === 'bad_options' && cause.detail === 'dataDir') return cause;
     if (cause.code === 'unknown_job') return new QueueError('unknown_queue', `"${this.name}"`, { cause });
     return new QueueError('unavailable', `"${this.name}": ${cause.text}`, { id, cause });
   }

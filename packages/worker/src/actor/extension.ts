@@ -12,11 +12,10 @@ import { type EventTexts, recordEvent } from '../node/record.ts';
 import { maxChildren } from '../node/requests/observations.ts';
 import { aSwitch, aText, fieldsOf, whole } from '../node/requests/question.ts';
 import { defaultLimit, limit } from '../node/requests/reports.ts';
-import { temporaryWarnings, type Vanishing } from '../node/temporary.ts';
+import { isRefused, type Places, refusesLogs, refusesSnapshots } from '../node/temporary.ts';
 import type { Session } from '../node/sessions.ts';
 import type { ActorsHost } from './agent/actors-options.ts';
 import type { Actors } from './agent/actors.ts';
-import { hasSnapshots } from './define/actor-rules.ts';
 import { orderEntry } from './define/orders.ts';
 import { type LazyActors, Messages } from './messages.ts';
 
@@ -38,10 +37,6 @@ const logged: EventTexts = new Map([
   ['snapshots-stay', ['info', 'no other node has taken the snapshots of actors; keep the data of this node']],
   ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
   ['reminder-failed', ['warn', 'a reminder of an actor has failed']],
-  [
-    'copies-without-relay',
-    ['warn', 'this copy cannot reach the others, so a durable actor moves to the copy that calls it'],
-  ],
   ['relay-stuck', ['warn', 'this copy cannot reach the others through the table relay, and keeps trying']],
   ['copy-lapsed', ['warn', 'this copy could not tell the others that it lives, and stops the handlers of its actors']],
   [
@@ -60,12 +55,15 @@ const logged: EventTexts = new Map([
   ['queued-job-failed', ['error', 'a background job has failed for good']],
 ]);
 
+/** Messages, and the orders that read or change state. */
+const usesState: ReadonlySet<string | undefined> = new Set([undefined, 'link', 'read', 'list', 'delete', 'wake']);
+
 interface Around {
   readonly jobs: Jobs;
   readonly log: Log;
   readonly metrics: Registry;
-  /** Default: nothing. */
-  readonly vanishing?: Vanishing;
+  /** Default: all state lasts. */
+  readonly places?: Places;
 }
 
 /** Gives a node actors. Their code, in agent/, is loaded when the jobs module or a request needs it. */
@@ -73,9 +71,11 @@ export class ActorExtension implements Extension, LazyActors {
   loaded: Actors | undefined;
   readonly messages: Messages;
   readonly #jobs: Jobs;
+  readonly #places: Places;
+  readonly #log: Log;
   readonly #kind: JobKind;
   readonly #open: () => Actors | Promise<Actors>;
-  /** The kinds that have started an actor, and the warnings that were given for them. */
+  /** The warnings that were given, with their kinds. */
   readonly #seen: Set<string> = new Set();
   #loading: Promise<Actors> | undefined;
 
@@ -105,8 +105,10 @@ export class ActorExtension implements Extension, LazyActors {
     abandon: () => this.loaded?.abandon(),
   };
 
-  constructor({ jobs, log, metrics, vanishing }: Around, open: (host: ActorsHost) => Actors | Promise<Actors>) {
+  constructor({ jobs, log, metrics, places = {} }: Around, open: (host: ActorsHost) => Actors | Promise<Actors>) {
     const { clock, executors, port } = (this.#jobs = jobs);
+    this.#places = places;
+    this.#log = log;
     this.messages = new Messages(jobs, this);
     this.#kind = { host: this.messages };
     const counters = new Map([
@@ -135,22 +137,27 @@ export class ActorExtension implements Extension, LazyActors {
           this.#seen.add(`${event} ${kind}`);
         }
         recordEvent(log, event, facts, logged);
-        if (event === 'actor-up' && vanishing?.files === true) this.#warnOfLoss(String(facts['actor']), vanishing, log);
       },
     };
     this.#open = () => open(host);
   }
 
-  /** A queue warns by itself, since it starts without being used. */
-  #warnOfLoss(actor: string, { logs, snapshots }: Vanishing, log: Log): void {
-    const [kind, { jobs }] = [actor.split('/', 1).join(), this.#jobs.executors];
-    if (this.#seen.has(kind) || jobs.has(`${kind}.${workHandler}`)) return;
-    const rules = [...jobs.values()].find((entry) => entry.actor?.kind === kind)?.actor?.rules;
-    this.#seen.add(kind);
-    if (rules === undefined || !(rules.durable ? logs : snapshots && hasSnapshots(rules))) return;
-    const text = temporaryWarnings[rules.isOwn === true ? 'runs' : rules.durable ? 'durable' : 'snapshots'];
-    if (!this.#seen.has(text)) log.write('warn', text, { code: 'MUSTER_TEMPORARY' });
-    this.#seen.add(text);
+  /** Whether the jobs module declares state that this node refuses. */
+  get lacksDataDir(): boolean {
+    return [...this.#jobs.executors.jobs.values()].some((entry) => isRefused(this.#places, entry));
+  }
+
+  /** The questions of a search are answered, so that the refusal reaches the caller as it is. */
+  expectLasting(entry: JobEntry): void {
+    const { temporary } = this.#places;
+    if (temporary === undefined) return;
+    const order = entry.actor?.order;
+    const handler = entry.name.slice(entry.name.lastIndexOf('.') + 1);
+    if (temporary.acceptsJobs && entry.actor?.rules.claimMs !== undefined && ['add', workHandler].includes(handler))
+      return;
+    const bringsLogs = (order === 'take' || order === 'batch') && refusesLogs(this.#places);
+    if (bringsLogs || (usesState.has(order) && isRefused(this.#places, entry)))
+      throw new ClusterError('bad_options', temporary.refusal, { detail: 'dataDir' });
   }
 
   /** Whether the jobs module has actors. Queues are some. */
@@ -197,7 +204,7 @@ export class ActorExtension implements Extension, LazyActors {
 
   /** Tells coordinators which kinds have snapshots that move. */
   announced(): JobManner[] {
-    const kinds = this.loaded?.movingKinds ?? [];
+    const kinds = refusesSnapshots(this.#places) ? [] : (this.loaded?.movingKinds ?? []);
     const manner = { stream: true, idempotent: false, resumable: false, ranged: false };
     return kinds.map((kind) => ({ name: kind + movingMark, ...manner }));
   }
@@ -220,6 +227,13 @@ export class ActorExtension implements Extension, LazyActors {
 
   reloaded(): void {
     this.loaded?.renew();
+    this.warnOfRefusal();
+  }
+
+  /** Schedules and reminders have no caller who would get the error. */
+  warnOfRefusal(): void {
+    const { temporary } = this.#places;
+    if (temporary !== undefined && this.lacksDataDir) this.#log.write('warn', temporary.refusal);
   }
 
   draining(ms: number): void {

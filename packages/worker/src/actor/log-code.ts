@@ -1,4 +1,5 @@
 import { debuglog } from 'node:util';
+import type { StorageOptions } from './options.ts';
 
 const loaders: ReadonlyMap<string, () => Promise<unknown>> = new Map<string, () => Promise<unknown>>([
   ['lmdb', () => import('@muster/log/lmdb')],
@@ -35,4 +36,16 @@ export function loadLogCode(kind: string): void {
  */
 export async function loadLogClient(kind: string): Promise<void> {
   await (await clients.get(kind)?.())?.loadClient(`${kind} log`);
+}
+
+/** A local cluster gives its nodes one directory for snapshots, which is no choice against the log store unless its actors are its own. */
+export function keepsSnapshotsInLogs({
+  logs,
+  snapshots,
+  copies,
+  peers,
+}: StorageOptions & { readonly peers?: unknown }): boolean {
+  const isOfLocalCluster = typeof snapshots === 'string' && peers instanceof Promise;
+  const isChosen = snapshots !== undefined && !(isOfLocalCluster && copies?.plainActors !== 'separate');
+  return isSharedKind(logs?.kind ?? '') && !isChosen;
 }

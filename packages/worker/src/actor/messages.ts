@@ -18,6 +18,8 @@ const nothing = new Uint8Array(0);
 export interface LazyActors {
   readonly loaded: Actors | undefined;
   load(): Promise<Actors>;
+  /** @throws ClusterError `bad_options` if the job would use state that ends with the node */
+  expectLasting(entry: JobEntry): void;
 }
 
 /** Messages to actors as jobs. One waits for its turn instead of a slot and an executor, and may go on without its caller. */
@@ -46,6 +48,7 @@ export class Messages implements JobHost {
   }
 
   async place(job: Job): Promise<void> {
+    this.#actors.expectLasting(job.entry);
     const actors = this.#actors.loaded ?? (await this.#actors.load());
     if (job.isOver) return;
     await new Promise<void>((entered, refuse) => {

@@ -5,13 +5,10 @@ import type { SnapshotStore } from './agent/snapshots/store-snapshots.ts';
 export interface StorageOptions {
   /**
    * The store for actors' snapshots: a directory, or a store such as `{ kind: 'redis', url: 'redis://…' }`. If nodes
-   * share it, an actor keeps its state when its node is lost. Default: `snapshots` in the node's directory.
+   * share it, an actor keeps its state when its node is lost. Default: `logs` if that is a server, or else `snapshots` in the node's directory.
    */
   readonly snapshots?: string | SnapshotStore;
-  /**
-   * Keeps snapshots in the server of `logs`, and so in its exports. The node brings its files there. Nodes before 0.4.0 cannot read them.
-   * Default: false.
-   */
+  /** Changes nothing: snapshots are in `logs` if that is a server, unless `snapshots` is given. */
   readonly snapshotsInLogs?: boolean;
   /**
    * Where the state of durable actors is: a log store, as `{ kind: 'nats', servers: ['nats://…'] }`. If all nodes share it, an actor goes on

@@ -1,4 +1,5 @@
 import { messageOf } from '@muster/base';
+import { privateDirectory } from '@muster/base/files';
 import { ClusterError, constants, ownBuild } from '@muster/rexi';
 import { isStoreFile, readStoreFile } from '@muster/store';
 import { text } from 'node:stream/consumers';
@@ -13,6 +14,7 @@ import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';
 import { poolSettings } from '../pool/pool-options.ts';
 import { processes } from '../reaper/processes.ts';
+import { defaultDataDir } from './data-dir.ts';
 import { loadEnvFiles } from './environment.ts';
 import { limitExit } from './limit-exit.ts';
 import type { WorkerOptions } from './options.ts';
@@ -66,6 +68,7 @@ async function obey(signals: Signals): Promise<void> {
     'ready',
     {
       ...{ id, address, incarnation, jobs },
+      ...(node.lacksDataDir && { lacksDataDir: true }),
       ...(health !== undefined && { health }),
       ...(metrics !== undefined && { metrics }),
       ...{ executors, starts, pid: process.pid },
@@ -93,16 +96,20 @@ async function start(options: WorkerOptions, output: Output): Promise<WorkerNode
       'warn',
       'ended processes stay in the process table: start the container with an init program, such as tini',
     );
+  const logs = options.logs !== undefined && isStoreFile(options.logs) && readStoreFile('logs', options.logs);
+  const place = options['data-dir'] === undefined ? defaultDataDir(id) : undefined;
+  if (place?.temporary !== undefined) await privateDirectory(place.dataDir);
   return startNodeBeside(log.load, {
     ...options.node,
+    ...place,
     ...(options.snapshots !== undefined &&
       isStoreFile(options.snapshots) && { snapshots: readStoreFile('snapshots', options.snapshots) }),
-    ...(options.logs !== undefined && isStoreFile(options.logs) && { logs: readStoreFile('logs', options.logs) }),
+    ...(logs && { logs }),
     ...(hasParent(options) && {
       hasService: true,
       peers: new Promise((resolve) => fromParent('peers', ({ peers = [] }) => resolve(peers))),
     }),
-    savesAtClose: hasParent(options) && (options.snapshots !== undefined || options.copies?.plainActors === 'shared'),
+    savesAtClose: hasParent(options) && (options.snapshots !== undefined || (logs && logs.kind !== 'memory')),
     secret,
     secretFile: file,
     log,

@@ -69,10 +69,13 @@ const flags = {
     'runner-key': option('FILE', 'the key of that certificate (protected as --secret)'),
   }),
   ...group('Storage', {
-    'data-dir': option('DIR', "the node's own directory (default ./.muster/NAME)"),
+    'data-dir': option(
+      'DIR',
+      "the node's own directory (default ./.muster/NAME, which is not created with NODE_ENV=production)",
+    ),
     snapshots: option(
       'WHERE',
-      'keeps snapshots of actors in a directory, or in a store that a .json file (mode 0600) describes: {"kind": "redis", "url": "redis://…"}. Nodes may share it (default: snapshots in the data directory)',
+      'keeps snapshots of actors in a directory, or in a store that a .json file (mode 0600) describes: {"kind": "redis", "url": "redis://…"}. Nodes may share it (default: in the server of --logs, or else snapshots in the data directory)',
       storePath,
     ),
     logs: option(
@@ -80,9 +83,7 @@ const flags = {
       'keeps the state of durable actors in a directory (LMDB), at a postgres:// URL (all users see a command line; PGPASSWORD hides the password), or in a log store that a .json file (mode 0600) describes: {"kind": "nats", "servers": ["nats://…"]}. Nodes may share a server (default: logs in the data directory)',
       logsPlace,
     ),
-    'snapshots-in-logs': toggle(
-      'keeps snapshots of actors in the server of --logs, and brings those of this node there',
-    ),
+    'snapshots-in-logs': toggle('changes nothing: snapshots are in the server of --logs, unless --snapshots is given'),
     objects: option('SIZE', 'most bytes of stored objects; units: KiB, MiB, GiB, kB, MB, GB (default 1GiB)', byteSize),
   }),
   ...group('Limits', {
@@ -144,7 +145,7 @@ const flags = {
       portAddress,
     ),
     'show-job-data': toggle('observers see the arguments and last log lines of failed jobs (default: only errors)'),
-    temporary: toggle(''), // For Cluster.local.
+    temporary: option('JSON', '', (text) => JSON.parse(text) as NonNullable<NodeOptions['temporary']>), // For Cluster.local.
     'local-nodes': option('JSON', '', (text) => JSON.parse(text) as LocalNodes), // The same.
     'max-waiting': option('N', '', whole(1)), // For the node that a sweep starts in place of that of Cluster.start.
     copies: option('JSON', '', (text) => JSON.parse(text) as NonNullable<NodeOptions['copies']>), // For Cluster.local.
@@ -204,13 +205,12 @@ function nodeOptions(values: Values): NodeOptions {
     polling: !values['no-polling'],
     showJobData: values['show-job-data'],
     ...defined({ defaults: values.defaults, copies: values.copies }),
-    ...(values.temporary && { isTemporary: true }),
+    ...defined({ temporary: values.temporary }),
     plaintext: values.plaintext,
     constants: Object.fromEntries(values.set),
     ...defined({ advertise, peers, snapshots, tls, runnerTls: runnerCertificate(values) }),
     ...defined({ health: values['health-port'], metrics: values['metrics-port'], objectBudget: values.objects }),
     ...(logs !== undefined && { logs: logStoreAt(logs) }),
-    ...(values['snapshots-in-logs'] && { snapshotsInLogs: true }),
     ...(dial.length > 0 && { dial }),
     pool: {
       ...(executors !== undefined && { limits: { executors } }),

@@ -1,6 +1,7 @@
 import { badUsage, helpText, option, readFlags } from '@muster/base/cli';
 import { residentOf } from '../pool/life.ts';
 import { processes } from '../reaper/processes.ts';
+import { standInFor } from './data-dir.ts';
 
 const command = {
   about: 'muster-worker reload: a node of this machine loads its jobs module anew, and its certificates, as on SIGHUP.',
@@ -20,7 +21,8 @@ export async function reload(argv: readonly string[]): Promise<string> {
   if (help) return helpText(command, process.stdout.columns);
   const dataDir = given ?? (id === undefined ? undefined : `.muster/${id}`);
   if (dataDir === undefined) throw badUsage('--data-dir is missing, or --id (see --help).');
-  const node = await residentOf(dataDir);
+  const standIn = given === undefined && id !== undefined ? await residentOf(standInFor(id)) : undefined;
+  const node = standIn ?? (await residentOf(dataDir));
   if (node === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
   if (node.isEmbedded)
     throw badUsage(

@@ -29,7 +29,7 @@ import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { addHint } from './tasks/hints.ts';
 import type { Directories } from './working-directory.ts';
-import { hasFilesInDataDir, useDirectories } from './working-directory.ts';
+import { refuseDataDir, useDirectories } from './working-directory.ts';
 import { Turn } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
@@ -74,7 +74,6 @@ const leftovers = new LeftoverCheck({
   descendants: (view) => view.membersOf(tree),
   detached: (pid, hasEnded) => processes.detached(tree, pid, hasEnded),
   found: (why) => runtime?.spoil(why),
-  idle: warnOfFiles,
   stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
   unfinished: (exists) => send({ type: 'unfinished', exists }),
 });
@@ -101,7 +100,6 @@ trackMicrotasks();
 replaceBallast(collectYoung);
 let runtime: Runtime | undefined;
 /** Undefined: there is none, or it was sent. */
-let dataDirWarning: string | undefined;
 let waiting: (() => void)[] = [];
 /** The agent reports its capabilities in its first message. */
 let codecs = codecsFor();
@@ -135,12 +133,6 @@ function exiting(): void {
 
 function warn(warning: Warning | undefined): void {
   if (warning !== undefined) send(warning);
-}
-
-function warnOfFiles(): void {
-  if (dataDirWarning === undefined || !hasFilesInDataDir()) return;
-  warn({ type: 'warning', text: dataDirWarning, once: dataDirWarning });
-  dataDirWarning = undefined;
 }
 
 function congested(again: () => void): boolean {
@@ -317,7 +309,7 @@ export function serve(
     if (message.type === 'flush') return flush(message.hooksMs);
     if (message.type !== 'init') return backlog.handle(message);
     setGrace((graceMs = message.graceMs ?? 0));
-    dataDirWarning = message.dataDirWarning;
+    refuseDataDir(message.dataDirRefusal);
     codecs = codecsFor(message.understands);
     void load(message, watching, loadModule, directories.workIn);
   };

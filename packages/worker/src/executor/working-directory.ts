@@ -1,5 +1,5 @@
-import { orUndefined } from '@muster/base';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { badOptions, orUndefined } from '@muster/base';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { makeIgnoredDirectory } from '../contract/ignored-directory.ts';
@@ -16,24 +16,27 @@ export interface Directories {
 
 /** Undefined: this process is no executor. */
 let directories: Directories | undefined;
-/** Undefined: no job has asked for it. */
-let dataDir: string | undefined;
+let hasDataDir = false;
+let refusal: string | undefined;
 
 export function useDirectories(given: Directories): void {
   directories = given;
 }
 
-/** Returns the path. `Cluster.start` leaves no folder in a project whose jobs ask for none. If it cannot be made, its first use says so. */
-export function madeDataDir(path: string): string {
-  if (directories !== undefined && dataDir === undefined) orUndefined(() => makeIgnoredDirectory(path));
-  dataDir = path;
-  return path;
+/** `text`: why jobs get no `ctx.dataDir`. */
+export function refuseDataDir(text: string | undefined): void {
+  refusal = text;
 }
 
-/** Many jobs ask for the directory and write nothing there, such as those of `muster/sql`. */
-export function hasFilesInDataDir(): boolean {
-  const path = dataDir;
-  return path !== undefined && orUndefined(() => readdirSync(path).some((name) => name !== '.gitignore')) === true;
+/**
+ * Returns the path. A project whose jobs ask for none gets no folder. If it cannot be made, its first use says so.
+ * @throws ClusterError `bad_options` if files would not last there
+ */
+export function madeDataDir(path: string): string {
+  if (refusal !== undefined) throw badOptions(`A job needs ctx.dataDir. ${refusal}`);
+  if (directories !== undefined && !hasDataDir) orUndefined(() => makeIgnoredDirectory(path));
+  hasDataDir = true;
+  return path;
 }
 
 export function makeTmpDir(): string {

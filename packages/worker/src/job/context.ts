@@ -70,8 +70,10 @@ export interface JobContext<Jobs = any, Types extends ContextTypes = ContextType
   readonly groupLevel: number | undefined;
   /** When the job's time is up, on the clock of `performance.now()`. Undefined: never. */
   readonly deadline: number | undefined;
-  /** A directory of the node, for files that must stay. */
+  /** A directory of the node, for files that must stay. With `NODE_ENV=production`, reading it throws unless the node has one that lasts. */
   readonly dataDir: string;
+  /** The same path, but it is not created, and may be temporary. @internal */
+  readonly nodeDir?: string;
   /** An empty directory for this job alone. It is created on first use, and removed with its files when the job and its late work have ended. */
   readonly tmpDir: string;
   readonly store: JobStore;

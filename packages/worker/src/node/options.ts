@@ -10,6 +10,7 @@ import type { Log } from '../log/log.ts';
 import type { HealthAddress } from './health/health-server.ts';
 import type { Labels } from './labels.ts';
 import type { LaneOptions } from './lanes/lanes.ts';
+import type { Temporary } from './temporary.ts';
 
 /** What a node does otherwise than one that stands alone. */
 export interface NodeRules {
@@ -19,8 +20,6 @@ export interface NodeRules {
   readonly registry?: Registry;
   /** Default: the runner of queues is a child process. */
   readonly startRunner?: () => RunnerChild;
-  /** Called after each reload of the jobs module. */
-  readonly reloaded?: () => void;
   /** It ends when no executor starts any more, so that somebody restarts it. Default: yes. */
   readonly endsWithPool?: boolean;
   /** Other copies of its service may have nodes of the same names. Default: no. */
@@ -143,8 +142,8 @@ export interface BaseNodeOptions {
    * @internal
    */
   readonly savesAtClose?: boolean;
-  /** Its data directory is removed when it ends. @internal */
-  readonly isTemporary?: boolean;
+  /** Its data directory does not last, and nobody has chosen that. @internal */
+  readonly temporary?: Temporary;
   /** For tests and simulation. */
   readonly seams?: {
     readonly clock?: Clock;

@@ -1,33 +1,37 @@
-// One rule says which state will vanish without anybody having chosen that. Each feature warns when it first keeps some there:
-//
-//   queue       at its first job, with the text in the file `temporaryMark`
-//   actors      when the first durable actor, run or pipeline, or the first actor with snapshots, starts
-//   databases   at the first write of `muster/sql`, if the folder `temporaryDataMark` exists
+import type { JobEntry } from '../contract/executor.ts';
 
-interface Places {
-  /** The data directory is removed with the node. */
-  readonly isTemporary?: boolean | undefined;
+/** What a node does in place of keeping things in a data directory that does not last. @internal */
+export interface Temporary {
+  /** The error for each use of state that would be in that directory. */
+  readonly refusal: string;
+  /** Jobs can be added to its queues all the same. */
+  readonly acceptsJobs?: boolean;
+  /** The place for `ctx.dataDir` and the shard map. It is made when it is needed. Default: the data directory. */
+  readonly filesDir?: string | undefined;
+  /** The error for each use of those two. */
+  readonly filesRefusal?: string | undefined;
+}
+
+/** Where a node's state is, as far as that decides whether it lasts. */
+export interface Places {
+  readonly temporary?: Temporary | undefined;
   readonly logs?: { readonly kind: string } | undefined;
   readonly snapshots?: unknown;
-  readonly snapshotsInLogs?: boolean | undefined;
-  readonly copies?: { readonly plainActors?: string | undefined } | undefined;
 }
 
-/** What is in a temporary data directory. Logs in memory say that nothing has to last. */
-export function vanishing({ isTemporary, logs, snapshots, snapshotsInLogs, copies }: Places): Vanishing {
-  const files = isTemporary === true && logs?.kind !== 'memory';
-  const areInLogs = snapshotsInLogs === true || copies?.plainActors === 'shared';
-  return { files, logs: files && logs === undefined, snapshots: files && snapshots === undefined && !areInLogs };
+/** The kinds of log stores that take no snapshots. */
+const unshared: ReadonlySet<string> = new Set(['memory', 'lmdb']);
+
+export function refusesLogs({ temporary, logs }: Places): boolean {
+  return temporary !== undefined && (logs?.kind ?? 'memory') === 'memory';
 }
 
-export type Vanishing = Readonly<Record<'files' | 'logs' | 'snapshots', boolean>>;
+export function refusesSnapshots({ temporary, logs, snapshots }: Places): boolean {
+  return temporary !== undefined && snapshots === undefined && unshared.has(logs?.kind ?? 'memory');
+}
 
-const warning = (what: string, options: string): string =>
-  `${what} are lost when this program ends. Set dataDir or ${options} to keep them (muster dev: --data). In tests, say logs: { kind: 'memory' }.`;
-
-export const temporaryWarnings: Readonly<Record<'queue' | 'durable' | 'runs' | 'snapshots', string>> = {
-  queue: warning('The queue is temporary, so its jobs', 'logs'),
-  durable: warning('The logs of durable actors are temporary, so their changes', 'logs'),
-  runs: warning('The logs of runs and pipelines are temporary, so their results', 'logs'),
-  snapshots: warning('The snapshots of actors are temporary, so they', 'snapshots'),
-};
+/** Whether the job belongs to an actor whose state would end with the node. */
+export function isRefused(places: Places, { actor }: JobEntry): boolean {
+  if (actor === undefined) return false;
+  return actor.rules.durable ? refusesLogs(places) : actor.rules.snapshotMs > 0 && refusesSnapshots(places);
+}

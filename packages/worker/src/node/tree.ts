@@ -192,7 +192,6 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     this.agent.announceJobs();
     await Promise.all(this.extensions.map(async (each) => each.reloaded?.()));
     this.#warnOfLimits?.();
-    this.#options.rules?.reloaded?.();
     this.log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()), release });
   }
 
@@ -293,7 +292,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   }
 
   async #startExecutors(): Promise<Running> {
-    const { seams = {}, rules = {}, jobs, id, dataDir } = this.#options;
+    const { seams = {}, rules = {}, jobs, id, dataDir, temporary } = this.#options;
     const warn = this.#options.pool?.warn ?? ((line: string) => this.log.write('warn', line, factsOfWarning(line)));
     const { lease } = this.constants;
     const pool = {
@@ -304,12 +303,17 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       jobs,
       node: id,
       dataDir,
+      filesDir: temporary?.filesDir,
+      filesRefusal: temporary?.filesRefusal,
       lease,
       clock: this.#clock,
       metrics: this.#registry,
       meanwhile: () => this.#loadRest(),
     };
-    const executors = seams.executors ?? rules.executors ?? (await this.#withInline(await startPool(pool), pool));
+    const executors =
+      seams.executors ??
+      rules.executors ??
+      (await this.#withInline(await startPool(pool), { ...pool, dataDir: pool.filesDir ?? dataDir }));
     this.executors = executors;
     if (seams.executors === undefined) {
       // `Cluster.local` shows no log, but passes on the lines with this code.
@@ -390,7 +394,8 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   async #startSessions(): Promise<{ stop(): unknown }> {
     const { note, labels } = this.#options;
     const code = await import('./agent.ts');
-    const holdings = await holdingsFile(this.#options.dataDir);
+    const { dataDir, temporary } = this.#options;
+    const holdings = await holdingsFile(temporary?.filesDir ?? dataDir, temporary?.filesRefusal);
     const descriptors = new Descriptors(this.#clock);
     const { executors, objects, constants } = this;
     const agent = new code.Agent({

@@ -51,16 +51,16 @@ export interface LaunchOptions extends ReuseOptions {
   readonly meanwhile?: () => void;
   /** What jobs print goes to standard error, because standard output is for machines. @internal */
   readonly keepsStdout?: boolean;
+  /** What jobs get as `ctx.dataDir`. Default: `dataDir`. @internal */
+  readonly filesDir?: string | undefined;
+  /** The error when a job asks for that. @internal */
+  readonly filesRefusal?: string | undefined;
   /** The node runs inside a service. Its `dataDir` is then temporary, and is removed when the service ends. @internal */
   readonly service?: ServiceOptions;
 }
 
 /** @internal */
 export interface ServiceOptions {
-  /** What jobs get as `ctx.dataDir`. */
-  readonly dataDir: string;
-  /** The warning when jobs keep files there. */
-  readonly dataDirWarning?: string | undefined;
   /** Resolves with the directory that locks its state, if it has any. */
   readonly lock: Promise<string>;
   /** Its environment. */
@@ -215,7 +215,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
 
   async load(executor: ExecutorProcess, anew: boolean): Promise<void> {
     const { node, jobs, service, leftovers = startDefaults.leftovers, recycle } = this.#options;
-    const { dataDir } = service ?? this.#options;
+    const { dataDir, filesDir = dataDir, filesRefusal } = this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
     // It may be gone already, and then nobody would tell the reaper to forget it.
@@ -228,12 +228,12 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     executor.init({
       jobs: urlOf(jobs),
       node,
-      dataDir: resolve(dataDir),
+      dataDir: resolve(filesDir),
       imprint,
       anew,
       ...reuse,
       graceMs: service?.graceMs,
-      dataDirWarning: service?.dataDirWarning,
+      dataDirRefusal: filesRefusal,
     });
     if (executor.id === 1 && service !== undefined) this.#options.meanwhile?.();
   }

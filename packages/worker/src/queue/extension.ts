@@ -3,6 +3,7 @@ import type { ActorExtension } from '../actor/extension.ts';
 import type { Extension } from '../node/extension.ts';
 import type { Job } from '../node/jobs/job.ts';
 import { aText, fieldsOf } from '../node/requests/question.ts';
+import { refusesLogs } from '../node/temporary.ts';
 import type { NodeParts } from '../node/tree.ts';
 import { queueKinds } from './kinds.ts';
 import { QueueGate } from './queue-gate.ts';
@@ -52,15 +53,20 @@ export class QueueExtension implements Extension {
 
   /** @throws ClusterError `bad_options` at the start of a node that lacks what the runner of its queue needs */
   async prepare(): Promise<void> {
-    if (this.#actors.isNeeded) await (this.#loading ??= this.#load());
+    if (this.#actors.isNeeded && this.#hasLogs) await (this.#loading ??= this.#load());
     if (this.#address === '') await this.#runner?.check(this.#node.jobs.executors.jobs);
   }
 
   /** Loads the runner although the module has no actors. The node may hold the log of a former queue. `sinceMs`: the node's age. */
   async loadAnyway(sinceMs: number): Promise<void> {
-    if (this.#loading !== undefined || this.#isLeaving) return;
+    if (this.#loading !== undefined || this.#isLeaving || !this.#hasLogs) return;
     await (this.#loading = this.#load());
     await this.#runner?.reloaded(this.#node.jobs.executors.jobs, sinceMs);
+  }
+
+  /** Otherwise a runner would only be refused. */
+  get #hasLogs(): boolean {
+    return !refusesLogs(this.#options) || this.#options.temporary?.acceptsJobs === true;
   }
 
   async #load(): Promise<void> {

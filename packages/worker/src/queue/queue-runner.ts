@@ -32,7 +32,7 @@ import { FormerQueues } from './former-queues.ts';
 import type { QueueGate } from './queue-gate.ts';
 import type { StorageOptions } from '../actor/options.ts';
 import type { CoreOptions, RunnerChild } from '../node/options.ts';
-import { temporaryWarnings, vanishing } from '../node/temporary.ts';
+import { keepsSnapshotsInLogs } from '../actor/log-code.ts';
 
 export type RunnerOptions = CoreOptions & StorageOptions;
 type Table = ReadonlyMap<string, JobEntry>;
@@ -183,18 +183,17 @@ export class QueueRunner {
     this.#tls = await certificateOf(this.#options, queue);
     const { dataDir, logs } = this.#options;
     const mark = join(dataDir, temporaryMark);
-    // Whoever has chosen memory needs no warning.
-    if (vanishing(this.#options).logs || logs?.kind === 'memory')
-      await writeFile(mark, logs ? '' : temporaryWarnings.queue, { mode: 0o600 });
+    if (logs?.kind === 'memory') await writeFile(mark, '', { mode: 0o600 });
     else await rm(mark, { force: true });
   }
 
   /** Unlike a queue, such actors work without a runner, as long as a service is connected. */
   async #checkWaking(table: Table): Promise<void> {
-    const { peers, rules, snapshots, snapshotsInLogs } = this.#options;
+    const { peers, rules, snapshots } = this.#options;
     const kinds = [...table.values()].flatMap(({ actor }) => actor?.rules ?? []);
+    const isOnDisk = typeof snapshots !== 'object' && !keepsSnapshotsInLogs(this.#options);
     // In a drain, the runner carries snapshots to the other nodes.
-    const carries = peers !== 'none' && typeof snapshots !== 'object' && !snapshotsInLogs && kinds.some(hasSnapshots);
+    const carries = peers !== 'none' && isOnDisk && kinds.some(hasSnapshots);
     if (peers === undefined || rules?.wakesActors === false || !(carries || kinds.some(wakes))) return;
     try {
       this.#tls = await certificateOf(this.#options, '');

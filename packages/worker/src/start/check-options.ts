@@ -1,8 +1,8 @@
 import { messageOf, refuseUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
-import { Keyring, temporaryDataMark } from '@muster/rexi';
-import { mkdir, rmdir, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { Keyring } from '@muster/rexi';
+import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { logKinds } from '../actor/log-code.ts';
 import { checkLimits } from '../contract/limits.ts';
@@ -10,7 +10,6 @@ import { checkReuse } from '../contract/reuse.ts';
 import { flawOf } from '../node/labels.ts';
 import { bad } from '../node/options.ts';
 import type { NodeOptions } from './extensions.ts';
-import { vanishing } from '../node/temporary.ts';
 
 /**
  * Checks the options without touching a file.
@@ -95,7 +94,7 @@ const names = [
     'log',
     'savesAtClose',
     'hasService',
-    'isTemporary',
+    'temporary',
     'copies',
     'embedding',
     'seams',
@@ -198,9 +197,6 @@ export async function prepareFiles(options: NodeOptions): Promise<void> {
   await makeDirectory(dataDir).catch((error: unknown) => {
     throw bad('dataDir', `"${dataDir}" cannot be used as the node's directory: ${reason(error)}.`, error);
   });
-  const mark = join(dataDir, temporaryDataMark);
-  // It only serves a warning, which is not worth a failed start.
-  await (vanishing(options).files ? mkdir(mark) : rmdir(mark)).catch(() => {});
 }
 
 /** @throws ClusterError `bad_options` if the jobs module or the jobs' directory is not there */

@@ -2,7 +2,6 @@ import { orUndefined } from '@muster/base';
 import { readlinkSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { startDefaults } from '@muster/rexi';
-import { isSharedKind } from '../actor/log-code.ts';
 import { inheritedFlags } from '../pool/node-flags.ts';
 import type { NodeOptions } from './extensions.ts';
 
@@ -10,10 +9,7 @@ import type { NodeOptions } from './extensions.ts';
 export function withDefaults(options: NodeOptions): NodeOptions {
   const { directory = behindLinkOf(options.jobs, startDefaults.directory), execArgv = inheritedFlags() } =
     options.pool ?? {};
-  const hasRoom =
-    options.defaults !== undefined && options.snapshots === undefined && isSharedKind(options.logs?.kind ?? '');
-  const { snapshotsInLogs = hasRoom && startDefaults.snapshotsInLogs } = options;
-  return { ...options, snapshotsInLogs, pool: { ...options.pool, directory, execArgv } };
+  return { ...options, pool: { ...options.pool, directory, execArgv } };
 }
 
 /**

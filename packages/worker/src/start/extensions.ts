@@ -1,13 +1,11 @@
 /** The features that stand on the jobs of a node. Nothing below this folder knows which there are. */
-import { ClusterError } from '@muster/rexi';
 import { ActorExtension } from '../actor/extension.ts';
-import { isSharedKind, loadLogCode } from '../actor/log-code.ts';
+import { loadLogCode } from '../actor/log-code.ts';
 import type { StorageOptions } from '../actor/options.ts';
 import type { BaseNodeOptions, CoreOptions } from '../node/options.ts';
 import type { NodeParts } from '../node/tree.ts';
 import { QueueExtension } from '../queue/extension.ts';
 import type { Embedding } from './rules.ts';
-import { vanishing } from '../node/temporary.ts';
 
 export interface NodeOptions extends BaseNodeOptions, StorageOptions {
   /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
@@ -23,17 +21,11 @@ const lateCodeMs = 1_000;
 
 /** @throws ClusterError `bad_options` if the stores of actors cannot be used */
 export async function extend(options: CoreOptions & StorageOptions, node: NodeParts): Promise<Extensions> {
-  const { logs, snapshots, snapshotsInLogs } = options;
-  if (snapshotsInLogs && (snapshots !== undefined || !isSharedKind(logs?.kind ?? ''))) {
-    const text =
-      'Snapshots can be in the logs only if "logs" is PostgreSQL, Redis or NATS, and "snapshots" is not given.';
-    throw new ClusterError('bad_options', text, { detail: 'snapshots' });
-  }
-  const actors = new ActorExtension({ ...node, vanishing: vanishing(options) }, async (host) =>
+  const actors = new ActorExtension({ ...node, places: options }, async (host) =>
     (await import('../actor/agent/open.ts')).openActors(options, host, node),
   );
   // A mistake in the options of such a store must stop the start.
-  if (typeof snapshots === 'object') await actors.load();
+  if (typeof options.snapshots === 'object') await actors.load();
   return [actors, new QueueExtension(options, node, actors)];
 }
 

@@ -9,17 +9,15 @@ export interface Embedding {
   readonly executors: Executors;
   readonly metrics: Registry;
   readonly startRunner: () => RunnerChild;
-  readonly reloaded: () => void;
 }
 
 interface Place extends Pick<StorageOptions, 'copies' | 'logs'> {
   readonly embedding?: Embedding;
   readonly hasService?: boolean;
-  readonly isTemporary?: boolean;
 }
 
 /** Turns who has started a node into what it does. Nothing below this folder knows the former. */
-export function rulesOf({ embedding, hasService, isTemporary, copies, logs }: Place): NodeRules {
+export function rulesOf({ embedding, hasService, copies, logs }: Place): NodeRules {
   const hasCopies = copies !== undefined && logs?.kind === 'postgres';
   if (embedding === undefined) return { wakesActors: !hasService, hasCopies };
   return {
@@ -30,6 +28,6 @@ export function rulesOf({ embedding, hasService, isTemporary, copies, logs }: Pl
     // Nobody would restart it.
     endsWithPool: false,
     allowsDrain: false,
-    expectsOtherState: !isTemporary,
+    expectsOtherState: logs?.kind !== 'memory',
   };
 }

@@ -15,7 +15,6 @@ import { findJobFiles } from './check-options.ts';
 import type { Embedding } from './rules.ts';
 import type * as Start from './start.ts';
 
-export { makeIgnoredDirectory } from '../contract/ignored-directory.ts';
 export { tidy, truncate } from '../log/tidy.ts';
 
 export interface ServicePoolOptions extends Omit<PoolOptions, 'service'> {

@@ -23,6 +23,8 @@ export interface WorkerNode {
   readonly metricsUrl: string | undefined;
   /** The names of its current jobs. */
   readonly jobs: readonly string[];
+  /** Whether they declare state that the option `temporary` refuses. @internal */
+  readonly lacksDataDir: boolean;
   /**
    * Reloads the jobs module. New executors use it, and older ones end after their running jobs. Resolves when the first new
    * executor is ready. @throws ClusterError `unavailable` if it cannot be loaded; then the old module stays in use.
@@ -77,8 +79,8 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
     ownFile(executorModule);
   }
   const options = { ...withAbsoluteFiles(withDefaults(given)), rules: rulesOf(given) };
-  if (options.defaults !== undefined && isSharedKind(options.logs?.kind ?? ''))
-    (await import('./former-service.ts')).expectStateMoved(options);
+  if (isSharedKind(options.logs?.kind ?? '') && options.hasService !== true && !(options.peers instanceof Promise))
+    await (await import('./former-service.ts')).expectStateMoved(options);
   const tree = new NodeTree(options, {
     extend: async (node) => (await import('./extensions.ts')).extend(options, node),
     loadModule: async (module) => (await import('./load-module.ts')).loadModule(module),
@@ -94,8 +96,9 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
   const { identity, executors, listener, constants, extensions } = tree;
   const [[actors, queues], warning] = [extensions, listenWarning(options)];
   if (warning !== undefined) tree.log.write('warn', warning);
+  if (options.hasService !== true) actors.warnOfRefusal();
   if (actors.loaded !== undefined && options.hasService !== true)
-    (await import('./former-service.ts')).warnOfService(options, tree, actors.loaded);
+    (await import('./former-service.ts')).watchService(options, tree, actors.loaded);
   (await import('./extensions.ts')).loadLater(options, tree.agent.jobs, extensions);
   return {
     id: identity.id,
@@ -106,6 +109,7 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
     get jobs() {
       return shownJobs(executors.jobs.keys());
     },
+    lacksDataDir: actors.lacksDataDir,
     reload: () => tree.reload(),
     which: () => tree.which(),
     metrics: () => tree.metrics(),

@@ -53,7 +53,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       maxMemory: atTheEnd(f64),
       graceMs: atTheEnd(f64),
       reserved: atTheEnd(flag),
-      dataDirWarning: atTheEnd(text),
+      dataDirRefusal: atTheEnd(text),
     },
   },
   run: {

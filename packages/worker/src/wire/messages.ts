@@ -104,8 +104,8 @@ export interface Init {
   readonly graceMs?: number | undefined;
   /** Never set. It keeps the next field in its place, since an agent and its executors may be of different builds. */
   readonly reserved?: boolean | undefined;
-  /** It sends this warning when its jobs first keep files in `dataDir`. */
-  readonly dataDirWarning?: string | undefined;
+  /** The error when a job asks for `ctx.dataDir`. */
+  readonly dataDirRefusal?: string | undefined;
 }
 
 /** What comes with a trace that a tracer has made. */

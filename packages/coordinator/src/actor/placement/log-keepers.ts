@@ -6,10 +6,12 @@ import type { Heard } from './log-answer.ts';
 import { noActor } from './log-answer.ts';
 import type { LogMoves } from './log-moves.ts';
 import type { Rosters } from './rosters.ts';
+import type { SnapshotMoves } from './snapshot-moves.ts';
 
 /** By cluster handle, so that its class needs no member for operators. */
 export const rostersOf: WeakMap<object, Rosters> = new WeakMap();
 export const logMovesOf: WeakMap<object, LogMoves> = new WeakMap();
+export const snapshotMovesOf: WeakMap<object, SnapshotMoves> = new WeakMap();
 
 /** A node that holds logs of durable actors, or has held some. */
 interface LogKeeper extends Pick<Roster[number], 'node' | 'store' | 'kinds'> {
@@ -21,10 +23,12 @@ interface LogKeeper extends Pick<Roster[number], 'node' | 'store' | 'kinds'> {
 export class LogKeepers {
   readonly #rosters: Rosters;
   readonly #moves: LogMoves;
+  readonly #snapshots: SnapshotMoves;
 
   constructor(cluster: object) {
     this.#rosters = rostersOf.get(cluster) as Rosters;
     this.#moves = logMovesOf.get(cluster) as LogMoves;
+    this.#snapshots = snapshotMovesOf.get(cluster) as SnapshotMoves;
   }
 
   /** From now on, the cluster handle misses a node with logs that its array of nodes leaves out. */
@@ -63,13 +67,14 @@ export class LogKeepers {
   }
 
   /**
-   * The actors in the missing stores of these nodes may begin anew. If one of the nodes has none, nothing is given up.
+   * The actors in the missing stores and snapshots of these nodes may begin anew. If one of the nodes has none, nothing is given up.
    * @throws ClusterError `bad_options`; `unavailable` if no node has stored the decision
    */
   async giveUp(names: readonly string[]): Promise<void> {
     const heard = await this.#askAll();
     const keepers = this.#keepers(heard);
-    const lost = names.flatMap((name) => {
+    const mayMiss = await Promise.all(names.map((name) => this.#snapshots.mayMiss(name)));
+    const lost = names.flatMap((name, at) => {
       const own = keepers.filter(({ node }) => node === name);
       const missing = own.filter(({ state }) => state === 'missing');
       const said = heard.find(({ node }) => node.name === name)?.cause;
@@ -81,11 +86,13 @@ export class LogKeepers {
       if (missing.length > 0 || (own.length > 0 && own.every(({ state }) => state !== 'present'))) return missing;
       if (own.length > 0)
         throw badOptions(`Node ${name} answers, and has its logs. To move them, run: muster drain ${name}`);
+      if (mayMiss[at]) return [];
       const known = [...new Set(keepers.filter(({ kinds }) => kinds.length > 0).map(({ node }) => node))];
       const text = `No node remembers that ${name} holds logs; these do: ${known.join(', ') || 'none'}. Remove it from the list of nodes.`;
       throw badOptions(text);
     });
     for (const keeper of lost) this.#rosters.giveUp(keeper);
+    await this.#snapshots.giveUp(names.filter((_, at) => mayMiss[at]));
     await this.#tell(heard);
   }
 

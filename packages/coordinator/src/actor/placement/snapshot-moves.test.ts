@@ -1,7 +1,7 @@
 import { systemClock } from '@muster/base';
 import type { SnapshotAnswer } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SnapshotMoves } from './snapshot-moves.ts';
 
 const jobs = new Map([[`counter${movingMark}`, {}]]);
@@ -47,4 +47,49 @@ it.each([
     },
   }).bring({ kind: 'counter', key: 'one' }, () => home, false);
   expect(latest).toMatchObject({ at: expected });
+});
+
+describe('While a node is away', () => {
+  function withLostNode(store: string, patience?: { ms: number; now: () => number }) {
+    const home = { name: 'a', address: 'a', state: 'up', jobs };
+    const other = { name: 'b', address: 'b', state: 'dialling', jobs };
+    let released: readonly string[] = [];
+    const moves = new SnapshotMoves({
+      clock: systemClock,
+      patience,
+      nodes: () => [home, other],
+      async ask({ name }, _actor, order) {
+        if (order.do === 'release') released = order.nodes;
+        if (order.do === 'await') released = [];
+        return { store: store === 'logs' ? store : `node ${name}`, released };
+      },
+    });
+    const become = (state: string): void => moves.changed(Object.assign(other, { state }));
+    become('dialling');
+    return { moves, become, start: () => moves.bring({ kind: 'counter', key: 'one' }, () => home, false) };
+  }
+  const refusal = { code: 'unavailable', detail: 'snapshot' };
+
+  it('with its own disk, no actor begins anew until it is back or given up, and its next absence counts again', async () => {
+    const { moves, become, start } = withLostNode('node a');
+    for (let time = 0; time < 2; time += 1) await expect(start()).rejects.toMatchObject(refusal);
+    await moves.giveUp(['b']);
+    await start();
+    become('up');
+    await start();
+    become('dialling');
+    await expect(start()).rejects.toMatchObject(refusal);
+  });
+
+  it('for longer than giveUpActorsAfter, its actors begin anew', async () => {
+    let now = 0;
+    const { start } = withLostNode('node a', { ms: 1_000, now: () => now });
+    await expect(start()).rejects.toMatchObject(refusal);
+    now = 1_000;
+    await start();
+  });
+
+  it('actors begin if the snapshots are in a shared store', async () => {
+    await expect(withLostNode('logs').start()).resolves.toBeUndefined();
+  });
 });

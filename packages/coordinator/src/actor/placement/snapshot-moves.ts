@@ -1,11 +1,12 @@
 import type { Clock } from '@muster/base';
-import { ClusterError, messageOf, pause, warn } from '@muster/base';
+import { ClusterError, messageOf, pause } from '@muster/base';
 import type { SnapshotAnswer, SnapshotOrder, SnapshotPiece } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { noActor } from './log-answer.ts';
+import type { RostersOptions } from './rosters.ts';
 
-export interface SnapshotMovesOptions {
+export interface SnapshotMovesOptions extends Pick<RostersOptions, 'patience'> {
   readonly clock: Clock;
   readonly nodes: () => readonly ActorHost[];
   readonly ask: (node: ActorHost, name: ActorName, order: SnapshotOrder) => Promise<SnapshotAnswer>;
@@ -24,16 +25,19 @@ const redialMs = 10_000;
 const maxFailures = 5;
 
 /**
- * Brings snapshots to the nodes of their actors. Unlike a log, a snapshot does not decide where its actor lives, and one that is lost
- * keeps no actor from starting. So nobody records where they are: a draining node gives them to any other, and a search asks all nodes.
+ * Brings snapshots to the nodes of their actors. Unlike a log, a snapshot does not decide where its actor lives. So nobody records where
+ * they are: a draining node gives them to any other, and a search asks all nodes. While one is away with its disk, an actor whose
+ * snapshot no other holds does not start.
  */
 export class SnapshotMoves {
   readonly #options: SnapshotMovesOptions;
   /** By node: where it keeps snapshots, as far as it has said. */
   readonly #stores: Map<string, string | undefined> = new Map();
-  /** Nodes that are away with their snapshots, and of which nobody was warned yet. */
-  readonly #lost: Set<string> = new Set();
-  /** Nodes whose absence needs no warning, or no further one. */
+  /** The addresses of the nodes that are away with their snapshots, by name. They may have left the list of nodes since. */
+  readonly #lost: Map<string, string> = new Map();
+  /** By node: since when an actor has waited for it. */
+  readonly #missedSince: Map<string, number> = new Map();
+  /** Nodes that have taken no snapshots away with them, or were counted as lost once. */
   readonly #excused: WeakSet<ActorHost> = new WeakSet();
   /** By node: until when it could be reached. */
   readonly #reachedUntil: Map<string, number> = new Map();
@@ -54,7 +58,7 @@ export class SnapshotMoves {
     else if (this.#reachedUntil.get(node.name) === Infinity)
       this.#reachedUntil.set(node.name, this.#options.clock.now());
     if (node.state === 'up') this.#excused.delete(node);
-    if (reachable.has(node.state)) this.#lost.delete(node.name);
+    if (reachable.has(node.state)) this.#forget(node.name, node.address);
     else this.#miss(node);
     if (node.state === 'draining' && !this.#draining.has(node)) void this.#drained(node);
   }
@@ -68,11 +72,33 @@ export class SnapshotMoves {
       try {
         if (await this.#search(name, node, wasRefused)) return;
       } catch (cause) {
+        if (cause instanceof ClusterError && cause.detail === 'snapshot') throw cause;
         if ((failures += 1) < maxFailures) continue;
         const text = `The actor ${name.kind}/${name.key} cannot run: its snapshot cannot be read: ${messageOf(cause)}`;
         throw new ClusterError('unavailable', text, { detail: 'snapshot', cause });
       }
     }
+  }
+
+  /** Whether nodes keep snapshots on disks of their own, so that those of a node that does not answer may be missing. */
+  async mayMiss(name: string): Promise<boolean> {
+    const answering = this.#others();
+    if (answering.some((node) => node.name === name || node.address === name)) return false;
+    const heard = await Promise.all(answering.map((node) => this.#hear(node, noActor, { do: 'store' })));
+    return heard.some(({ store }) => isOwnDisk(store));
+  }
+
+  /** The actors of these nodes may begin anew, for all services. @throws ClusterError if a node cannot be told */
+  async giveUp(nodes: readonly string[]): Promise<void> {
+    if (nodes.length === 0) return;
+    const answers = await Promise.all(
+      this.#others().map((node) => this.#options.ask(node, noActor, { do: 'release', nodes })),
+    );
+    if (answers.some(({ released }) => released !== undefined)) return;
+    throw new ClusterError(
+      'version_mismatch',
+      'No node can remember that snapshots are given up. Upgrade one of them first.',
+    );
   }
 
   /** False: the nodes must be asked again. */
@@ -83,6 +109,7 @@ export class SnapshotMoves {
     if (this.#mayRunUnseen(own)) return false;
     const where = { do: 'where', home: home.name } as const;
     const heard = await Promise.all(this.#others(home).map((node) => this.#hear(node, name, where)));
+    await Promise.all([own, ...heard].map((each) => this.#awaitAgain(each)));
     const running = heard.filter(({ state }) => state === 'live');
     await Promise.all(running.map(({ node }) => ask(node, name, { do: 'end' })));
     // The other service may already reach a node that has come back.
@@ -91,7 +118,7 @@ export class SnapshotMoves {
     const all = [own, ...heard.filter(({ store }) => store !== own.store)];
     const best = bestOf(own, all);
     if (best !== undefined && all.some((each) => hasSentNewer(each, best))) return false;
-    if (best === undefined && !heard.some(holds) && !(await this.#fallBack(name, own, all))) return false;
+    if (best === undefined && !heard.some(holds) && !(await this.#fallBack(name, own, all, heard))) return false;
     for (const { node } of all.filter((each) => holds(each) && each.store !== own.store && each.store !== best?.store))
       await ask(node, name, { do: 'give' });
     const claim = async (): Promise<boolean> =>
@@ -113,26 +140,54 @@ export class SnapshotMoves {
     return suspects.some(({ state }) => !reachable.has(state));
   }
 
-  /** No node that answers holds the snapshot. Returns whether the actor begins with `init`. */
-  async #fallBack(name: ActorName, own: Heard, all: readonly Heard[]): Promise<boolean> {
+  /** A node that has come back gets snapshots again, so its next absence counts. */
+  async #awaitAgain({ node, released = [] }: Heard): Promise<void> {
+    const up = this.#options.nodes().filter(({ state }) => state === 'up');
+    const nodes = released.filter((each) => up.some(({ name, address }) => each === name || each === address));
+    if (nodes.length > 0) await this.#options.ask(node, noActor, { do: 'await', nodes });
+  }
+
+  /**
+   * No node that answers holds the snapshot. Returns whether the actor begins with `init`.
+   * @throws ClusterError `unavailable` while a node that is away may hold it
+   */
+  async #fallBack(name: ActorName, own: Heard, all: readonly Heard[], heard: readonly Heard[]): Promise<boolean> {
     const copies = all.filter(({ state }) => state === 'given').sort(newestFirst);
     if (copies.some(({ hasLeft }) => hasLeft)) return false;
-    for (const node of this.#options.nodes())
-      if (node.jobs.size === 0 && node.trouble !== undefined && own.store?.startsWith('node ')) this.#miss(node);
-    const lost = [...this.#lost].filter((node) => this.#stores.get(node) !== own.store);
-    this.#lost.clear();
-    if (lost.length > 0)
-      warn(
-        `The snapshots on ${lost.join(', ')} cannot be reached. Actors that had one there begin with init or from an older copy, perhaps ` +
-          `${name.kind}/${name.key}. To keep their state, give all nodes one PostgreSQL, Redis or NATS as --logs, and --snapshots-in-logs.`,
-        { code: 'MUSTER_ACTOR' },
-      );
+    const released = [own, ...heard].flatMap((each) => each.released ?? []);
+    const missing = this.#missing(own, released);
+    const isDialled = (node: ActorHost): boolean =>
+      missing.includes(node.name) && node.jobs.size === 0 && node.trouble === undefined;
+    if (this.#options.nodes().some(isDialled)) return false;
+    if (missing.length > 0) throw missed(name, missing);
     if (copies[0] !== undefined) await this.#options.ask(copies[0].node, name, { do: 'reclaim' });
     return copies.length === 0;
   }
 
+  /** The nodes that are away, and may hold snapshots which the store of `own` lacks. */
+  #missing(own: Heard, released: readonly string[]): string[] {
+    const { nodes, patience } = this.#options;
+    // A node that was never reached has no name yet.
+    const strangers = nodes().filter(({ jobs, state }) => jobs.size === 0 && !reachable.has(state));
+    const away = new Map([...this.#lost, ...strangers.map(({ name, address }) => [name, address] as const)]);
+    return [...away].flatMap(([name, address]) => {
+      const store = this.#stores.get(name);
+      if (store === undefined ? !isOwnDisk(own.store) : store === own.store) return [];
+      if (released.includes(name) || released.includes(address)) return [];
+      if (patience === undefined) return name;
+      const since = this.#missedSince.get(name) ?? patience.now();
+      this.#missedSince.set(name, since);
+      return patience.now() - since < patience.ms ? name : [];
+    });
+  }
+
+  #forget(name: string, address: string): void {
+    this.#lost.delete(name);
+    for (const each of [name, address]) this.#missedSince.delete(each);
+  }
+
   #miss(node: ActorHost): void {
-    if (!this.#excused.has(node)) this.#lost.add(node.name);
+    if (!this.#excused.has(node)) this.#lost.set(node.name, node.address);
     this.#excused.add(node);
   }
 
@@ -146,6 +201,8 @@ export class SnapshotMoves {
       );
       if (isOver) break;
     }
+    if (this.#excused.has(node) && !this.#lost.has(node.name))
+      await this.giveUp([node.name, node.address]).catch(() => undefined);
     await this.#options.ask(node, noActor, { do: 'done' }).catch(() => undefined);
     this.#draining.delete(node);
   }
@@ -193,7 +250,7 @@ export class SnapshotMoves {
     }
   }
 
-  #others(than: ActorHost): ActorHost[] {
+  #others(than?: ActorHost): ActorHost[] {
     return this.#options.nodes().filter((node) => node !== than && reachable.has(node.state) && takesPart(node));
   }
 
@@ -214,6 +271,17 @@ function bestOf(own: Heard, all: readonly Heard[]): Heard | undefined {
 /** No node holds a snapshot while it is on its way, and one that was restored from a backup may hold an older one. */
 function hasSentNewer(sender: Heard, than: Heard): boolean {
   return sender.state === 'given' && sender.hasLeft === true && newestFirst(sender, than) < 0;
+}
+
+function isOwnDisk(store: string | undefined): boolean {
+  return store?.startsWith('node ') === true;
+}
+
+function missed({ kind, key }: ActorName, nodes: readonly string[]): ClusterError {
+  const text =
+    `The actor ${kind}/${key} cannot run: its snapshot may be on ${nodes.join(', ')}, which cannot be reached. Bring that node back. ` +
+    `To let its actors begin anew or from an older copy, run: muster actors give-up ${nodes.join(' ')}`;
+  return new ClusterError('unavailable', text, { detail: 'snapshot' });
 }
 
 function holds({ state }: Heard): boolean {

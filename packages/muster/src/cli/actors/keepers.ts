@@ -43,7 +43,7 @@ export const giveUp: Action = {
   async run(args, terminal) {
     await using cluster = await clusterOf(args);
     await new LogKeepers(cluster).giveUp(args.words);
-    for (const name of args.words) terminal.out(`The missing logs of ${name} are given up.\n`);
+    for (const name of args.words) terminal.out(`The missing logs and snapshots of ${name} are given up.\n`);
     return 0;
   },
 };

@@ -33,10 +33,7 @@ export const move: Action = {
         writeFileSync(join(folder, movedFile), '');
       }
       const nodes = `nodes with --logs ${shownStore(to)}`;
-      const next =
-        services.length > 0
-          ? `Start the service with that database, or ${nodes} --defaults start`
-          : `Start the ${nodes}`;
+      const next = services.length > 0 ? `Start the service with that database, or ${nodes}` : `Start the ${nodes}`;
       terminal.out(`Moved the logs of ${many(count, 'actor')}. ${next}.\n`);
       return 0;
     } catch (cause) {

@@ -24,6 +24,8 @@ interface DevOptions extends Pick<Settings, 'jobs' | 'leftovers'> {
   readonly port: number;
   /** Where the nodes keep their data. Default: a directory that is removed with them. */
   readonly data: string | undefined;
+  /** Where jobs keep their files if there is no such directory. */
+  readonly files: string | undefined;
   /** A store that all nodes share for durable actors. Default: each has its own. */
   readonly logs: NodeOptions['logs'];
   readonly constants: NodeOptions['constants'];
@@ -52,7 +54,7 @@ export class DevNodes {
     this.#options = options;
     this.#lifecycle = new Lifecycle({
       nodes: this.#nodes,
-      savesAtClose: options.data !== undefined,
+      savesAtClose: (options.data ?? options.files) !== undefined,
       release: () => this.#stopLateNodes(),
       directory: { remove: async () => this.#temporary?.remove() },
     });
@@ -128,8 +130,14 @@ function devSettings({ jobs, debugging, directory, leftovers, logs, constants }:
   });
 }
 
-function placesOf({ secret, count, port, data, tell }: DevOptions, dir: string, snapshots: string): Place[] {
+function placesOf(
+  { secret, count, port, data, files, logs, tell }: DevOptions,
+  dir: string,
+  snapshots: string,
+): Place[] {
   const addresses = Array.from({ length: count }, (_, at) => `ws://127.0.0.1:${port + at}`);
+  const isTemporary = data === undefined && logs?.kind !== 'memory';
+  const refusal = 'State would not last, since the folder .muster cannot be written. Name another with --data.';
   return addresses.map((listen, at) => {
     const id = `n${at + 1}`;
     return {
@@ -140,8 +148,8 @@ function placesOf({ secret, count, port, data, tell }: DevOptions, dir: string, 
       peers: Promise.resolve(addresses),
       dataDir: join(dir, id),
       snapshots,
-      savesAtClose: data !== undefined,
-      isTemporary: data === undefined,
+      savesAtClose: (data ?? files) !== undefined,
+      ...(isTemporary && { temporary: { refusal, filesDir: files && join(files, id) } }),
       showJobData: true,
       log: logOf(id, tell),
       note(event: string, facts: object) {

@@ -7,6 +7,8 @@ import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import { constants } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
+import type { NodeOptions } from '@muster/worker';
+import { isSharedKind } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
@@ -32,7 +34,7 @@ export const dev = command({
       port: option('N', 'port of the first node; the others have the next ones', whole(1, 65_000), 7_101),
       secret: option('FILE', 'file (mode 0600) with the cluster secret (default .muster/secret, which is created)'),
       directory: option('DIR', 'the working directory of jobs (default: the current one)'),
-      data: option('DIR', 'keeps their data, such as the state of actors, for the next time (default: it is removed)'),
+      data: option('DIR', 'keeps their data, such as the state of actors, for the next time (default .muster/dev)'),
       logs: option(
         'STORE',
         'the log store of actors: a postgres:// URL, or a .json file as for muster-worker',
@@ -54,7 +56,10 @@ export const dev = command({
     if (file === undefined || more.length > 0) throw badUsage('Name one file, as in muster dev jobs.ts (see --help).');
     const jobs = resolve(file);
     if (!existsSync(jobs)) throw badUsage(`There is no file ${file}.`);
-    const { logs, data, port } = args;
+    const { port } = args;
+    const logs = args.logs === undefined ? undefined : logsAt(args.logs);
+    // With a server, several may run at once. Logs in memory say that nothing has to last.
+    const data = args.data ?? (logs === undefined || logs.kind === 'lmdb' ? await usualFolder() : undefined);
     const debugPort = args['inspect-port'] ?? (args.inspect ? 9_229 : undefined);
     const needed = data === undefined ? 0 : await neededNodes(data);
     const count = args.count ?? Math.max(needed, debugPort === undefined ? 2 : 1);
@@ -65,7 +70,8 @@ export const dev = command({
       constants: changes,
       directory: args.directory,
       leftovers: args.leftovers,
-      logs: logs === undefined ? undefined : isPostgresUrl(logs) ? logStoreAt(logs) : readStoreFile('logs', logs),
+      logs,
+      files: isSharedKind(logs?.kind ?? '') && data === undefined ? await usualFolder() : undefined,
       tell: (text: string) => terminal.err(`${text}\n`),
       data:
         data === undefined ? undefined : await waitFor(keptDirectory(data, count, '--count', changes.drain), terminal),
@@ -135,6 +141,18 @@ async function waitFor(directory: Promise<string>, terminal: Terminal): Promise<
   const isSlow = !(await isDoneWithin(over, { ms: 1_000, clock: systemClock }));
   if (isSlow) terminal.err('Waiting for the nodes that use --data to end.\n');
   return over;
+}
+
+function logsAt(place: string): NonNullable<NodeOptions['logs']> {
+  return isPostgresUrl(place) ? logStoreAt(place) : readStoreFile('logs', place);
+}
+
+/** It is apart from that of `Cluster.start`, so that both can run. Undefined: it cannot be written. */
+function usualFolder(): Promise<string | undefined> {
+  return makeOwnFolder().then(
+    () => resolve('.muster', 'dev'),
+    () => undefined,
+  );
 }
 
 /** @throws ClusterError `bad_options` */

@@ -1,5 +1,6 @@
 /** Finds the nodes of a run: those of a cluster, or one on this machine that lives as long as the command. */
 import { badUsage, group, option, type Given } from '@muster/base/cli';
+import { isMissingInProduction } from '@muster/base/files';
 import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import { connect } from '@muster/coordinator';
@@ -103,6 +104,10 @@ async function onNodes<T>(
   const dir = inScratch(args.data ?? '.muster');
   if (jobs === undefined && !existsSync(dir))
     throw badUsage(`There are no runs in ${dir}; name the place with --data, or the nodes with --nodes.`);
+  if (dir === resolve('.muster') && isMissingInProduction(dir))
+    throw badUsage(
+      `With NODE_ENV=production, Muster does not create ${dir}, since a deploy would leave it behind. Create it, or name a folder that lasts with --data.`,
+    );
   for (let began = systemClock.now(); ; await sleep(lookMs)) {
     const pid = await ownerOf(nodeIn(dir));
     const found = find(dir, pid);

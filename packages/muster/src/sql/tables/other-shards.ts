@@ -19,8 +19,8 @@ export function atShard(ctx: JobContext, { id, range }: Shard): JobContext {
  * A node refuses jobs for a shard that has moved away, but knows nothing of these reads. Call it after the data was opened:
  * a move retires a replica before it removes it, and before any other takes a write.
  */
-export function checkHeld({ dataDir }: JobContext, shards: readonly Shard[]): void {
-  const file = join(dataDir, holdingsFileName);
+export function checkHeld(ctx: JobContext, shards: readonly Shard[]): void {
+  const file = join(ctx.nodeDir ?? ctx.dataDir, holdingsFileName);
   if (!existsSync(file)) return;
   const { held } = JSON.parse(readFileSync(file, 'utf8')) as Holdings;
   const moved = shards.find(({ id }) => held?.includes(shardKey(id)) === false);

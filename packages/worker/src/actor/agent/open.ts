@@ -1,11 +1,14 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
-import { wallClock } from '@muster/base';
+import { badOptions, wallClock } from '@muster/base';
 import { secretBytes } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import { join } from 'node:path';
+import type { JobEntry } from '../../contract/executor.ts';
 import type { Log } from '../../log/log.ts';
 import { type BaseNodeOptions, ofOption } from '../../node/options.ts';
 import type { NodeParts } from '../../node/tree.ts';
+import { hasSnapshots } from '../define/actor-rules.ts';
+import { keepsSnapshotsInLogs } from '../log-code.ts';
 import type { StorageOptions } from '../options.ts';
 import type { ActorsHost, ActorsOptions } from './actors-options.ts';
 import { Actors } from './actors.ts';
@@ -13,6 +16,7 @@ import { ActorLogs } from './journal/actor-logs.ts';
 import { fileMemory } from './journal/store-memory.ts';
 import { FileCopies } from './snapshots/copies.ts';
 import { LogSnapshots } from './snapshots/log-snapshots.ts';
+import { withPins } from './snapshots/pinned.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
 import { StoreSnapshots } from './snapshots/store-snapshots.ts';
 
@@ -23,26 +27,54 @@ const replaced =
 
 /** Makes the actors of a node, with the stores that its options name. @throws ClusterError `bad_options` */
 export async function openActors(node: Options, host: ActorsHost, parts: NodeParts): Promise<Actors> {
-  const { id, dataDir, logs: config = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = node;
+  const { id, dataDir, temporary } = node;
+  const onDisk = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true };
+  const config = node.logs ?? (temporary === undefined ? onDisk : { kind: 'memory' });
   const logs = new ActorLogs(id, config, { memory: fileMemory(dataDir, config), entropy: parts.entropy });
-  const snapshots = await openSnapshots(node, logs, parts.log);
-  const snapshotsInLogs = snapshots instanceof LogSnapshots;
+  await expectOneOwner(node, logs, host).catch(async (error: unknown) => {
+    await logs.close();
+    throw error;
+  });
+  const own = await openSnapshots(node, logs, parts.log);
+  const snapshotsInLogs = own instanceof LogSnapshots;
+  const snapshots = node.snapshots === undefined ? own : withPins(own, id);
   const options = { ...host, wallClock, logs, snapshots, snapshotsInLogs };
   return (await actorsOfCopy(node, options, parts)) ?? new Actors(options);
 }
 
+/** Whether a module has actors other than queues, which find their one owner through a claim on any node. */
+export function hasPlacedActors(jobs: ReadonlyMap<string, JobEntry>): boolean {
+  return [...jobs.values()].some(({ actor }) => actor !== undefined && actor.rules.claimMs === undefined);
+}
+
+/** Refuses a setup in which one name would have two actors or queues. @throws ClusterError `bad_options` */
+async function expectOneOwner(node: Options, logs: ActorLogs, { clock, executors }: ActorsHost): Promise<void> {
+  const roles = [...executors.jobs.values()].flatMap(({ actor }) => actor ?? []);
+  if (node.logs?.kind !== 'postgres' || roles.length === 0) return;
+  const { expectNoCopies, expectNoNodes } = await import('./copies/rivals.ts');
+  const isPlaced = hasPlacedActors(executors.jobs);
+  if (node.copies === undefined) return isPlaced ? expectNoCopies(logs.unchecked(), clock) : undefined;
+  const rival = node.copies.plainActors === 'separate' && roles.find(({ rules }) => hasSnapshots(rules));
+  if (rival && keepsSnapshotsInLogs(node))
+    throw badOptions(
+      `With plainActors: 'separate', the copies of this service would overwrite each other's snapshots of "${rival.kind}". Leave that option out, or give the kind durable: true.`,
+    );
+  const { expectRelay } = await import('./copies/relay.ts');
+  const database = node.logs as unknown as PostgresOptions;
+  await Promise.all([expectRelay(database, clock), isPlaced && expectNoNodes(logs.unchecked(), clock)]);
+}
+
 /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
 async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<Snapshots> {
-  const { id, dataDir, snapshots, snapshotsInLogs } = node;
+  const { id, dataDir, snapshots } = node;
   if (typeof snapshots !== 'object') {
     const files = snapshots ? new FileCopies(snapshots) : new FileCopies(join(dataDir, 'snapshots'), `node ${id}`);
-    return snapshotsInLogs || node.copies?.plainActors === 'shared'
-      ? new LogSnapshots(
-          () => logs.store(),
-          files,
-          (file) => log.write('warn', replaced, { file }),
-        )
-      : files;
+    if (!keepsSnapshotsInLogs(node)) return files;
+    const onReplaced = (file: string): void => log.write('warn', replaced, { file });
+    const inLogs = new LogSnapshots(() => logs.store(), files, { node: id, onReplaced });
+    // Until they are there, they would be lost with this node. If that fails, the next use of each brings it.
+    inLogs.ids().catch(() => undefined);
+    return inLogs;
   }
   const store = new StoreSnapshots(snapshots);
   await store.open().catch((error: unknown) => {
@@ -66,7 +98,7 @@ async function actorsOfCopy(node: Options, options: ActorsOptions, parts: NodePa
   // Each local cluster has a secret of its own. Nodes with a list of peers are one copy, also while their list or secret changes.
   const copy = isLocal ? createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24) : address;
   const database = logs.kind === 'postgres' ? (logs as unknown as PostgresOptions) : undefined;
-  const choices = database && copies && { ...copies, constants, isFirst: (node.pool?.localNodes?.index ?? 0) === 0 };
+  const choices = database && copies && { ...copies, constants };
   return new CopyActors({
     ...options,
     copy: isListed ? 'listed' : copy,

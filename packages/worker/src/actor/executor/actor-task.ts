@@ -568,12 +568,12 @@ export class ActorTask extends RunningTask implements HostedActor {
   #actorContext(key: string): InitContext {
     const { host, context } = this;
     // Queues and runs write no files there.
-    const isOwn = this.job.actor?.rules.isOwn === true;
+    const { isOwn, durable } = this.job.actor?.rules ?? {};
     return {
       key,
       node: host.node,
       get dataDir() {
-        return isOwn ? host.dataDir : madeDataDir(host.dataDir);
+        return isOwn && durable ? host.dataDir : madeDataDir(host.dataDir);
       },
       signal: context.signal,
       after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),

@@ -78,8 +78,6 @@ export interface LeftoverOptions {
   readonly detached?: (pid: number, hasEnded: boolean) => void;
   /** A look has found something, so the executor must be replaced. */
   readonly found: (why: string) => void;
-  /** A look has found that no job runs, for the first time since one has ended. */
-  readonly idle?: () => void;
   /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */
   readonly stray?: (runs: boolean) => void;
   /** Tells the agent that there may be `losses` now, or none any more. Default: nobody is told. */
@@ -406,7 +404,6 @@ export class LeftoverCheck {
   #lookNow(): void {
     const { clock, found } = this.#options;
     const isIdle = this.#anybody.isOver;
-    if (isIdle && this.#received === undefined) this.#options.idle?.();
     // What ran while jobs did may have been theirs.
     if (!isIdle || this.#received === undefined) this.#belongings.forgive(this.#anybody);
     const hasConnections = isIdle && this.#lookAtConnections();

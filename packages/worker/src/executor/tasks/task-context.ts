@@ -89,6 +89,10 @@ export class TaskContext implements JobContext {
     return this.#task.host.node;
   }
 
+  get nodeDir(): string {
+    return this.#task.host.dataDir;
+  }
+
   get dataDir(): string {
     return madeDataDir(this.#task.host.dataDir);
   }

@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ClusterError } from '@muster/base';
+import { badOptions, ClusterError } from '@muster/base';
 import { replaceFile } from '@muster/base/files';
 import { type Holdings, holdingsFileName } from '@muster/rexi';
+import { makeIgnoredDirectory } from '../../contract/ignored-directory.ts';
 
 /** Where a node keeps the shard map, and what it knows of its replicas. */
 export interface HoldingsStore {
@@ -18,12 +19,17 @@ interface Written extends Omit<Holdings, 'map'> {
   readonly map: { readonly term: number; readonly base64: string } | undefined;
 }
 
-/** The file `muster-shards` of the data directory. @throws ClusterError `unavailable` if it cannot be understood */
-export async function holdingsFile(dataDir: string): Promise<HoldingsStore> {
+/**
+ * The file `muster-shards` of the data directory. `refusal`: why it may not be written.
+ * @throws ClusterError `unavailable` if it cannot be understood
+ */
+export async function holdingsFile(dataDir: string, refusal?: string): Promise<HoldingsStore> {
   const path = join(dataDir, holdingsFileName);
   return {
     found: existsSync(path) ? parse(path, await readFile(path, 'utf8')) : undefined,
     async write({ map, ...rest }) {
+      if (refusal !== undefined) throw badOptions(refusal);
+      makeIgnoredDirectory(dataDir);
       const written: Written = {
         version: 1,
         ...rest,

@@ -1,5 +1,4 @@
 import type { PostgresOptions } from '@muster/backends/postgres';
-import { lacksRight } from '@muster/backends/postgres';
 import { messageOf, pause, within } from '@muster/base';
 import { ClusterError, ValueCodec, workHandler, type Keyring } from '@muster/rexi';
 import type { Failure } from '../../../contract/executor.ts';
@@ -220,18 +219,15 @@ export class CopyActors extends Actors {
   }
 
   #openRelay(): Relay | undefined {
-    const { database, address, clock, choices, note } = this.#options;
+    const { database, address, clock, note } = this.#options;
     if (this.#relay !== undefined || database === undefined) return this.#relay;
     const failed = (error: unknown, isUnsent: boolean): void => {
       this.#resetLetters(messageOf(error));
-      if (isUnsent && lacksRight(error) && this.#shared?.hosting.withdraw() === true && choices?.isFirst === true)
-        note('copies-without-relay', { why: messageOf(error) });
       this.#shared?.post.failed(messageOf(error), isUnsent);
     };
     const stuck = (error: unknown): void => {
-      // A missing right has its own warning, and so has a database that is away.
-      if (!lacksRight(error) && this.#shared?.hosting.membership.isHeld !== false)
-        note('relay-stuck', { why: messageOf(error) });
+      // A database that is away has its own warning.
+      if (this.#shared?.hosting.membership.isHeld !== false) note('relay-stuck', { why: messageOf(error) });
     };
     const received = (head: Head, body: Uint8Array): void => this.#numbering.received(head, body);
     this.#relay = new Relay({ database, address, clock, received, failed, stuck });

@@ -52,9 +52,6 @@ export class Hosting {
   #kinds: ReadonlyMap<string, ActorRules> = new Map();
   #look: Timer | undefined;
   #isClosing = false;
-  #hadOthers = false;
-  #hasWithdrawn = false;
-  #lacksRelay = false;
   #memberCount = 0;
 
   constructor(options: HostingOptions) {
@@ -77,7 +74,7 @@ export class Hosting {
 
   /** Whether all messages go into the actors of this node, as if there were no copies. */
   get isAlone(): boolean {
-    return (this.membership.isAlone || this.#hasWithdrawn) && this.#options.works && !this.#isClosing;
+    return this.membership.isAlone && this.#options.works && !this.#isClosing;
   }
 
   /** Whether there are other nodes, so that a pin says something. */
@@ -108,7 +105,6 @@ export class Hosting {
 
   #placeOfFirstUse(name: string): Place {
     const { roll, isHeld } = this.membership;
-    if (this.#lacksRelay) return 'here';
     if (!isHeld) return { waitsFor: 'database' };
     const keeper = roll.members.get(roll.keeperOf(name) ?? '');
     if (keeper !== undefined && keeper.address !== this.#options.self.address) return this.#placeAt(keeper);
@@ -139,20 +135,6 @@ export class Hosting {
         throw new ClusterError('unavailable', 'This copy of the service cannot reach the database.');
       },
     };
-  }
-
-  /**
-   * This node may not use the relay, so it leaves the roll and runs each durable actor that is called here. Their logs fence the other
-   * copies. Nothing would fence shared plain actors, so a node with those stays, as does one that hosts none. Returns whether it leaves now.
-   */
-  withdraw(): boolean {
-    const sharesPlain = [...this.#kinds.values()].some((rules) => !rules.durable && this.shares(rules));
-    this.#lacksRelay ||= this.#hadOthers;
-    if (this.#hasWithdrawn || !this.#hadOthers || !this.#options.works || sharesPlain) return false;
-    this.#hasWithdrawn = true;
-    void this.membership.leave();
-    this.#changed(true);
-    return true;
   }
 
   /** The node has a new jobs module. */
@@ -201,7 +183,7 @@ export class Hosting {
 
   /** A node that joins waits for the next entry, so one that is alone need not list any. One that closes has only strays. */
   #firstUsed(): string[] {
-    if (this.isAlone || this.#isClosing || this.#lacksRelay) return [];
+    if (this.isAlone || this.#isClosing) return [];
     if (![...this.#kinds.values()].some(goesToFirstUser)) return [];
     return this.#firstUse.marks(new Set(this.#shared().filter((name) => this.#hasNoHome(name))));
   }
@@ -209,7 +191,6 @@ export class Hosting {
   #changed(hasMoved: boolean): void {
     if (hasMoved) this.#findStrays();
     const hasOthers = this.membership.hasJoined && !this.membership.isAlone;
-    this.#hadOthers ||= hasOthers;
     this.#options.met?.(hasOthers);
     const { size } = this.membership.roll.members;
     if (size < this.#memberCount) this.#options.left?.();

@@ -1,8 +1,8 @@
 import { BackendError } from '@muster/backends';
 import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
-import { bytesOf, PostgresConnection, reading, sqlOf } from '@muster/backends/postgres';
+import { bytesOf, lacksRight, PostgresConnection, reading, sqlOf } from '@muster/backends/postgres';
 import type { Clock, ErrorCode } from '@muster/base';
-import { pause } from '@muster/base';
+import { ClusterError, messageOf, pause, within } from '@muster/base';
 import { Looks } from './looks.ts';
 
 export const relayVersion = 1;
@@ -75,6 +75,28 @@ const rests = { failed: 500, denied: 60_000 };
 /** The log store reports a server that is away. After so many failures in a row, the relay does so too. */
 const maxQuietFailures = 20;
 const empty = new Uint8Array(0);
+
+/** How long a start waits for the database, in ms. */
+const patienceMs = 2_000;
+
+/** The log store warns of the same server. */
+function connect(database: PostgresOptions, clock: Clock): Promise<PostgresConnection> {
+  return PostgresConnection.open(database, { kind: 'relay of the queues', table, clock, report: () => undefined });
+}
+
+/** A database that is away does not stop a start. @throws ClusterError `bad_options` if its user lacks the rights for the table */
+export async function expectRelay(database: PostgresOptions, clock: Clock): Promise<void> {
+  const probe = async (): Promise<void> => {
+    const connection = await connect(database, clock);
+    const text = `${reading} with taken as (delete from ${connection.table} where false returning version) insert into ${connection.table} (version) select version from taken`;
+    await connection.query({ text }).finally(() => connection.close());
+  };
+  await within(probe(), { ms: patienceMs, clock, holdsProcess: true }).catch((cause: unknown) => {
+    if (!lacksRight(cause)) return;
+    const text = `Copies of this service could not reach each other's actors and queues. The user of the database needs select, insert and delete on the table relay: ${messageOf(cause)}`;
+    throw new ClusterError('bad_options', text, { detail: 'logs', cause });
+  });
+}
 
 /**
  * Carries letters between nodes through a table of PostgreSQL, at most once, and those of one sender in order. One transaction sends and receives. It also
@@ -159,9 +181,7 @@ export class Relay {
   /** Returns the milliseconds until the next look. */
   async #exchange(): Promise<number> {
     const { database, address, clock, received } = this.#options;
-    // The log store warns of the same server.
-    const user = { kind: 'relay of the queues', table, clock, report: () => undefined };
-    this.#connection ??= await PostgresConnection.open(database, user);
+    this.#connection ??= await connect(database, clock);
     this.#listener ??= this.#connection.listen((topic = address) => topic === address && this.#hurry?.abort(null));
     for (const collect of this.#collectors.splice(0)) collect();
     const letters = this.#take();

@@ -6,8 +6,6 @@ import type { HostingOptions } from './hosting.ts';
 
 /** What a service has chosen for its copies. */
 export interface CopyChoices extends Partial<Pick<HostingOptions, 'plainActors' | 'met' | 'left'>> {
-  /** Whether this node gives the warnings that hold for its whole copy. */
-  readonly isFirst: boolean;
   readonly work?: boolean | undefined;
   readonly constants: Partial<Constants> | undefined;
 }

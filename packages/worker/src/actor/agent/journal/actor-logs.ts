@@ -52,8 +52,6 @@ export class ActorLogs {
   readonly vanished: VanishedLogs;
   /** Only PostgreSQL has one, since it takes one request at a time on each connection. */
   readonly startLine: StartLine | undefined;
-  /** Whether `Cluster.start` has left snapshots in the store, which this node does not read. Undefined: nobody has looked. */
-  hasServiceSnapshots: Promise<boolean> | undefined;
   readonly #config: LogStoreConfig | LogStore;
   readonly #memory: StoreMemory | undefined;
   readonly #entropy: Entropy;
@@ -87,10 +85,6 @@ export class ActorLogs {
   /** Whether the node has never had a store. */
   get isUnused(): boolean {
     return this.#store === undefined && this.#memory?.isUnused() === true;
-  }
-
-  get isOpen(): boolean {
-    return this.#store !== undefined;
   }
 
   /** Whether its logs no longer count. */

@@ -66,7 +66,7 @@ const receiptMs = 10_000;
 /** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
 export class Lives {
   readonly blank: BlankLogs;
-  readonly answers: Answers = { snapshot: 0, serviceSnapshot: 0, log: 0 };
+  readonly answers: Answers = { snapshot: 0, log: 0 };
   readonly #options: LivesOptions;
   readonly #indexes: Map<string, DueIndex> = new Map();
   readonly #lists: KeyLists;

@@ -14,7 +14,7 @@ it('A stall of the process does not keep a new actor from finding its earlier sn
     logs: new ActorLogs('w1', memoryLogs()),
     name: 'cart/ada',
     snapshots: { exists: () => new Promise((resolve) => process.read(() => resolve(true))) },
-    answers: { snapshot: 0, serviceSnapshot: 0, log: 0 },
+    answers: { snapshot: 0, log: 0 },
   });
   process.stop();
   const start = former.replayed(new Uint8Array(0));

@@ -3,7 +3,6 @@ import { ClusterError } from '@muster/rexi';
 import type { ActorsOptions } from '../actors-options.ts';
 import { entryKinds, readPage, stateKinds } from '../journal/journal-entry.ts';
 import type { SnapshotWriter } from '../snapshots/keeping.ts';
-import { hasSnapshotIn } from '../snapshots/log-snapshots.ts';
 
 export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note' | 'logs'> {
   /** The actor as `index/shard-7`. */
@@ -13,7 +12,7 @@ export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note'
 }
 
 /** How often the stores of a node have answered each question. */
-export type Answers = Record<'snapshot' | 'serviceSnapshot' | 'log', number>;
+export type Answers = Record<'snapshot' | 'log', number>;
 
 /** How long a start waits for a silent store that its kind does not use. A stall of this process uses up only one step. */
 const patience = { steps: 4, ms: 500 };
@@ -46,29 +45,15 @@ export class FormerState {
   }
 
   /**
-   * An actor with snapshots has none yet. Resolves with false if a service may have left one.
+   * An actor with snapshots has none yet.
    * @throws ClusterError `unavailable` if the logs have its state
    */
-  async expectNoLog(): Promise<boolean> {
-    const hasSnapshot =
-      this.#options.logs.hasServiceSnapshots !== undefined &&
-      (await this.#finds(this.#hasSnapshotInLogs(), 'serviceSnapshot'));
-    if (hasSnapshot)
-      throw new ClusterError(
-        'unavailable',
-        'Its snapshot is in the store of --logs. Start the node with --snapshots-in-logs or --defaults start.',
-      );
+  async expectNoLog(): Promise<void> {
     if (await this.#finds(this.#hasLog(), 'log'))
       throw new ClusterError(
         'unavailable',
         'Its state is in a log, but its kind is not durable any more. Make the kind durable again, or give the kind another name to begin with `init`.',
       );
-    return hasSnapshot === false;
-  }
-
-  async #hasSnapshotInLogs(): Promise<boolean> {
-    const { logs, name } = this.#options;
-    return (await logs.hasServiceSnapshots) === true && hasSnapshotIn(await logs.unchecked(), name);
   }
 
   async #hasLog(): Promise<boolean> {

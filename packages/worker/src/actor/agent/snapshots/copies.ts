@@ -19,7 +19,7 @@ interface Mark {
   readonly hasMoved: boolean;
   /** Other nodes may each have an actor of the same name. */
   readonly pin?: Pin;
-  /** Its actor began anew while the log store could not say whether it has a snapshot. */
+  /** Its actor began anew under 0.6, while the log store could not say whether it has a snapshot. */
   readonly isUnchecked?: boolean;
 }
 
@@ -55,7 +55,7 @@ export class FileCopies implements Snapshots, Copies {
     const write = async (snapshot: Uint8Array | undefined): Promise<void> => {
       if (existsSync(aside)) await rm(aside, { force: true });
       await file.write(snapshot);
-      const { state, at = 0, hasMoved = false, isUnchecked = opened.isUnchecked } = this.#markOf(id) ?? {};
+      const { state, at = 0, hasMoved = false, isUnchecked } = this.#markOf(id) ?? {};
       if (snapshot === undefined && !hasMoved) return rm(this.#path(id, 'mark'), { force: true });
       // The clock of its former node may be ahead.
       const copy = { bytes: snapshot ?? removed, at: Math.max(wallClock(), at + 1) };
@@ -63,8 +63,7 @@ export class FileCopies implements Snapshots, Copies {
       const text = textOf(state === 'arrived' ? state : 'own', copy, { hasMoved, pin, isUnchecked });
       await writeFile(this.#path(id, 'mark'), text, { mode: 0o600 });
     };
-    const opened: Snapshot = { read, write };
-    return opened;
+    return { read, write };
   }
 
   async store(): Promise<string> {
@@ -88,6 +87,11 @@ export class FileCopies implements Snapshots, Copies {
 
   isPinned(id: string): boolean {
     return this.#markOf(id)?.pin !== undefined;
+  }
+
+  /** Whether its actor's caller has named this node. */
+  isNamed(id: string): boolean {
+    return this.#markOf(id)?.pin === 'named';
   }
 
   isUnchecked(id: string): boolean {

@@ -64,16 +64,15 @@ export class SnapshotWriter {
 
   /**
    * The arguments of `init`, or of `restore` if the kind has snapshots. `beginsAnew` is called if there is none, and may refuse.
-   * It resolves with false if it could not check.
    * @throws ClusterError `unavailable` if the snapshot cannot be read, because a start without it would lose the state
    */
-  async args(keeps: boolean, beginsAnew?: () => Promise<boolean>): Promise<Uint8Array> {
+  async args(keeps: boolean, beginsAnew?: () => Promise<void>): Promise<Uint8Array> {
     const { key } = this.#options;
     if (!keeps) return codec.pack({ key });
     const snapshot = await this.#newest().catch((cause: unknown) => {
       throw new ClusterError('unavailable', `its snapshot cannot be read: ${messageOf(cause)}`, { cause });
     });
-    if (snapshot === undefined && (await beginsAnew?.()) === false) this.#snapshot.isUnchecked = true;
+    if (snapshot === undefined) await beginsAnew?.();
     return codec.pack({ key, snapshot, checks: true });
   }
 

@@ -1,10 +1,11 @@
 import { ClusterError, wallClock } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { SnapshotState } from '@muster/rexi';
-import { newestOf, withLog } from '../journal/whole-log.ts';
+import { withLog } from '../journal/whole-log.ts';
 import { Turns } from '../turns.ts';
 import type { FileCopies } from './copies.ts';
-import type { Copies, Copy, Snapshot, Snapshots } from './snapshots.ts';
+import { pinnedName } from './pinned.ts';
+import type { Copies, Copy, Pin, Snapshot, Snapshots } from './snapshots.ts';
 import { digestOf } from './snapshots.ts';
 
 /** Each entry begins with the version (1 byte), the time of its snapshot (6), that one's size (4), and its own offset in it (4). */
@@ -16,10 +17,10 @@ export const beginsSnapshot = (entry: Uint8Array): boolean => fieldOf(entry, 11)
 export const endsSnapshot = (entry: Uint8Array): boolean =>
   fieldOf(entry, 11) + entry.length - headerBytes === fieldOf(entry, 7);
 
-/** Whether the store has a snapshot of the actor. A removal leaves an empty one. */
-export async function hasSnapshotIn(store: LogStore, name: string): Promise<boolean> {
-  const newest = await withLog(store, snapshotLog(digestOf(name)), newestOf);
-  return newest !== undefined && newest.value.length > headerBytes;
+interface LogSnapshotsOptions {
+  /** The name of this node, by which the snapshots of its pinned actors are stored. */
+  readonly node?: string;
+  readonly onReplaced?: (file: string) => void;
 }
 
 /**
@@ -31,25 +32,26 @@ export class LogSnapshots implements Snapshots, Copies {
   readonly #open: () => Promise<LogStore>;
   readonly #files: FileCopies;
   readonly #turns: Turns = new Turns();
-  readonly #onReplaced: ((file: string) => void) | undefined;
+  readonly #options: LogSnapshotsOptions;
 
-  constructor(open: () => Promise<LogStore>, files: FileCopies, onReplaced?: (file: string) => void) {
+  constructor(open: () => Promise<LogStore>, files: FileCopies, options: LogSnapshotsOptions = {}) {
     this.#open = open;
     this.#files = files;
-    this.#onReplaced = onReplaced;
+    this.#options = options;
   }
 
-  of(name: string): Snapshot {
+  of(name: string, pin?: Pin): Snapshot {
     const id = digestOf(name);
     let exists = true;
     return {
       read: async () => {
-        const copy = await this.get(id);
+        const copy = (pin === 'named' ? await this.#readPinned(name) : undefined) ?? (await this.get(id));
         exists = Boolean(copy?.bytes.length);
         return exists ? copy?.bytes : undefined;
       },
       write: async (bytes = new Uint8Array(0)) => {
-        if ((exists ||= bytes.length > 0)) await this.put(id, { bytes, at: wallClock() });
+        exists ||= bytes.length > 0;
+        if (exists) await (pin === 'named' ? this.#writePinned(name, bytes) : this.put(id, { bytes, at: wallClock() }));
       },
     };
   }
@@ -62,7 +64,7 @@ export class LogSnapshots implements Snapshots, Copies {
   async ids(): Promise<string[]> {
     const ids = await this.#files.ids();
     const bring = async (id: string): Promise<unknown> =>
-      (await this.#files.get(id))?.state === 'given' || this.get(id);
+      this.#files.isNamed(id) ? this.#getPinned(id) : (await this.#files.get(id))?.state === 'given' || this.get(id);
     while (ids.length > 0) await Promise.all(ids.splice(0, 32).map(bring));
     return [];
   }
@@ -74,14 +76,14 @@ export class LogSnapshots implements Snapshots, Copies {
   get(id: string): Promise<Copy | undefined> {
     return this.#turns.take(id, async () => {
       const [file, { copy, end }] = await Promise.all([this.#files.get(id), this.#read(id)]);
-      if (file === undefined || file.state === 'given') return copy ?? file;
+      if (file === undefined || file.state === 'given' || this.#files.isNamed(id)) return copy ?? file;
       // A file that was never in the store may have another history, so the one that loses is kept.
       const isRival = copy !== undefined && copy.bytes.length > 0 && !this.#files.mayHaveLeft(id);
       const isBlind = isRival && this.#files.isUnchecked(id);
       const isNewer = !isBlind && file.at > (copy?.at ?? -Infinity);
       if (isBlind || (isRival && isNewer)) {
         const kept = await this.#files.keep(id, isNewer ? copy : file);
-        this.#onReplaced?.(kept);
+        this.#options.onReplaced?.(kept);
       }
       if (isNewer) await this.#append(id, file, end);
       if (isBlind) await this.#files.put(id, copy);
@@ -105,6 +107,35 @@ export class LogSnapshots implements Snapshots, Copies {
   }
 
   async close(): Promise<void> {}
+
+  #pinnedId(id: string): string {
+    return digestOf(pinnedName(id, this.#options.node ?? ''));
+  }
+
+  async #readPinned(name: string): Promise<Copy | undefined> {
+    // That brings back a file which had to make room for another actor's.
+    await this.#files.of(name, 'named').read();
+    return this.#getPinned(digestOf(name));
+  }
+
+  /** Undefined: it has none under its own key, and none in this node's files. */
+  #getPinned(id: string): Promise<Copy | undefined> {
+    return this.#turns.take(id, async () => {
+      const [file, { copy, end }] = await Promise.all([this.#files.get(id), this.#read(this.#pinnedId(id))]);
+      if (file?.state !== 'own' || (copy !== undefined && !(this.#files.isNamed(id) && file.at > copy.at))) return copy;
+      await this.#append(this.#pinnedId(id), file, end);
+      return file;
+    });
+  }
+
+  /** The file keeps its plain name, under which 0.6 looks for it. */
+  #writePinned(name: string, bytes: Uint8Array): Promise<void> {
+    const id = digestOf(name);
+    return this.#turns.take(id, async () => {
+      await this.#files.of(name, 'named').write(bytes.length > 0 ? bytes : undefined);
+      await this.#append(this.#pinnedId(id), { bytes, at: wallClock() });
+    });
+  }
 
   /** The last complete snapshot. */
   async #read(id: string): Promise<{ copy: Copy | undefined; end: number }> {

@@ -15,6 +15,7 @@ const page = { count: 32, bytes: 2 ** 16, further: 2 ** 21 };
 const travelMs = 10_000;
 /** How long a draining node waits for a coordinator's first question, in ms. */
 const patienceMs = 5_000;
+const maxReleased = 64;
 
 /**
  * The node's side of moving snapshots. One is marked as given before it leaves, so at most one node starts its actor from it. A shared one
@@ -36,6 +37,8 @@ export class SnapshotOrders {
   readonly #finished: WeakSet<SessionView> = new WeakSet();
   /** The snapshots that each coordinator is reading or bringing in pieces. */
   readonly #large: WeakMap<SessionView, Map<string, Omit<Copy, 'state'>>> = new WeakMap();
+  /** Other nodes whose snapshots nobody waits for, oldest first. Services that come later learn them here. */
+  #released: readonly string[] = [];
   #isDraining = false;
   /** Whether a coordinator has come for snapshots during the drain. */
   #wasAsked = false;
@@ -73,7 +76,11 @@ export class SnapshotOrders {
     const order = codec.unpack(task.args) as SnapshotOrder;
     const id = digestOf(name);
     if (order.do === 'store') return { store: await this.#copies.store() };
-    if (order.do === 'where') return this.#turns.take(id, () => this.#where(id, name, order.home));
+    if (order.do === 'release' || order.do === 'await') return this.#release(order.nodes, order.do === 'release');
+    if (order.do === 'where') {
+      const answer = await this.#turns.take(id, () => this.#where(id, name, order.home));
+      return this.#released.length > 0 ? { ...answer, released: this.#released } : answer;
+    }
     if (order.do === 'claim') return this.#claim(id, false, order.fence);
     if (order.do === 'give') return { pieces: await this.#give(id) };
     if (order.do === 'next') return this.#next(session);
@@ -103,6 +110,12 @@ export class SnapshotOrders {
       throw new ClusterError('unavailable', `The snapshots of up to ${left} actors stay on this node. Keep its data.`);
     // This is no failure: the node may be the only one, or the last to stop.
     if (!this.#wasAsked) this.#options.note('snapshots-stay', { count });
+  }
+
+  #release(nodes: readonly string[], isReleased: boolean): SnapshotAnswer {
+    const others = this.#released.filter((node) => !nodes.includes(node));
+    this.#released = (isReleased ? [...others, ...nodes] : others).slice(-maxReleased);
+    return { released: this.#released };
   }
 
   async #where(id: string, name: string, home: string | undefined): Promise<SnapshotAnswer> {

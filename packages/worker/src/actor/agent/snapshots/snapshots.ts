@@ -22,8 +22,6 @@ export interface Snapshot {
   read(): Promise<Uint8Array | undefined>;
   /** Replaces the previous snapshot completely. Undefined: removes it. If this fails, the previous one remains. */
   write(snapshot: Uint8Array | undefined): Promise<void>;
-  /** Set if the actor begins anew although the log store may have its snapshot. */
-  isUnchecked?: boolean;
 }
 
 /** Why a snapshot stays on its node: its caller has named the node. Only stored marks say `possible`: the caller did not tell. */

@@ -1,0 +1,36 @@
+import { ClusterError, systemClock, within } from '@muster/base';
+import { holdsState } from '@muster/base/files';
+import type { LogStoreConfig } from '@muster/log';
+import { openLogs } from '@muster/log';
+import { expectFinished } from '../journal/unfinished-store.ts';
+import { snapshotLog } from '../snapshots/log-snapshots.ts';
+
+const patienceMs = 5_000;
+
+/**
+ * Refuses to begin in a database while the folder of a service holds state.
+ * @throws ClusterError `bad_options`
+ */
+export async function expectMoved(folder: string, logs: LogStoreConfig): Promise<void> {
+  if (!holdsState(folder)) return;
+  const limits = { ms: patienceMs, clock: systemClock, holdsProcess: true };
+  const isUsed = await within(isInUse(logs), limits).catch(() => undefined);
+  const target = logs.kind === 'postgres' && logs['schema'] === undefined ? '$DATABASE_URL' : 'logs.json';
+  const file = target === 'logs.json' ? `, where that file describes the store, as in {"kind": "${logs.kind}", …}` : '';
+  const remedy = isUsed
+    ? 'The database is already in use, so it cannot take that state. Remove or rename the folder.'
+    : `Stop the service that uses it, and run "muster actors move ${folder} ${target}"${file}.`;
+  throw new ClusterError('bad_options', `The state in ${folder} is not in the database. ${remedy}`, { detail: 'logs' });
+}
+
+/** @throws ClusterError if a move was interrupted, which may be repeated; LogError */
+async function isInUse(logs: LogStoreConfig): Promise<boolean> {
+  const store = await openLogs({ ...logs, report: () => undefined });
+  try {
+    await expectFinished(store);
+    const names = (await store.list?.('')) ?? [];
+    return names.some((name) => name.indexOf('/') > 0 || name.startsWith(snapshotLog('')));
+  } finally {
+    await store.close();
+  }
+}

@@ -1,0 +1,90 @@
+// The copies of a service agree on the place of each actor through their roll, and other nodes through their coordinators. Neither side
+// leaves an actor to the other, so the one that comes second to a database does not start.
+import type { Clock } from '@muster/base';
+import { ClusterError, pause, wallClock, within } from '@muster/base';
+import { livenessOf, machineMark } from '@muster/base/os';
+import type { Log, LogStore } from '@muster/log';
+import { newestOf, withLog } from '../journal/whole-log.ts';
+import type { RollEntry } from './roll.ts';
+import { Roll, rollLog } from './roll.ts';
+
+/** Its newest entry has the time at which any node that is no copy last showed that it runs. */
+const nodesLog = '/nodes';
+
+/** Milliseconds between two such entries. */
+export const signMs = 2_000;
+/** Clocks of machines differ by less. */
+const skewMs = 60_000;
+/** The longest wait for a sign of life, whatever the lease is. */
+const maxWaitMs = 30_000;
+const lookMs = 200;
+
+/** A database that is away does not stop a start. */
+function unlessAway<T>(answer: Promise<T>, clock: Clock): Promise<T | undefined> {
+  return within(answer, { ms: signMs, clock, holdsProcess: true }).catch(() => undefined);
+}
+
+const parse = (value: Uint8Array): unknown => JSON.parse(Buffer.from(value).toString());
+
+/** `seen`: what the last call has returned. One node's entry stands for all. */
+export function showNodes(store: LogStore, seen: number | undefined): Promise<number> {
+  return withLog(store, nodesLog, async (log) => {
+    const end = await log.end();
+    if (seen !== undefined && end !== seen) return end;
+    const position = await log.append([Buffer.from(String(Math.round(wallClock())))]);
+    if (end > 0) await log.trim(end);
+    return position;
+  });
+}
+
+/** @throws ClusterError `bad_options` */
+export async function expectNoNodes(open: Promise<LogStore>, clock: Clock): Promise<void> {
+  const newest = await unlessAway(
+    open.then((store) => withLog(store, nodesLog, newestOf)),
+    clock,
+  );
+  const ms = 3 * signMs;
+  if (newest === undefined || wallClock() - Number(parse(newest.value)) > ms + skewMs) return;
+  const isRenewed = async (log: Log): Promise<boolean> => (await log.end()) > newest.position;
+  if (await withLog(await open, nodesLog, (log) => happens(() => isRenewed(log), ms, clock)))
+    throw rivalry('Nodes run actors on this database. Stop them first, or use connect() to reach them.');
+}
+
+/** @throws ClusterError `bad_options` */
+export async function expectNoCopies(open: Promise<LogStore>, clock: Clock): Promise<void> {
+  const read = async (): Promise<Roll> => withLog(await open, rollLog, rollOf);
+  const listed = [...((await unlessAway(read(), clock))?.members.values() ?? [])];
+  const isHere = (machine: string | undefined): boolean => machine !== undefined && machine === machineMark();
+  const members = listed.filter(
+    ({ at, ms, machine, pid }) => wallClock() - at <= ms + skewMs && !(isHere(machine) && livenessOf(pid) === 'ended'),
+  );
+  if (members.length === 0) return;
+  const position = Math.max(...listed.map((member) => member.position));
+  const isRenewed = async (): Promise<boolean> =>
+    [...(await read()).members.values()].some((each) => each.position > position);
+  const isRunning = members.some(({ at, ms, machine }) => isHere(machine) && wallClock() - at <= ms);
+  if (isRunning || (await happens(isRenewed, Math.max(...members.map(({ ms }) => ms)), clock)))
+    throw rivalry(
+      'A copy of a service runs with Cluster.start or Cluster.local on the database of --logs. Stop all copies first.',
+    );
+}
+
+async function rollOf(log: Log): Promise<Roll> {
+  const roll = new Roll();
+  for await (const { value, position } of log.read()) roll.apply(parse(value) as RollEntry, position);
+  return roll;
+}
+
+async function happens(look: () => Promise<boolean>, ms: number, clock: Clock): Promise<boolean> {
+  const until = clock.now() + Math.min(ms, maxWaitMs);
+  while (clock.now() < until) {
+    await pause(lookMs, { clock, holdsProcess: true });
+    if (await unlessAway(look(), clock)) return true;
+  }
+  return false;
+}
+
+function rivalry(text: string): ClusterError {
+  const why = 'Copies and nodes would each run their own actor of one name. Another service needs its own schema.';
+  return new ClusterError('bad_options', `${text} ${why}`, { detail: 'logs' });
+}
