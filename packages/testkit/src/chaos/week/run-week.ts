@@ -61,7 +61,7 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
     const keys = { secretFile: lab.secretFile, ...site.tlsOf('coordinator') };
     const dial = () => connect({ nodes: nodesFromFile(site.listFile), ...keys });
     service = new Service(await Promise.all([dial(), dial(), dial()]), lab.dir, judgeOf);
-    // An earlier build has no one-way messages.
+    // Only the main jobs module is copied beside another build.
     await service.open(Object.keys(uses).filter((name) => name !== 'transfers' || week.from === undefined));
     await audit(service);
     for (const [name, next] of Object.entries(steps)) {

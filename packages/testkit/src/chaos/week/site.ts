@@ -57,7 +57,6 @@ export class Site {
     const { lab, store } = this;
     const args = ['--peers', `file:${this.listFile}`];
     if (store !== undefined) args.push('--logs', store);
-    // An earlier build can neither give nor take a snapshot, so its users have always had to share them.
     if (this.first.command !== this.second.command) args.push('--snapshots', join(lab.dir, 'snapshots'));
     for (const id of ids) lab.launches.set(id, { ...this.release, args: [...args, ...this.#tlsFlags(id)] });
     await Promise.all(ids.map((id) => (lab.nodes.has(id) ? lab.restartAgent(id) : lab.addNode(id))));

@@ -118,14 +118,14 @@ describe('A copy of a service', () => {
     for (const copy of [a, c]) expect(copy.places()).toEqual(new Set('a'));
   });
 
-  it.each([
-    ['shares the actors of a kind with a copy of 0.5, whose version it cannot know', ['read'], 'ab'],
-    ['leaves them to a copy of 0.5 that has more handlers', ['read', 'added'], 'b'],
-  ])('%s', async (_what, handlers, home) => {
-    const { start, startOld } = world();
-    const a = await start('a', ['read'], 2);
-    await startOld('b', handlers);
-    expect(a.places()).toEqual(new Set(home));
+  it('sends no message to a copy of 0.5, and takes its actors when that has ended', async () => {
+    const { cut, pass, start, startOld } = world();
+    const a = await start('a');
+    await startOld('b', ['read']);
+    expect(a.places()).toEqual(new Set(['a', 'upgrade']));
+    cut.add('b');
+    await pass(9_000);
+    expect(a.places()).toEqual(new Set('a'));
   });
 
   it('starts no actor that the leaving of a third copy brings it, until the earlier home has heard of that', async () => {

@@ -29,7 +29,7 @@ export interface HostingOptions
 }
 
 /** Where a message goes: into the actor here, to the node with an address, or nowhere yet. */
-export type Place = 'here' | { readonly at: string } | { readonly waitsFor: 'database' | 'host' | 'move' };
+export type Place = 'here' | { readonly at: string } | { readonly waitsFor: 'database' | 'host' | 'move' | 'upgrade' };
 
 /** So many names fit into an entry. If more actors would rather stay, they move all the same. */
 const maxKeeps = 2_000;
@@ -114,7 +114,8 @@ export class Hosting {
 
   /** A message to a node that turns out to be dead would be in doubt. */
   #placeAt(owner: Listed): Place {
-    return this.membership.isSilent(owner) ? { waitsFor: 'move' } : { at: owner.address };
+    if (this.membership.isSilent(owner)) return { waitsFor: 'move' };
+    return owner.versions === undefined ? { waitsFor: 'upgrade' } : { at: owner.address };
   }
 
   /** A message that was pinned to this node enters the actor. */

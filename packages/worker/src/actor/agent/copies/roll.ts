@@ -24,7 +24,7 @@ export interface Member {
   readonly kinds: readonly string[];
   /** The handlers of those kinds, as `kind.handler`, and what `precedenceOf` adds. */
   readonly handlers: readonly string[];
-  /** The `version` of each kind that has one. Absent in 0.5. */
+  /** The `version` of each kind that has one. Absent: the node is of 0.5, and gets no messages. */
   readonly versions?: Readonly<Record<string, number>>;
   /** The marks of the actors that still run there, although they have another home, or none. `many`: too many to list. */
   readonly keeps: readonly string[] | 'many';
@@ -122,13 +122,11 @@ export class Roll {
 
   /**
    * What a node lists among its handlers, so that the actors of a kind go to the highest version, which can read all stored states: a mark
-   * of its version, and the handlers of lower ones. So nodes of 0.5, which only compare handlers, always find the same homes. Their versions are
-   * unknown, so while one of them has the kind, no version goes first.
+   * of its version, and the handlers of lower ones. The nodes compare only handlers.
    */
   precedenceOf(kind: string, version: number, own: readonly string[]): string[] {
     const listed = new Set([`${kind}.version ${version}`]);
-    for (const { versions, handlers } of this.#having(kind)) {
-      if (versions === undefined) return [];
+    for (const { versions = {}, handlers } of this.#having(kind)) {
       const lacked = handlers.filter((name) => name.startsWith(`${kind}.`) && !own.includes(name));
       if ((versions[kind] ?? 1) < version) for (const name of lacked) listed.add(name);
     }

@@ -371,8 +371,27 @@ describe('The router of actors', { timeout: 120_000 }, () => {
     expect(await simulate(each)).toEqual([]);
   });
 
-  it.each(seeds.slice(0, seeds.length / 4 + 1))('keeps them beside a copy without numbers: seed %i', async (each) => {
-    expect(await simulate(each, { hasOld: true })).toEqual([]);
+  it('fails a message for a copy of 0.5 with version_mismatch', async () => {
+    const world = new World(1);
+    for (let count = 0; count < 2; count += 1) world.add();
+    await world.clock.pass(1_000);
+    using _ = vi.spyOn(Hosting.prototype, 'placeOf').mockReturnValue({ waitsFor: 'upgrade' });
+    const call = world.send(false);
+    await world.clock.pass(11_000);
+    expect(call.end).toBe('version_mismatch');
+  });
+
+  it('refuses a message from a copy of 0.5 with version_mismatch, and does not run it', async () => {
+    const world = new World(1);
+    for (let count = 0; count < 2; count += 1) world.add();
+    await world.clock.pass(1_000);
+    const heard = Reflect.get(Router.prototype, 'heard');
+    using _ = vi.spyOn(Router.prototype, 'heard').mockImplementation(function (this: Router, from, word) {
+      heard.call(this, from, word.say === 'message' ? { ...word, args: word.args.slice(0, 1) } : word);
+    });
+    const calls = Array.from({ length: 12 }, () => world.send(false));
+    await world.clock.pass(2_000);
+    expect(new Set(calls.map(({ end, runs }) => `${end} ${runs}`))).toEqual(new Set(['ok 1', 'version_mismatch 0']));
   });
 
   it('lets no message pass one that the former copy of its actor has still to send back', async () => {

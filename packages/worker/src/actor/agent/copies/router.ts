@@ -30,7 +30,7 @@ interface Trip extends Placed {
   readonly told: MessageListener;
   readonly name: string;
   readonly joins: boolean;
-  /** Of a visit: how far its sender had read the roll. Copies of 0.5 do not say. */
+  /** Of a visit: how far its sender had read the roll. */
   readonly seen?: number | undefined;
   /** How often it may still be repeated although it is in doubt. */
   repeats: number;
@@ -50,11 +50,16 @@ const retryMs = 25;
 const tripsPerRetry = 500;
 /** Milliseconds for which a message waits for the database, or for any copy that hosts its kind. */
 const patienceMs = 10_000;
-/** Milliseconds for which the relay counts as failing. Copies of 0.5 report the same outage up to 1 s later, which ends all that was sent to them. */
+/** Milliseconds for which the relay counts as failing. */
 const restMs = 2_500;
 /** Milliseconds for which the last letters of a node that has left the roll may still arrive. */
 const lastLettersMs = 1_000;
 const visitWords: ReadonlySet<string> = new Set(['start', 'credit', 'noted', 'answer', 'abort', 'cancel']);
+const tooOld: Refused = {
+  code: 'version_mismatch',
+  text: 'One copy of the service runs Muster 0.5, and another runs a version that works only with 0.6 and later. Stop the copies of 0.5, or upgrade all to 0.6 first.',
+  detail: 'copy',
+};
 const elsewhere: Refused = { code: 'maintenance', text: 'The actor is in another copy.', detail: 'moved' };
 
 /**
@@ -321,7 +326,7 @@ export class Router {
     const text = `The actor ${trip.name} cannot be reached. ${why}`;
     if (lacks === 'host' && trip.job instanceof Visit) this.#fail(trip, elsewhere);
     else if (now - (trip.stuckAt ?? now) < patienceMs) this.#hold(trip.name);
-    else this.#fail(trip, { code: 'unavailable', text, detail: 'copy' });
+    else this.#fail(trip, lacks === 'upgrade' ? tooOld : { code: 'unavailable', text, detail: 'copy' });
   }
 
   #enterHere(trip: Trip): void {
@@ -399,6 +404,8 @@ export class Router {
     if (this.#isClosed) return;
     const entry = entryOf(task.job);
     const tell = (say: string, ...args: unknown[]): void => void this.#send(from, id, say, args);
+    // Only a copy of 0.5 does not say how far it has read the roll.
+    if (seen === undefined) return tell('refused', tooOld);
     if (entry?.actor === undefined || !hosting.shares(entry.actor.rules)) return tell('refused', this.#lacks(task));
     const guest = this.#guests.get(from) ?? {
       session: { incarnation: from, isGuest: true, supports: () => false, lostBy: undefined },
