@@ -1,4 +1,4 @@
-// Builds the released commits ahead of the tests that need them, with the tests' own code.
+// Builds the last release ahead of the tests that need it, with the tests' own code.
 import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { runnerImport } from 'vite';
@@ -6,4 +6,4 @@ import { runnerImport } from 'vite';
 const { module } = await runnerImport(fileURLToPath(new URL('../test/harness/released-build.ts', import.meta.url)));
 // nx runs this only if something has changed, and what is there would be kept.
 rmSync(module.cache, { recursive: true, force: true });
-for (const commit of module.released) if (!module.lacksRelease(commit)) await module.releasedBuild(commit);
+if (!module.lacksRelease(module.lastRelease)) await module.releasedBuild();

@@ -14,7 +14,7 @@ interface Sent {
 }
 
 /**
- * Callers who send numbered messages to actors while nodes are replaced. The `counter` of a release adds texts as well, so its sum is
+ * Callers who send numbered messages to durable actors while nodes are replaced. A `ledger` adds texts as well, so its sum is
  * a list of the messages that it has handled.
  */
 export class Counted {
@@ -48,7 +48,7 @@ export class Counted {
     for (let life = 0; !signal.aborted; life += 1) {
       const sent: Sent = { key: `counted ${caller} ${life}`, acknowledged: new Set(), failed: new Set() };
       this.#all.push(sent);
-      const actor = this.#cluster.actor('counter', sent.key);
+      const actor = this.#cluster.actor('ledger', sent.key);
       for (let n = 1; n <= most && !signal.aborted; n += 1) {
         try {
           await actor.call('add', ` ${n}`, options);
@@ -63,7 +63,7 @@ export class Counted {
   }
 
   async #check({ key, acknowledged, failed }: Sent): Promise<readonly string[]> {
-    const sum = String(await this.#cluster.actor('counter', key).call('read', undefined, options));
+    const sum = String(await this.#cluster.actor('ledger', key).call('read', undefined, options));
     const handled = sum.split(' ').slice(1).map(Number);
     const repeated = handled.filter((n, at) => at > 0 && n <= (handled[at - 1] as number));
     const lost = [...acknowledged].filter((n) => !handled.includes(n));

@@ -35,6 +35,8 @@ export interface LabOptions {
   readonly timeouts?: 'patient' | 'real';
   /** How many executors its nodes keep ready. Each is a process that a short-lived node starts in vain. Default: that of a node. */
   readonly spares?: number;
+  /** Default: a random one. */
+  readonly secret?: string;
 }
 
 export interface NodeOptions {
@@ -61,7 +63,7 @@ export interface NodeOptions {
  */
 export class Lab {
   readonly dir: string = mkdtempSync(join(tmpdir(), 'muster-e2e-'));
-  readonly secret: string = randomBytes(32).toString('hex');
+  readonly secret: string;
   readonly secretFile: string = join(this.dir, 'secret');
   /** Jobs write here that they are alive. */
   readonly beats: string = join(this.dir, 'beats');
@@ -79,7 +81,8 @@ export class Lab {
   readonly #isPatient: boolean;
   #handles = 0;
 
-  constructor({ spares, timeouts = 'patient' }: LabOptions = {}) {
+  constructor({ spares, timeouts = 'patient', secret = randomBytes(32).toString('hex') }: LabOptions = {}) {
+    this.secret = secret;
     this.#isPatient = timeouts === 'patient';
     this.#args = spares === undefined ? [] : ['--spares', String(spares)];
     for (const dir of [this.beats, this.temporary]) mkdirSync(dir);

@@ -19,23 +19,22 @@ import { skipsFor } from './skips.ts';
 /** A build whose nodes and services can be started. */
 export interface Build {
   readonly name: string;
-  /** The file of its `muster-worker`, of its module `muster`, and of a release's jobs as its users install them. */
+  /** The file of its `muster-worker`, of its module `muster`, and of the last release's jobs beside its packages. */
   readonly worker: string;
   readonly muster: string;
-  readonly jobs: (release: string) => string;
+  readonly jobs: string;
 }
 
-const releases = join(root, 'test/released');
 export const cache: string = join(root, 'node_modules/.cache/muster-released');
-const packages = ['rexi', 'store', 'worker', 'coordinator', 'muster'];
+const packages =
+  'base backends own-actor rexi metrics store log stream queue worker batch coordinator engine muster'.split(' ');
 
-/** The commits that have a folder in test/released, the oldest first. */
-export const released: readonly string[] = readdirSync(releases, { withFileTypes: true })
-  .filter((entry) => entry.isDirectory())
-  .map(({ name }) => name);
+/** The release that must work beside this build: 0.6.0. */
+export const lastRelease = '8f9dd76';
+const jobs = join(root, 'test/released', lastRelease, 'jobs.mjs');
 
 /** What is checked out here. */
-export const ownBuild: Build = buildIn(root, 'this build', (release) => join(releases, release, 'jobs.mjs'));
+export const ownBuild: Build = buildIn(root, 'this build', jobs);
 
 /** Whether a released commit cannot be built here. Then the tests that need it are skipped. */
 export function lacksRelease(commit: string): boolean {
@@ -47,16 +46,14 @@ export function lacksRelease(commit: string): boolean {
   );
 }
 
-/** Builds a released commit from the history, with the tools that are installed here. What was built once is kept. */
-export async function releasedBuild(commit: string): Promise<Build> {
-  const folder = join(cache, commit);
-  if (!existsSync(folder)) await build(commit, folder, packages);
-  return buildIn(folder, commit, (release) => {
-    // Beside its own packages, where the jobs find what they import.
-    const file = join(folder, `jobs-${release}.mjs`);
-    copyFileSync(join(releases, release, 'jobs.mjs'), file);
-    return file;
-  });
+/** Builds the last release from the history, with the tools that are installed here. What was built once is kept. */
+export async function releasedBuild(): Promise<Build> {
+  const folder = join(cache, lastRelease);
+  if (!existsSync(folder)) await build(lastRelease, folder, packages);
+  // Beside its own packages, where the jobs find what they import.
+  const copy = join(folder, 'jobs.mjs');
+  if (!existsSync(copy)) copyFileSync(jobs, copy);
+  return buildIn(folder, lastRelease, copy);
 }
 
 /** Builds some packages of a released commit, with those that they depend on among them. @returns the folder that has them */
@@ -66,9 +63,9 @@ export async function releasedPackages(commit: string, names: readonly string[])
   return join(folder, 'packages');
 }
 
-function buildIn(folder: string, name: string, jobs: Build['jobs']): Build {
+function buildIn(folder: string, name: string, jobsFile: string): Build {
   const dist = join(folder, 'packages/muster/dist');
-  return { name, worker: join(dist, 'bin/muster-worker.js'), muster: join(dist, 'index.js'), jobs };
+  return { name, worker: join(dist, 'bin/muster-worker.js'), muster: join(dist, 'index.js'), jobs: jobsFile };
 }
 
 async function build(commit: string, folder: string, names: readonly string[]): Promise<void> {

@@ -1,14 +1,13 @@
 import type { Proxy } from '@muster/testkit/chaos';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Lab } from './lab.ts';
-import type { Build } from './released-build.ts';
+import { lastRelease, type Build } from './released-build.ts';
 import { Service, type ServiceOptions, type Tally } from './service.ts';
 import type { Worker } from './worker.ts';
 
 type Id = 'a' | 'b';
 
-export interface RollingOptions extends Pick<ServiceOptions, 'release' | 'rest'> {
+export interface RollingOptions extends Pick<ServiceOptions, 'rest'> {
   /** What both nodes begin with. */
   readonly first: Build;
   /** The builds of the services, one each. */
@@ -19,32 +18,32 @@ export interface RollingOptions extends Pick<ServiceOptions, 'release' | 'rest'>
 export class Rolling {
   readonly services: readonly Service[];
   readonly #lab: Lab;
-  readonly #release: string;
   readonly #doors: Readonly<Record<Id, Proxy>>;
   readonly #nodes: Record<Id, Worker>;
 
   private constructor(
     lab: Lab,
-    release: string,
     doors: Readonly<Record<Id, Proxy>>,
     nodes: Record<Id, Worker>,
     services: readonly Service[],
   ) {
     this.#lab = lab;
-    this.#release = release;
     this.#doors = doors;
     this.#nodes = nodes;
     this.services = services;
   }
 
   static async start(lab: Lab, { first, services: builds, ...common }: RollingOptions): Promise<Rolling> {
-    const { release } = common;
     const doors = { a: await lab.proxy(), b: await lab.proxy() };
-    const node = (id: Id): Promise<Worker> => startNode(lab, id, doors[id], first, release);
+    const node = (id: Id): Promise<Worker> => startNode(lab, id, doors, first);
     const [a, b] = await Promise.all([node('a'), node('b')]);
     const nodes = [doors.a.address, doors.b.address];
     const services = await Promise.all(builds.map((build) => Service.start(lab, { ...common, build, nodes })));
-    return new Rolling(lab, release, doors, { a, b }, services);
+    return new Rolling(lab, doors, { a, b }, services);
+  }
+
+  get nodes(): readonly Worker[] {
+    return Object.values(this.#nodes);
   }
 
   /** Where the nodes are dialled, whatever build they have. */
@@ -57,7 +56,7 @@ export class Rolling {
     this.#nodes[id].signal('SIGTERM');
     const { code } = await this.#nodes[id].gone(`node ${id}`, 45_000);
     if (code !== 0) throw new Error(`Node ${id} was drained and ended with ${code}: ${this.#nodes[id].errors}`);
-    this.#nodes[id] = await startNode(this.#lab, id, this.#doors[id], build, this.#release);
+    this.#nodes[id] = await startNode(this.#lab, id, this.#doors, build);
     await this.round();
   }
 
@@ -74,18 +73,17 @@ export class Rolling {
   /** Ends the services. What they were answered otherwise than the release did: a line each; empty when all is well. */
   async stop(): Promise<{ readonly wrong: readonly string[]; readonly tallies: readonly Tally[] }> {
     const tallies = await Promise.all(this.services.map((service) => service.stop()));
-    return { wrong: tallies.flatMap((tally) => wrongOf(this.#release, tally)), tallies };
+    return { wrong: tallies.flatMap(wrongOf), tallies };
   }
 }
 
-function startNode(lab: Lab, id: Id, proxy: Proxy, build: Build, release: string): Promise<Worker> {
-  // Actors of a node that drains continue on the other one only if both nodes share their snapshots.
-  const args = ['--snapshots', join(lab.dir, 'snapshots')];
-  return lab.node(id, { proxy, command: build.worker, jobs: build.jobs(release), args });
+function startNode(lab: Lab, id: Id, doors: Readonly<Record<Id, Proxy>>, build: Build): Promise<Worker> {
+  const args = ['--peers', `${doors.a.address},${doors.b.address}`];
+  return lab.node(id, { proxy: doors[id], command: build.worker, jobs: build.jobs, args });
 }
 
-function wrongOf(release: string, { answers }: Tally): string[] {
-  const file = new URL(`../released/${release}/answers.json`, import.meta.url);
+function wrongOf({ answers }: Tally): string[] {
+  const file = new URL(`../released/${lastRelease}/answers.json`, import.meta.url);
   const right = JSON.parse(readFileSync(file, 'utf8')) as Record<string, unknown>;
   return Object.entries(right).flatMap(([name, answer]) => {
     const given = Object.keys(answers[name] ?? {});

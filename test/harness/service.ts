@@ -3,7 +3,7 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Lab } from './lab.ts';
-import type { Build } from './released-build.ts';
+import { lastRelease, type Build } from './released-build.ts';
 
 const main = fileURLToPath(new URL('../released/service.mjs', import.meta.url));
 
@@ -18,14 +18,12 @@ export interface Tally {
 
 export interface ServiceOptions {
   readonly build: Build;
-  /** Whose programs it runs. */
-  readonly release: string;
   readonly nodes: readonly string[];
   /** Milliseconds between two programs of a service. Default: 0, which takes all of a small machine. */
   readonly rest?: number;
 }
 
-/** A user's service in a process of its own. It runs all programs of a release, over and over. */
+/** A user's service in a process of its own. It runs all programs of the last release, over and over. */
 export class Service extends Child {
   readonly #process: ChildProcess;
 
@@ -34,8 +32,8 @@ export class Service extends Child {
     this.#process = child;
   }
 
-  static async start(lab: Lab, { build, release, nodes, rest = 0 }: ServiceOptions): Promise<Service> {
-    const words = [build.muster, release, String(rest), lab.secretFile, ...nodes];
+  static async start(lab: Lab, { build, nodes, rest = 0 }: ServiceOptions): Promise<Service> {
+    const words = [build.muster, lastRelease, String(rest), lab.secretFile, ...nodes];
     const child = fork(main, words, { env: lab.env, silent: true });
     const service = new Service(child);
     const up = once(child, 'message');

@@ -1,12 +1,9 @@
 import { lacksPostgres } from '@muster/rigs/postgres';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { spawnNode } from '../harness/child.ts';
-import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
+import { lacksRelease, lastRelease, releasedBuild } from '../harness/released-build.ts';
 import { root } from '../harness/root.ts';
-
-const release = 'c2b29b4';
-const packages = 'base backends rexi metrics store log stream queue worker batch coordinator engine muster'.split(' ');
 
 async function expectToPass(...args: string[]): Promise<void> {
   const chaos = spawnNode([join(root, 'packages/testkit/dist/bin/muster-chaos.js'), '--beside', '1', ...args], {});
@@ -20,7 +17,7 @@ describe.skipIf(lacksPostgres())('An ordinary week loses and repeats nothing', {
 
   it('on PostgreSQL', () => expectToPass('--scenario', 'week-postgres'));
 
-  it.skipIf(lacksRelease(release))(`if it starts with nodes of ${release}`, async () => {
-    await expectToPass('--scenario', 'week', '--from', dirname(await releasedPackages(release, packages)));
+  it.skipIf(lacksRelease(lastRelease))('if it starts with nodes of the last release', async () => {
+    await expectToPass('--scenario', 'week', '--from', join((await releasedBuild()).muster, '../../../..'));
   });
 });

@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Coordinator from '@muster/coordinator';
 import type * as Engines from '@muster/engine';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
 import { root } from '../harness/root.ts';
@@ -22,7 +23,7 @@ export const migrate = checkpoint(async ({ file, name }, ctx) => {
 });
 `;
 
-describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} has begun`, () => {
+describe.skipIf(lacksRelease(release))('With a real build of 0.2,', () => {
   const lab = new Lab({ spares: 0, timeouts: 'real' });
   afterAll(() => lab.close());
   const [jobs, file, link] = ['jobs.mjs', 'database', 'node_modules/@muster'].map((name) => join(lab.dir, name)) as [
@@ -31,12 +32,19 @@ describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} ha
     string,
   ];
 
-  async function startNode(packages: string) {
+  const own = join(root, 'packages');
+  let old: string;
+  beforeAll(async () => {
+    old = await releasedPackages(release, ['metrics', 'rexi', 'store', 'log', 'worker', 'coordinator', 'engine']);
+    writeFileSync(jobs, source);
+  });
+
+  async function startNode(packages: string, folder: string) {
     mkdirSync(join(lab.dir, 'node_modules'), { recursive: true });
     rmSync(link, { force: true });
     symlinkSync(packages, link);
     const command = join(packages, 'worker/dist/bin/muster-worker.js');
-    return lab.node('a', { jobs, command, dataDir: join(lab.dir, 'data') });
+    return lab.node('a', { jobs, command, dataDir: join(lab.dir, folder) });
   }
 
   /** A service of a build. `execute` executes the run with a new engine, and tells what document and resource have then. */
@@ -56,32 +64,36 @@ describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} ha
     return { execute, [Symbol.asyncDispose]: () => cluster.close() };
   }
 
-  it('continues with either service on either node, repeats nothing, and goes back', async () => {
-    const names = ['metrics', 'rexi', 'store', 'log', 'worker', 'coordinator', 'engine'];
-    const [old, own] = [await releasedPackages(release, names), join(root, 'packages')];
-    writeFileSync(jobs, source);
+  it('a run with a resource that it has begun continues, repeats nothing, and goes back', async () => {
     writeFileSync(file, '');
-    const first = await startNode(old);
+    const first = await startNode(old, 'run');
     {
       await using service = await serviceOf(old, first.address);
       expect(await service.execute({ pauseBefore: 'c' })).toEqual(['ab', 'ab']);
       expect(await service.execute({ from: 'b', pauseBefore: 'c' })).toEqual(['ab', 'ab']);
     }
-    appendFileSync(file, '1');
-    {
-      await using service = await serviceOf(own, first.address);
-      expect(await service.execute({ pauseBefore: 'd' })).toEqual(['abc', 'ab1c']);
-      expect(await service.execute({ backTo: 'c' })).toEqual(['ab', 'ab1']);
-    }
     first.signal('SIGKILL');
     await first.ended;
+    appendFileSync(file, '1');
 
-    const { address } = await startNode(own);
-    await using before = await serviceOf(old, address);
-    await using now = await serviceOf(own, address);
-    expect(await before.execute({ pauseBefore: 'c' })).toEqual(['ab', 'ab1']);
+    await using now = await serviceOf(own, (await startNode(own, 'run')).address);
+    expect(await now.execute({ pauseBefore: 'd' })).toEqual(['abc', 'ab1c']);
+    expect(await now.execute({ backTo: 'c' })).toEqual(['ab', 'ab1']);
     expect(await now.execute({})).toEqual(['abcd', 'ab1cd']);
-    await expect(before.execute({ backTo: 'd' })).rejects.toThrow('upgrade the process that executes it');
     expect(await now.execute({ backTo: 'b' })).toEqual(['a', 'a']);
+  });
+
+  const advice = /runs Muster 0\.2\.0, and Muster \S+ works only with 0\.6 and later\. Upgrade all nodes and services/;
+  const refusal = { code: 'version_mismatch', message: expect.stringMatching(advice) as string };
+
+  it('its node is refused by a service and by a command of this build', async () => {
+    const { address } = await startNode(old, 'old');
+    await expect(serviceOf(own, address)).rejects.toMatchObject(refusal);
+    expect(await codeAndText('nodes', '--nodes', address, '--secret', lab.secretFile)).toMatch(advice);
+  });
+
+  it('its service is refused by a node of this build', async () => {
+    const { address } = await startNode(own, 'own');
+    await expect(serviceOf(old, address)).rejects.toMatchObject(refusal);
   });
 });

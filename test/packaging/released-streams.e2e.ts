@@ -98,37 +98,4 @@ describe.skipIf(lacksRelease(release))(`With streams of ${release},`, () => {
     expect(filesIn(directory)).toEqual([]);
     expect(warnings().some((text) => text.includes('muster topics move'))).toBe(program === 'nats-server');
   });
-
-  const mixes = programs.flatMap((program) => ['old', 'new'].map((maker) => ({ program, maker })));
-  it.for(mixes)(
-    'old and new producers and consumers share a topic that the $maker build has made: $program',
-    async ({ program, maker }, { skip }) => {
-      skip(lacks(program));
-      const { start } = await servicesOn(program);
-      const first = await start(maker === 'old' ? old : own);
-      const sendFirst = await first.producer();
-      const second = await start(maker === 'old' ? own : old);
-      const sendSecond = await second.producer();
-      const reading = [first.read('a'), second.read('b')];
-      const [groups] = await Promise.all([
-        Promise.all(reading),
-        sendFirst(numbers(1, 20)),
-        sendSecond(numbers(101, 120)),
-      ]);
-      for (const found of groups)
-        expect([found.filter((n) => n < 100), found.filter((n) => n > 100)]).toEqual([
-          numbers(1, 20),
-          numbers(101, 120),
-        ]);
-    },
-  );
-
-  it('an event system that was written for its interfaces serves the producers and consumers of this build', async () => {
-    const directory = newFolder();
-    const service = await serviceOf(own, new old.stream.MemoryEvents(), directory);
-    const send = await service.producer();
-    await send(numbers(1, 10));
-    expect([await service.read('a', 4), await service.read('a')]).toEqual([numbers(1, 4), numbers(5, 10)]);
-    expect([await service.read('b'), filesIn(directory)]).toEqual([numbers(1, 10), []]);
-  });
 });

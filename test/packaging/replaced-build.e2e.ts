@@ -8,11 +8,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/pages.ts';
 import type { Build } from '../harness/released-build.ts';
-import { ownBuild, released, releasedBuild, lacksRelease } from '../harness/released-build.ts';
+import { ownBuild, lastRelease, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
-const [release = ''] = released.slice(-1);
-const isMissing = lacksRelease(release);
+const isMissing = lacksRelease(lastRelease);
 const modules = join(root, 'node_modules');
 
 /** A folder into which builds are installed, as npm does it. */
@@ -117,7 +116,7 @@ describe.skipIf(isMissing)('While a node works', () => {
   const lab = new Lab({ spares: 1, timeouts: 'real' });
   let old: Build;
   beforeAll(async () => {
-    old = await releasedBuild(release);
+    old = await releasedBuild();
   });
   afterAll(() => lab.close());
 
@@ -147,5 +146,4 @@ describe.skipIf(isMissing)('While a node works', () => {
     expect(await stop()).toEqual([]);
     child.kill();
   });
-
 });

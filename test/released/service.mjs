@@ -36,7 +36,6 @@ async function run(program) {
       return (await program(cluster)) ?? null;
     } catch (error) {
       const { code, retryable, message } = error;
-      // The tries outlast a drain, which waits up to 30 s for the results by key that these programs never drop.
       if (tries === 1_000 || !(retryable || code === 'lost')) return { failed: `${code}: ${message}` };
       retried[code] = (retried[code] ?? 0) + 1;
       await pause(50);

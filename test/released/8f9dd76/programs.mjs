@@ -58,7 +58,9 @@ export const everywhere = async (cluster) =>
 
 export async function object(cluster) {
   const ref = await cluster.call('keep', { text: 'y'.repeat(200_000) }, time);
-  return (await ref.get(time)).text.length;
+  const { text } = await ref.get(time);
+  await ref.drop();
+  return text.length;
 }
 
 export const actors = async (cluster) => {
@@ -66,6 +68,11 @@ export const actors = async (cluster) => {
   for (const by of [1, 20, 300]) await one.call('add', by, time);
   return one.call('read', undefined, time);
 };
+
+export async function queued(cluster) {
+  const work = cluster.queue('work');
+  return work.result((await work.add('add', { a: 1, b: 2 })).id, { timeout: 120_000 });
+}
 
 /** The error that a program asks for, not that of a node that is being replaced. */
 const asked = (tell) => (error) => {

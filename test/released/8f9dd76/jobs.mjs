@@ -1,5 +1,6 @@
 // Jobs as a user wrote them against this release. They stay as they are.
 import { actor, job } from 'muster/jobs';
+import { queue } from 'muster/queue';
 
 export const add = async ({ a, b }) => a + b;
 export const echo = async (value) => value;
@@ -33,3 +34,14 @@ export const counter = actor({
   snapshot: ({ sum }) => ({ sum }),
   restore: (_key, { sum }) => ({ sum }),
 });
+
+export const ledger = actor({
+  durable: true,
+  init: () => ({ sum: 0 }),
+  handlers: {
+    add: async (state, by) => (state.sum += by),
+    read: async ({ sum }) => sum,
+  },
+});
+
+export const work = queue();
