@@ -210,17 +210,6 @@ describe('A sum', () => {
   });
 });
 
-it('The top rows of a node of the first release count, alone and with those of other nodes', () => {
-  const old = () => ({ most: 2, direction: 'desc', entries: [5, 1].map((by) => ({ by, row: by })) });
-  const own = () => sent([3, 2], top(2, same<number>))[0]?.state;
-  const states = [old(), combinerOf('top')?.(old(), own()), combinerOf('top')?.(own(), old())];
-  expect(states.map((state) => resultOf({ is: 'top', state }))).toEqual([
-    [5, 1],
-    [5, 3],
-    [5, 3],
-  ]);
-});
-
 it('A state that released coordinators would misread has a name that they refuse, and all others are as before', () => {
   const bytes = [Buffer.of(1)];
   const grown = [
@@ -239,7 +228,7 @@ it('A state that released coordinators would misread has a name that they refuse
   ]).toStrictEqual([
     { is: 'sum', state: [3] },
     { is: 'min', state: 1n },
-    { is: 'top', state: { max: 1, most: 1, direction: 'desc', entries: [{ by: 3, row: 3 }] } },
+    { is: 'top', state: { max: 1, direction: 'desc', entries: [{ by: 3, row: 3 }] } },
   ]);
 });
 

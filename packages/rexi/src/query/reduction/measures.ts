@@ -31,7 +31,7 @@ export interface Stats<Value = number> {
   readonly count: number;
   readonly sum: Value | 0;
   readonly sumOfSquares: Value | 0;
-  /** As `variance` gives it. Absent: there are fewer than two values, or a node of an earlier release has measured some. */
+  /** As `variance` gives it. Absent: there are fewer than two values. */
   readonly variance?: number;
   /** Undefined if there were no numbers. */
   readonly min: Value | undefined;
@@ -407,7 +407,7 @@ export function top<Row>(
   const options = typeof order === 'object' && order !== null ? order : { direction: order };
   const direction = directionOf(options);
   const isNumber = comparesNumbers(options, 'top');
-  const fresh = (): Best => ({ max: rows, most: rows, direction, ...(isNumber && { compare: 'number' }), entries: [] });
+  const fresh = (): Best => ({ max: rows, direction, ...(isNumber && { compare: 'number' }), entries: [] });
   return changing('top', fresh, (state, row: Row) =>
     best(state, { by: orderedOf(by(row), 'top', isNumber) ?? null, row }, plainCopy),
   );

@@ -10,10 +10,7 @@ interface RankedRow {
 
 /** The first rows of an order. */
 export interface Best {
-  /** Absent: the state is from a node of the first release. */
-  readonly max?: number;
-  /** The first release's name for `max`, which its services read. Absent: the state is from a node of the second. */
-  readonly most?: number;
+  readonly max: number;
   readonly direction: 'asc' | 'desc';
   readonly compare?: 'number';
   /** Up to twice `max`, in any order. `settled` makes them what is sent: at most `max`, in order. */
@@ -27,7 +24,7 @@ export function best(state: Best, entry: RankedRow, keep: (entry: RankedRow) => 
   const { entries, last } = state;
   if (last !== undefined && compareIn(state, last, entry) <= 0) return state;
   // Sorting once for `max` entries costs each of them a few comparisons. Inserting each would move all others.
-  if (entries.push(keep(entry)) >= 2 * maxOf(state)) state.last = cut(state).at(-1);
+  if (entries.push(keep(entry)) >= 2 * state.max) state.last = cut(state).at(-1);
   return state;
 }
 
@@ -43,12 +40,8 @@ export function settled(state: Best): Best {
 
 /** Of equal entries, the earlier ones stay. */
 function cut(state: Best): RankedRow[] {
-  state.entries.sort((a, b) => compareIn(state, a, b)).splice(maxOf(state));
+  state.entries.sort((a, b) => compareIn(state, a, b)).splice(state.max);
   return state.entries;
-}
-
-function maxOf({ max, most }: Best): number {
-  return (max ?? most) as number;
 }
 
 /** Null comes last. */
