@@ -1,5 +1,7 @@
 // What a service needs of this package until it starts a node in its own process. Nobody imports it by name: see scripts/bundle.mjs.
+export { isSharedKind } from './actor/log-code.ts';
 export { readSecret } from './bin/secret.ts';
+export { makeIgnoredDirectory } from './contract/ignored-directory.ts';
 export { checkReuse } from './contract/reuse.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren, writeInit } from './native/init.ts';
