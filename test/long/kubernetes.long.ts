@@ -29,7 +29,7 @@ writeFileSync(
   import { actor } from 'muster/jobs';
   import { queue } from 'muster/queue';
   export const later = queue();
-  export const where = async (_, { node }) => (readFileSync('jobs.mjs'), node); // Fails without --defaults start.
+  export const where = async (_, { node }) => (readFileSync('jobs.mjs'), node); // Jobs work in the directory of their node.
   export const everywhere = (_, { cluster }) => cluster.scatter('where', {}, { over: 'nodes' }).toArray();
   export const cart = actor({ init: () => [], handlers: { add: (all, one) => all.push(one) }, snapshot: (all) => all, restore: (_, all) => all });`,
 );
