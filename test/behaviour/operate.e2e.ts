@@ -128,7 +128,7 @@ describe('muster looks', () => {
     expect([...codes(tables), ...codes(documents)]).toEqual(Array(8).fill(0));
     const [nodeTable, sessionTable, errorTable, configTable] = tables.map(({ output }) => output);
     expect(nodeTable).toMatch(
-      /^NODE +ADDRESS +LABELS +STATE[^]*^a +ws:\S+ +up .*\nb +ws:\S+ +up .* info +0\.\S+ +1 × 0\.\S+ +1 +\S+ +\w{12}$/m,
+      /^NODE +ADDRESS +LABELS +STATE[^]*^a +ws:\S+ +up .*\nb +ws:\S+ +up .* info +0\.\S+ +1 × 0\.\S+ +\S+ +\w{12}$/m,
     );
     expect(sessionTable).toMatch(
       new RegExp(`^${cluster.incarnation} +report +b +\\S+ +\\d+ +open +yes +closed +\\S+ +0$`, 'm'),
