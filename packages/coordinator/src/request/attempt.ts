@@ -12,7 +12,7 @@ import type { ClusterNode } from '../session/node.ts';
 import type { ReleasePin } from '../session/release-pin.ts';
 import { acking } from './acking.ts';
 import { exitError } from './exit-error.ts';
-import { warnOfReturnedRows } from './returned-rows.ts';
+import { returnedRowsFault } from './returned-rows.ts';
 
 /** A batch of rows that waits to be read. */
 interface Batch {
@@ -274,9 +274,12 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     if (rows !== this.received) {
       throw new ProtocolError(CloseCode.badState, `The peer ended after ${rows} rows, of which ${this.received} came.`);
     }
-    const { onReturn, job, codec } = this.#options;
+    const { onReturn, codec } = this.#options;
     if (value !== undefined && onReturn !== undefined) onReturn(value);
-    else if (value !== undefined && rows === 0) warnOfReturnedRows(job, value, codec);
+    else if (value?.length) {
+      const fault = returnedRowsFault(codec.large().unpack(value), rows);
+      if (fault !== undefined) return this.#failed(new ClusterError('bad_options', fault, this.#about()));
+    }
     this.#complete();
   }
 

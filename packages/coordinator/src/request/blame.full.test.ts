@@ -1,6 +1,6 @@
 import { isInterruption, type ClusterError } from '@muster/base';
 import { actor } from '@muster/worker/jobs';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { DiskScene } from '../../test/disk-scene.ts';
 
 const module = {
@@ -18,6 +18,17 @@ const module = {
   },
   async *numbers() {
     return new Float64Array(4);
+  },
+  async *single() {
+    return { id: 1 };
+  },
+  async *rest() {
+    yield 1;
+    return [2, 3];
+  },
+  async *summary() {
+    yield 1;
+    return { count: 1 };
   },
   async *empty() {
     return { rows: [], count: 0 };
@@ -63,16 +74,12 @@ describe.each([
   });
 });
 
-it('A generator that returns its rows instead of yielding them causes a warning', async () => {
-  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  onTestFinished(() => warnings.mockRestore());
+it('A generator that returns its rows instead of yielding them fails, unless it has none or returns a summary', async () => {
   const { scene, cluster } = await started();
-  for (const job of ['list', 'list', 'result', 'set', 'numbers', 'empty'])
-    await scene.world.run(cluster.stream(job).toArray());
-  expect(warnings.mock.calls.map(([text]) => /"\w+" has returned \d/.exec(String(text))?.[0])).toEqual([
-    '"list" has returned 2',
-    '"result" has returned 1',
-    '"set" has returned 3',
-    '"numbers" has returned 4',
-  ]);
+  const rowsOf = (job: string) => scene.world.run(cluster.stream(job).toArray());
+  for (const [job, count] of Object.entries({ list: 2, result: 1, set: 3, numbers: 4, rest: 2 }))
+    await expect(rowsOf(job)).rejects.toThrow(`has returned ${count} rows`);
+  await expect(scene.world.run(cluster.groups('list', undefined, {}).toArray())).rejects.toThrow('has returned 2 rows');
+  await expect(rowsOf('single')).rejects.toThrow(/has yielded no row and returned .*Use yield/);
+  expect([await rowsOf('empty'), await rowsOf('summary')]).toEqual([[], [1]]);
 });

@@ -1,24 +1,22 @@
 import { types } from 'node:util';
-import { isObject, warn } from '@muster/base';
-import type { ValueCodec } from '@muster/rexi';
+import { isObject, shown } from '@muster/base';
 
-const warned = new Set<string>();
-
-/** A generator has yielded nothing. No caller gets what it has returned, so rows in there would be missing in silence. */
-export function warnOfReturnedRows(job: string, packed: Uint8Array, codec: ValueCodec): void {
-  if (warned.has(job)) return;
-  const value = codec.large().unpack(packed);
+/**
+ * No caller gets what a generator returns, so rows in there would be missing in silence. After rows, another value may be a summary.
+ * Undefined: nothing is lost.
+ */
+export function returnedRowsFault(value: unknown, yielded: number): string | undefined {
   // Drivers of databases return a list, or a result that has one.
-  const rows = isObject(value) && 'rows' in value ? value.rows : value;
-  const count =
-    Array.isArray(rows) || types.isTypedArray(rows)
-      ? rows.length
-      : types.isSet(rows) || types.isMap(rows)
-        ? rows.size
-        : 0;
-  if (count === 0) return;
-  warned.add(job);
-  warn(
-    `The generator "${job}" has returned ${count} rows and yielded none, so its answer is empty. Use yield* instead of return.`,
-  );
+  const count = countOf(isObject(value) && 'rows' in value ? value.rows : value);
+  // A count of no rows is a summary too.
+  if (count === 0 || !value) return undefined;
+  if (count !== undefined)
+    return `The generator has returned ${count} rows, which no caller gets. Use yield* instead of return.`;
+  if (yielded > 0) return undefined;
+  return `The generator has yielded no row and returned ${shown(value)}, which no caller gets. Use yield instead of return, or return nothing.`;
+}
+
+function countOf(rows: unknown): number | undefined {
+  if (Array.isArray(rows) || types.isTypedArray(rows)) return rows.length;
+  return types.isSet(rows) || types.isMap(rows) ? rows.size : undefined;
 }

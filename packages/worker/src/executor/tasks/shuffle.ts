@@ -14,7 +14,7 @@ export async function* partitioned(
   task: RunningTask,
   rows: AsyncGenerator,
   blocks: boolean,
-): AsyncGenerator<BundleRow, string[]> {
+): AsyncGenerator<BundleRow, { readonly keys: string[]; readonly returned?: unknown }> {
   const slicer = new Slicer(task.host.plainCodec);
   const keys: string[] = [];
   async function* stored(): AsyncGenerator<BundleRow> {
@@ -24,8 +24,13 @@ export async function* partitioned(
       yield { bundle: { key, ...about, ...(blocks && { blocks }), forms: slicer.forms } };
     }
   }
+  let returned: unknown;
+  const noteEnd = (result: IteratorResult<unknown>): IteratorResult<unknown> => {
+    if (result.done === true) returned = result.value;
+    return result;
+  };
   const asked: AsyncIterableIterator<unknown> = {
-    next: () => rows.next(blocks ? inColumns : undefined),
+    next: () => rows.next(blocks ? inColumns : undefined).then(noteEnd),
     return: () => rows.return(undefined),
     [Symbol.asyncIterator]: () => asked,
   };
@@ -35,7 +40,7 @@ export async function* partitioned(
     const refusal = columns === undefined ? add(slicer, given) : undefined;
     if (refusal !== undefined) {
       yield refusal;
-      return [];
+      return { keys: [] };
     }
     task.notices.ping(); // The caller's `messageTimeout` counts rows.
     if (slicer.bytes >= heldBytes) yield* stored();
@@ -43,7 +48,7 @@ export async function* partitioned(
     if (paused !== undefined) await paused;
   }
   yield* stored();
-  return keys;
+  return { keys, returned };
 }
 
 function add(slicer: Slicer, row: unknown): BundleRow | undefined {

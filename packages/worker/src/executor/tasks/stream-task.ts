@@ -91,11 +91,12 @@ export class StreamTask extends RunningTask {
     if (loaded === undefined) return;
     const { partitioned, reduced } = loaded;
     if (order.do === 'reduce') return yield* reduced(this, order);
-    const keys = yield* partitioned(this, this.#run(), order.blocks === true);
+    const { keys, returned } = yield* partitioned(this, this.#run(), order.blocks === true);
     // Until the caller has read the keys, it could not drop the objects. So they stay the job's, and go with it.
     while (this.state === 'open' && this.#flow.held + this.#flow.unacked > 0)
       await new Promise<void>((resolve) => (this.#onCredit = resolve));
     this.keepObjects(keys);
+    return returned;
   }
 
   /** The installed files were removed or replaced. The next executor starts from those that the node has kept. */
