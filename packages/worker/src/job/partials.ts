@@ -89,6 +89,7 @@ function fullness(table: { readonly size: number; readonly weight: number }): ()
 function* handedOver<Row, Key extends GroupKey, Results>(
   table: GroupTable<Row, Key, Results>,
 ): Generator<GroupPart<Key, Results>, void, unknown> {
+  yield* table.takeRivals();
   const groups = table.takeColumns();
   let sent = 0;
   for (const part of table.partsOf(groups)) {

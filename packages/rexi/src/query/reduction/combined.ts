@@ -7,7 +7,7 @@ import type { Partial } from './measures.ts';
 import { combinerOf, isMeasure, kindOfMeasure, resultOf } from './measures.ts';
 import { compareOrdered, compareStrictly } from './order.ts';
 import type { Finished, Selection } from './selection.ts';
-import { candidatesIn, selected } from './selection.ts';
+import { candidatesIn, checkOrdered, selected } from './selection.ts';
 
 /** Default of `maxGroups`. */
 export const defaultMaxGroups = 100_000;
@@ -81,6 +81,7 @@ export class Groups {
 
   #columnsFor(names: Block['names'], kinds: Block['kinds'], dialect: Block['dialect']): GroupColumns | undefined {
     if (dialect?.forms !== undefined) this.#checkForms(dialect.forms);
+    if (dialect?.unordered !== undefined) checkOrdered(this.#selection, dialect.unordered);
     if (this.size === 0 && kinds.every(fitsBlock)) this.#columns = new GroupColumns({ names, kinds, dialect });
     const groups = this.#columns;
     if (groups === undefined) return undefined;

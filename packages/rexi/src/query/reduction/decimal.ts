@@ -9,6 +9,8 @@ export interface Decimal {
 
 const syntax = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 
+export const isDecimalText = (text: string): boolean => syntax.test(text);
+
 /** Beyond this exponent, a short text would make a huge bigint. */
 const maxExponent = 1_000;
 

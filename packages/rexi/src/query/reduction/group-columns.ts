@@ -14,6 +14,8 @@ import { rowWeight, weightOf } from './top.ts';
 export interface Dialect {
   /** One for each element of the key. */
   readonly keys: readonly Collation[];
+  /** For each element of the key: its column, if only the database knows its order, as with an enum or a collation by language. */
+  readonly unordered?: readonly (string | null)[];
   readonly nulls: Readonly<Record<'asc' | 'desc', 'first' | 'last'>>;
   /** The form of the values in each column of the key, by its name. Equal values in different forms would be different groups. */
   readonly forms?: Readonly<Record<string, string>>;

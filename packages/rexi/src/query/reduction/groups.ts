@@ -1,5 +1,6 @@
 import { refuseUnknown } from '@muster/base';
 import { SumColumn } from './column.ts';
+import { Contested } from './extreme.ts';
 import type { Tally } from './frequent.ts';
 import { piecesOfTally } from './frequent.ts';
 import type { Dialect, GroupPart } from './group-columns.ts';
@@ -68,10 +69,27 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
 
   /** Returns the partial groups and starts again. */
   take(): GroupPart<Key, Results>[] {
-    return [...this.partsOf(this.takeColumns())];
+    return [...this.takeRivals(), ...this.partsOf(this.takeColumns())];
   }
 
-  /** The same as columns. */
+  /** Leaves one plain value in each minimum and maximum, and returns partial groups with their rivals. */
+  *takeRivals(): Generator<GroupPart<Key, Results>, void> {
+    for (const [field, { kind, cells }] of this.#groups.columns.entries()) {
+      if (kind !== 'min' && kind !== 'max') continue;
+      for (let at = 0; at < cells.length; at += 1) {
+        const cell = cells[at];
+        if (!(cell instanceof Contested)) continue;
+        cells[at] = cell.value;
+        yield this.#groups.partAt(at, this.#blank().with(field, cell.rival)) as GroupPart<Key, Results>;
+      }
+    }
+  }
+
+  #blank(): unknown[] {
+    return this.#measures.map(({ begin, empty }) => (begin === undefined ? empty : begin()));
+  }
+
+  /** Returns the partial groups as columns, and starts again. Call `takeRivals` first. */
   takeColumns(): GroupColumns {
     const groups = this.#groups;
     this.#groups = new GroupColumns(groups);
@@ -85,7 +103,6 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
   *partsOf(groups: GroupColumns): Generator<GroupPart<Key, Results>, void> {
     const large = groups.kinds.flatMap((is, field) => (is === 'top' || is === 'frequent' ? [{ is, field }] : []));
     const room = rowWeight / large.length;
-    const blank = (): unknown[] => this.#measures.map(({ begin, empty }) => (begin === undefined ? empty : begin()));
     for (let at = 0; at < groups.size; at += 1) {
       const states = groups.columns.map((column) => column.stateAt(at));
       // The rows of `top` and the values of `frequent` may be too large together. The caller combines any number of parts of a group.
@@ -93,7 +110,7 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
         const [first, ...others] =
           is === 'top' ? piecesOf(settled(states[field] as Best), room) : piecesOfTally(states[field] as Tally, room);
         states[field] = first;
-        return others.map((piece) => blank().with(field, piece));
+        return others.map((piece) => this.#blank().with(field, piece));
       });
       for (const each of [states, ...further]) yield groups.partAt(at, each) as GroupPart<Key, Results>;
     }

@@ -1,23 +1,16 @@
-import { badOptions, isInteger, shown, warn, refuseUnknown, type ClusterError } from '@muster/base';
+import { badOptions, isInteger, shown, refuseUnknown, type ClusterError } from '@muster/base';
 import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
 import type { ExactSum } from './exact-sum.ts';
 import { nothing, plus } from './exact-sum.ts';
+import type { Extreme } from './extreme.ts';
+import { extremeOfBoth, first, resultOfExtreme } from './extreme.ts';
 import type { Frequent, Tally } from './frequent.ts';
 import { frequentOf, tallied, tallyOfBoth } from './frequent.ts';
 import { plainCopy } from './keep.ts';
 import type { Collation, Ordered } from './order.ts';
-import {
-  collated,
-  hasReleasedOrder,
-  compareNumeric,
-  compareOrdered,
-  compareTies,
-  hashedTextOf,
-  isOrdered,
-  numberIn,
-} from './order.ts';
+import { collated, hasReleasedOrder, compareNumeric, hashedTextOf, isOrdered, numberIn } from './order.ts';
 import type { Sketch } from './quantiles.ts';
 import { quantilesOf, sketched, sketchOf, sketchOfBoth } from './quantiles.ts';
 import type { Best } from './top.ts';
@@ -82,8 +75,8 @@ export interface States {
   frequent: Tally;
   numericMin: Ordered | undefined;
   numericMax: Ordered | undefined;
-  min: Ordered | undefined;
-  max: Ordered | undefined;
+  min: Extreme;
+  max: Extreme;
   stats: StatsState;
   distinct: Seen;
   top: Best;
@@ -113,8 +106,8 @@ const combiners: { readonly [Kind in Exclude<MeasureKind, 'own'>]: Combine<State
   frequent: tallyOfBoth,
   numericMin: (a, b) => first(a, b, 1, compareNumeric),
   numericMax: (a, b) => first(a, b, -1, compareNumeric),
-  min: (a, b) => first(a, b, 1),
-  max: (a, b) => first(a, b, -1),
+  min: (a, b) => extremeOfBoth(a, b, 1),
+  max: (a, b) => extremeOfBoth(a, b, -1),
   stats: (a, b) => ({
     count: a.count + b.count,
     sum: totalOfBoth(a.sum, b.sum),
@@ -139,8 +132,8 @@ const results: { readonly [Kind in MeasureKind]: (state: States[Kind]) => unknow
   frequent: frequentOf,
   numericMin: (state) => state,
   numericMax: (state) => state,
-  min: (state) => state,
-  max: (state) => state,
+  min: (state) => resultOfExtreme(state, 'min'),
+  max: (state) => resultOfExtreme(state, 'max'),
   stats: (state): Stats<Numeric> => {
     const { count, sum, squares, min, max } = state;
     const plain = { count, sum: valueOfTotal(sum), sumOfSquares: valueOfTotal(squares), min, max };
@@ -274,7 +267,10 @@ export function average<Row>(value: Column<Row, Numeric>): Measure<Row, number |
   });
 }
 
-/** The smallest `value` of all rows, without null and undefined. Undefined: there is none. For decimal texts, pass `compare: 'number'`. */
+/**
+ * The smallest `value` of all rows, without null and undefined. Undefined: there is none. If all strings are numbers, and the smallest text
+ * is not the smallest number, the request fails: choose with `compare`.
+ */
 export function min<Row, Value extends Ordered>(
   value: Column<Row, Value>,
   options: Collating = {},
@@ -283,7 +279,7 @@ export function min<Row, Value extends Ordered>(
   return extreme(comparesNumbers(options, 'min') ? 'numericMin' : 'min', 'min', value);
 }
 
-/** The largest `value` of all rows, without null and undefined. Undefined: there is none. For decimal texts, pass `compare: 'number'`. */
+/** The largest `value` of all rows, by the rules of `min`. */
 export function max<Row, Value extends Ordered>(
   value: Column<Row, Value>,
   options: Collating = {},
@@ -419,33 +415,6 @@ export function top<Row>(
  */
 export function own<Row, State>(initial: () => State, add: (state: State, row: Row) => State): Measure<Row, State> {
   return { is: 'own', empty: undefined, begin: initial, add: (state, row) => add(state as State, row) };
-}
-
-const isDecimal = (value: unknown): boolean => typeof value === 'string' && /^-?\d+\.\d+$/.test(value);
-let hasWarned = false;
-
-function comparePlainly(a: unknown, b: unknown): number {
-  const order = compareOrdered(a, b);
-  if (!hasWarned && isDecimal(a) && isDecimal(b) && order * compareNumeric(a, b) < 0) {
-    hasWarned = true;
-    warn(
-      `min and max compare ${shown(a)} and ${shown(b)} as texts; pass { compare: 'number' }, or 'codepoint' if they are no numbers.`,
-    );
-  }
-  return order;
-}
-
-/** Ignores null, like SQL. */
-function first<Value extends Ordered>(
-  a: Value | undefined,
-  b: Value | undefined,
-  way: 1 | -1,
-  compare = comparePlainly,
-): Value | undefined {
-  if (a === null && b === null) return a;
-  if (a === undefined || a === null) return plainCopy(b ?? undefined);
-  if (b === undefined || b === null) return a;
-  return way * (compare(a, b) || compareTies(a, b)) <= 0 ? a : plainCopy(b);
 }
 
 /** Plain JavaScript may say 'DESC' or 'ascending'. What is not understood must not return the other end of the order. */

@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../../value/value-codec.ts';
 import { formless, Groups } from './combined.ts';
-import type { GroupColumns } from './group-columns.ts';
+import type { Block, GroupColumns, GroupPart } from './group-columns.ts';
 import { mergedRuns } from './runs.ts';
 import type { Finished, GroupField } from './selection.ts';
 import { orderOf, sortFieldsOf } from './selection.ts';
@@ -99,10 +99,15 @@ export class Reducer {
   async #resorted(slices: readonly Uint8Array[]): Promise<Uint8Array[][]> {
     const { job, codec } = this.#port;
     const slicer = new Slicer(codec);
-    for (const slice of slices) {
+    // Parts of one group stay apart, since a combined minimum or maximum may have a state that cannot be packed.
+    const addPart = (part: GroupPart): void => slicer.add(part, hashOf(formless(part.key)));
+    const addBlock = (block: Block): void => {
       const groups = new Groups(job, { maxGroups: Infinity });
-      addSlice(groups, slice, codec);
-      for (const part of groups.parts) slicer.add(part, hashOf(formless(part.key)));
+      groups.addBlock(block);
+      for (const part of groups.parts) addPart(part);
+    };
+    for (const slice of slices) {
+      addSlice({ addPart, addBlock }, slice, codec);
       await this.#port.pause();
     }
     return slicer.take();

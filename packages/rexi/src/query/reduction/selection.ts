@@ -105,6 +105,23 @@ function noIndex(key: GroupKey, index: number): ClusterError {
   return new ClusterError('bad_options', text);
 }
 
+/** @throws ClusterError `bad_options` if the selection depends on the order of a key that only its database can sort */
+export function checkOrdered(
+  { where = [], orderBy = [], limit = Infinity }: Selection,
+  unordered: readonly (string | null)[],
+): void {
+  const sorted = orderBy.map((by) => (typeof by !== 'object' ? by : by.compare === undefined ? by.field : undefined));
+  const compared = where.map(([field, relation]) => (/^[<>]/.test(relation) ? field : undefined));
+  // A limit without an order takes the first keys.
+  const takesFirst = orderBy.length === 0 && limit !== Infinity;
+  const at = unordered.findIndex(
+    (name, index) => name !== null && (takesFirst || sorted.includes(index) || compared.includes(index)),
+  );
+  if (at < 0) return;
+  const text = `Groups cannot be ordered or compared by the column "${unordered[at]}", since only the database knows its collation or the order of its enum. Choose one with orderBy: [{ field: ${at}, compare: 'locale' }] or 'codepoint', or select it as text with a binary collation.`;
+  throw new ClusterError('bad_options', text);
+}
+
 /** The fields of `orderBy`, each with its comparison for groups like this one. @throws ClusterError `bad_options` */
 export function sortFieldsOf(orderBy: Selection['orderBy'] = [], sample: GroupPart): GroupField[] {
   const { dialect } = sample;

@@ -219,7 +219,7 @@ export class Slicer {
   }
 }
 
-export function addSlice(groups: Groups, slice: Uint8Array, codec: ValueCodec): void {
+export function addSlice(groups: Pick<Groups, 'addBlock' | 'addPart'>, slice: Uint8Array, codec: ValueCodec): void {
   const content = codec.unpack(slice) as Sheet | Block;
   if ('columns' in content) return groups.addBlock(content);
   eachOf(
