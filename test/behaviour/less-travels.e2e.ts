@@ -260,11 +260,11 @@ describe('Shards with another build of DuckDB than the last stage', () => {
 });
 
 const databases = [
-  { kind: 'postgres', lacks: lacksPostgres, text: 'text COLLATE "en-US-x-icu"' },
-  { kind: 'sqlite', lacks: lacksSqlite, text: 'text COLLATE NOCASE' },
+  { kind: 'postgres', lacks: lacksPostgres },
+  { kind: 'sqlite', lacks: lacksSqlite },
 ];
 
-describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ kind, text: textType }) => {
+describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ kind }) => {
   const shop = new Shop(['n1'], jobs);
   const names = ["'ada'", "'Ada'", "'Émile'", "'Zoe'", 'NULL', "'ada '"];
   const values = Array.from(
@@ -273,12 +273,10 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
   );
   beforeAll(async () => {
     await shop.open(kind);
-    const table = (type: string): string =>
-      `CREATE TABLE people (id integer PRIMARY KEY, name ${type}, score bigint, share double precision)`;
-    await shop.one.run(`${table('text')}; INSERT INTO people VALUES ${values.join()}`);
+    const table = 'CREATE TABLE people (id integer PRIMARY KEY, name text, score bigint, share double precision)';
+    await shop.one.run(`${table}; INSERT INTO people VALUES ${values.join()}`);
     await shop.write(
-      (at) =>
-        `${table(textType)}; INSERT INTO people VALUES ${values.filter((_, id) => shop.indexOf(id) === at).join()}`,
+      (at) => `${table}; INSERT INTO people VALUES ${values.filter((_, id) => shop.indexOf(id) === at).join()}`,
     );
   }, 120_000);
   afterAll(() => shop.close());
@@ -322,12 +320,12 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
 
   it('reads no row beyond the first ones, sums beyond 64 bits, and refuses what does not fit', async () => {
     // The last row's price is refused wherever it is read.
-    const [type, misfit] = kind === 'sqlite' ? ['double', "''"] : ['numeric', '1e-12'];
+    const [type, misfit] = kind === 'sqlite' ? ['double', "''"] : ['numeric', "'NaN'"];
     const rows = `INSERT INTO sales VALUES (1, 9e18, 1.5), (2, 9e18, 2.5), (3, 1, ${misfit})`;
     await shop.write((at) => `CREATE TABLE sales (id integer, cents bigint, price ${type}); ${at ? '' : rows}`);
     expect(await shop.rows('SELECT price::DOUBLE AS price FROM sales ORDER BY id LIMIT 1')).toEqual([{ price: 1.5 }]);
     expect(await shop.rows('SELECT sum(cents) AS cents FROM sales')).toEqual([{ cents: 18_000_000_000_000_000_001n }]);
-    for (const text of ['SELECT sum(price) FROM sales', 'SELECT min(price) FROM sales'])
+    for (const text of ['SELECT sum(price) FROM sales', 'SELECT max(price) FROM sales'])
       await expect(shop.rows(text)).rejects.toThrow(/"price" of "sales" counts as/);
   });
 
@@ -350,18 +348,25 @@ describe.each(databases.filter(({ lacks }) => !lacks()))('A shard in $kind', ({ 
       'SELECT price FROM shops ORDER BY paid, id DESC LIMIT 2',
     ])
       expect((await planOf(shop, text)).text).not.toMatch(/in the database|a first plan/);
-    for (const filter of ["mood > 'ok'", "mood::VARCHAR = 'none'", "made < TIMESTAMPTZ '2024-01-15 00:00+02'"])
+    for (const filter of ["mood::VARCHAR = 'none'", "made < TIMESTAMPTZ '2024-01-15 00:00+02'"])
       expect((await planOf(shop, `SELECT count(*) FROM shops WHERE ${filter}`)).text).toContain('in the database');
   });
 
-  it('warns once if groups are ordered by code point against their collation', async () => {
-    const warnings = (): string[] => warned.filter((text) => text.includes('code points of "name"'));
-    await shop.cluster.reduce('names', 'name', { orderBy: ['n'], limit: 2 });
-    await shop.cluster.reduce('names', 'name COLLATE "C"', { orderBy: [0] });
-    expect(warnings()).toEqual([]);
-    await shop.cluster.groups('names', 'name', { orderBy: [0] }).toArray();
-    expect(warnings()).toHaveLength(1);
-    await shop.cluster.reduce('names', 'name', { orderBy: [0], limit: 2 });
-    expect(warnings()).toHaveLength(1);
+  it('refuses to order groups against their collation, unless the caller chooses an order', async () => {
+    const name = 'name COLLATE "en-US-x-icu"';
+    const refusal = /cannot be ordered or compared by the column "name"/;
+    for (const selection of [{ orderBy: [0] }, { limit: 2 }, { where: [[0, '>', 'b']] }] as const) {
+      await expect(shop.cluster.reduce('names', name, selection)).rejects.toThrow(refusal);
+      await expect(shop.cluster.groups('names', name, selection).toArray()).rejects.toThrow(refusal);
+    }
+    expect(await shop.cluster.reduce('names', name, { orderBy: ['n'], limit: 2 })).toHaveLength(2);
+    expect(await shop.cluster.reduce('names', name, { where: [[0, '=', 'ada']] })).toHaveLength(1);
+    const last = async (column: string, order: object) =>
+      shop.cluster.reduce('names', column, {
+        orderBy: [{ field: 0, direction: 'desc', nulls: 'last', ...order }],
+        limit: 1,
+      });
+    expect(await last(name, { compare: 'locale' })).toMatchObject([{ key: ['Zoe'] }]);
+    expect(await last('name COLLATE "C"', {})).toMatchObject([{ key: ['Émile'] }]);
   });
 });

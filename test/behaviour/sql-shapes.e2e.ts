@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { rounds } from '@muster/rexi/testing';
 import { lacksPostgres, sql, startPostgres } from '@muster/rigs/postgres';
 import type { TestServer } from '@muster/rigs/servers';
-import { Cluster } from 'muster';
+import { Cluster, type ClusterError } from 'muster';
 import { duckdb } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { lacksSqlite } from '../harness/sqlite.ts';
@@ -85,14 +85,12 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     ]);
   });
 
-  it("count days in UTC, in a named zone or in the server's, and warn only if none was chosen", async () => {
+  it("count days in the server's zone, unless another is named", async () => {
     const text = "SELECT t, t::date AS day, t::timestamp AS clock FROM (SELECT timestamptz '2025-07-01 20:00Z') x(t)";
     const t = '2025-07-01T20:00:00.000000Z';
     expect(await on('postgres').read(text)).toEqual([{ t, day: '2025-07-01', clock: '2025-07-01T22:00:00.000000' }]);
-    expect((await rowsOf('inServerZone', { text }))[0]).toMatchObject({ t, day: '2025-07-02' });
-    expect(warningsOf(/zone/)).toEqual([]);
-    expect((await rowsOf('inDefaultZone', { text }))[0]).toMatchObject({ t, clock: t.slice(0, -1) });
-    expect(warningsOf(/zone/)).toEqual([expect.stringContaining('Asia/Tokyo')]);
+    for (const job of ['inServerZone', 'inDefaultZone'])
+      expect((await rowsOf(job, { text }))[0]).toMatchObject({ t, day: '2025-07-02' });
   });
 
   it('keep the id of a shard a name', async () => {
@@ -188,6 +186,9 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
             { key: ['paid'], value: { n: 2n } },
           ]);
           await expect(pagedIds(name, {})).rejects.toThrow(/cannot be compared/);
+          await expect(
+            cluster.reduce(`${kind}_grouped`, counted(name), { over, orderBy: [0] } as never),
+          ).rejects.toThrow('column "k"');
         });
 
       if (kind !== 'sqlite')
@@ -302,12 +303,12 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
       });
     });
 
-  it('move a database whose settings the user may not copy, and warn with their SQL', async () => {
+  it('move a database whose settings the user may not copy only if the caller accepts that', async () => {
     await sql(server, "CREATE ROLE app LOGIN CREATEDB PASSWORD 'secret'; CREATE ROLE analyst");
     vi.stubEnv('SQL_SHAPES_URL', server.url.replace('postgres@', 'app:secret@'));
     const mapAt = (version: number) => ({ version, shards: [{ id: 'shop', nodes: [`n${version}`] }] });
-    await using limited = await Cluster.local({ jobs, spares: 0, shards: mapAt(1), logger, temporary: true }).finally(
-      () => vi.unstubAllEnvs(),
+    await using limited = await Cluster.local({ jobs, spares: 0, shards: mapAt(1), temporary: true }).finally(() =>
+      vi.unstubAllEnvs(),
     );
     await limited.all('postgres_write', { text: 'CREATE TABLE orders (id int)' });
     await sql(
@@ -325,11 +326,13 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     const movers = Object.fromEntries(
       ['export', 'import', 'check', 'drop'].map((job) => [job, `postgres_${job}Shard`]),
     );
-    await limited.moveShards({ from: mapAt(1), map: mapAt(2), moves: [] }, movers as never);
+    const plan = { from: mapAt(1), map: mapAt(2), moves: [] };
+    const refusal = await limited.moveShards(plan, movers as never).then(String, ({ text }: ClusterError) => text);
+    expect(refusal).toContain('allowLostSettings');
+    expect(await limited.all('postgres_write', { text: 'SELECT 1' })).toMatchObject([{ node: 'n1' }]);
+    await limited.moveShards(plan, { ...movers, allowLostSettings: true } as never);
     expect(await settings()).toEqual([{ setrole: 0, setting: 'work_mem=5MB' }]);
-    const [warning = '', ...others] = warningsOf(/without some settings/);
-    expect(others).toEqual([]);
-    await sql(server, warning.slice(warning.indexOf('\n')));
+    await sql(server, refusal.slice(refusal.indexOf('\n')));
     expect(await settings()).toEqual(before);
   });
 

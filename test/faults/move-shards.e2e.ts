@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
+import { until } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
@@ -44,5 +45,36 @@ describe('A shard that is larger than a message', () => {
     const again = await lab.node('a', { jobs });
     const stale = await lab.cluster([again.address, b.address], { shards });
     expect(await stale.all('size')).toEqual([{ shard: 0, node: 'b', value: data.length }]);
+  });
+});
+
+describe('A move', () => {
+  it.each(['source', 'target'])('goes on after its %s has stood still for longer than its lease', async (role) => {
+    const names = [`${role}-old`, `${role}-new`] as const;
+    const nodes = await lab.nodes(names, { jobs, set: { lease: 2_000 } });
+    const data = randomBytes(12 * 2 ** 20);
+    writeFileSync(fileAt(names[0]), data);
+    const cluster = await lab.cluster(
+      nodes.map(({ address }) => address),
+      { shards: [{ id: 0, nodes: [names[0]] }] },
+    );
+    const at = role === 'source' ? 0 : 1;
+    let stall: Promise<void> | undefined;
+    async function standStill(): Promise<void> {
+      nodes[at]?.signal('SIGSTOP');
+      const isLost = (): boolean =>
+        cluster.nodes().some(({ name, state }) => name === names[at] && state !== 'up' && state !== 'suspect');
+      await until('the session has ended', isLost, 60_000).finally(() => nodes[at]?.signal('SIGCONT'));
+    }
+    const result = await cluster.moveShards(rebalance(await cluster.followShards(), [names[1]]), {
+      export: 'exportShard',
+      import: 'importShard',
+      check: 'size',
+      drop: 'dropShard',
+      onProgress: ({ rows = 0 }) => rows > 0 && (stall ??= standStill()),
+    });
+    await stall;
+    expect(result).toEqual({ copied: 1, dropped: 1, left: [] });
+    expect([existsSync(fileAt(names[0])), readFileSync(fileAt(names[1])).equals(data)]).toEqual([false, true]);
   });
 });

@@ -397,21 +397,31 @@ describe.skipIf(lacksSqlite())('A statement over shards in SQLite', () => {
     await expect(shop.rows('SELECT epoch FROM timed')).rejects.toThrow(/column epoch/);
   });
 
-  it('compares as DuckDB does, and refuses a value that does not fit its column', async () => {
+  it('refuses to compare by a collation of its own or across types, and refuses a value that does not fit its column', async () => {
     const rows = "INSERT INTO odd VALUES (1, 'a', '10', '2024-01-31', x'00ff', 2), (2, 'B', '9', NULL, NULL, 10)";
     await shop.write(
       (at) =>
         `CREATE TABLE odd (k INTEGER, name TEXT COLLATE NOCASE, code TEXT, day DATE, data BLOB, any); ${at ? '' : rows}`,
     );
-    expect(await shop.rows("SELECT k FROM odd WHERE name = 'A' OR name = 'b'")).toEqual([]);
-    expect(await shop.rows("SELECT k FROM odd WHERE name < 'a'")).toEqual([{ k: 2n }]);
+    await expect(shop.rows("SELECT k FROM odd WHERE name = 'A'")).rejects.toThrow(/"name" of "odd".*collation/);
+    expect(await shop.rows("SELECT k FROM odd WHERE name = 'A' COLLATE nocase")).toEqual([{ k: 1n }]);
+    expect(await shop.rows(`SELECT k FROM odd WHERE name COLLATE "C" < 'a'`)).toEqual([{ k: 2n }]);
+    await shop.write(
+      () => `CREATE TABLE lax (id INTEGER PRIMARY KEY DESC, code TEXT COLLATE RTRIM, mixed, price DECIMAL(9, 2));
+        INSERT INTO lax VALUES (NULL, 'a ', 10, 1.005), (1, 'a', 'x', 0.1 + 0.2)`,
+    );
+    for (const column of ['code', 'mixed', 'price'])
+      await expect(shop.rows(`SELECT max(${column}) FROM lax`)).rejects.toThrow(`"${column}" of "lax"`);
+    expect(await shop.rows('SELECT * FROM lax ORDER BY id LIMIT 1')).toEqual([
+      { id: 1n, code: 'a', mixed: 'x', price: '0.30' },
+    ]);
     expect(await shop.rows('SELECT max("any") AS most, max(day + 1) AS day, max(data) AS data FROM odd')).toEqual([
       { most: 10n, day: '2024-02-01', data: Buffer.of(0, 255) },
     ]);
     await shop.write(() => "UPDATE odd SET k = 'x' WHERE k = 1");
     // SQLite has left out that column, or that row.
     expect(await shop.rows('SELECT count(name) AS n FROM odd')).toEqual([{ n: 2n }]);
-    expect(await shop.rows("SELECT sum(k) AS k FROM odd WHERE name = 'B'")).toEqual([{ k: 2n }]);
+    expect(await shop.rows("SELECT sum(k) AS k FROM odd WHERE code = '9'")).toEqual([{ k: 2n }]);
     await expect(shop.rows('SELECT sum(k) FROM odd')).rejects.toThrow(/"k" of "odd" counts as BIGINT/);
   });
 });
@@ -427,7 +437,7 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
 
   it('lets PostgreSQL filter, keeps numbers exact, and has the time zone of the database', async () => {
     const rows = `INSERT INTO timed VALUES (1, '2024-01-31 20:00Z', '2024-01-31 20:00', true, false, 12345678901234567.89, 1000.5, 10, 0.1),
-      (3, '2025-01-01', '2025-01-01', false, true, 1 / 30000.0, 9, 9, 2)`;
+      (3, '2025-01-01', '2025-01-01', false, true, 'NaN', 9, 9, 2)`;
     await shop.write(
       (at) =>
         `CREATE TABLE timed (k int, made timestamptz, stamp timestamp, paid bool, late bool, price numeric, cash money, id oid, share float8); ${at ? '' : rows}`,
@@ -456,19 +466,22 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
       expect(await shop.ask(statement, { tables: 'inTokyo' }).toArray()).toEqual([{ k: 1 }]);
     }
     await shop.write(() => 'UPDATE timed SET k = 5, price = 1 / 3.0 WHERE k = 3');
-    expect(await shop.rows('SELECT price FROM timed WHERE k = 5')).toEqual([{ price: '0.333333333' }]);
+    expect(await shop.rows('SELECT price FROM timed WHERE k = 5')).toEqual([{ price: '0.33333333333333333333' }]);
+    expect(await shop.rows('SELECT sum(price) AS price FROM timed')).toEqual([
+      { price: '12345678901234568.22333333333333333333' },
+    ]);
+    await shop.write(() => 'UPDATE timed SET price = 1e-40 WHERE k = 5');
+    await expect(shop.rows('SELECT max(price + 1) FROM timed')).rejects.toThrow('"price" of "timed"');
   });
 
-  it('reads its types as those of DuckDB, and compares as DuckDB does', async () => {
+  it('reads its types as those of DuckDB', async () => {
     const table = `CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false); CREATE TYPE mood AS ENUM ('sad', 'glad');
       CREATE TABLE odd (k int, name text COLLATE caseless, mood mood, tags text[], prices numeric(9, 2)[], span interval, made timestamptz, day date, data bytea, doc jsonb, paid bool)`;
     const rows = `INSERT INTO odd VALUES (1, 'a', 'sad', '{"a,b",NULL}', '{1.50}', '1 year -2 days 00:00:01.5', '2024-01-31 12:00+02', '2024-01-31', '\\x00ff', '{"a": 1}', true);
       INSERT INTO odd (k, name, mood) VALUES (2, 'B', 'glad')`;
     await shop.write((at) => `${table}; ${at ? '' : rows}`);
-    expect(await shop.rows("SELECT k FROM odd WHERE name IN ('A', 'b')")).toEqual([]);
-    expect(await shop.rows("SELECT k FROM odd WHERE name < 'a' AND mood > 'sad'::ENUM('sad', 'glad')")).toEqual([
-      { k: 2 },
-    ]);
+    await expect(shop.rows("SELECT k FROM odd WHERE name IN ('A', 'b')")).rejects.toThrow('collation caseless');
+    expect(await shop.rows("SELECT k FROM odd WHERE mood > 'sad'::ENUM('sad', 'glad')")).toEqual([{ k: 2 }]);
     expect(
       await shop.rows("SELECT * EXCLUDE (k, name) FROM odd WHERE day = DATE '2024-01-31' AND doc IS NOT NULL"),
     ).toEqual([
@@ -484,5 +497,70 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
         paid: true,
       },
     ]);
+  });
+
+  it('trusts no NOT NULL that a foreign table only declares', async () => {
+    await shop.write(
+      () => `CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
+        CREATE FOREIGN TABLE lax (n int NOT NULL) SERVER files OPTIONS (program 'echo 1; echo', format 'csv')`,
+    );
+    expect(await shop.rows('SELECT n FROM lax ORDER BY n DESC LIMIT 1')).toEqual([{ n: 1 }]);
+  });
+
+  describe('with types and collations that DuckDB lacks', () => {
+    beforeAll(() =>
+      shop.write(
+        (at) => `CREATE EXTENSION citext; CREATE TYPE size AS ENUM ('small', 'large'); CREATE DOMAIN mail AS citext;
+          CREATE TABLE typed (id int, city text COLLATE "en-x-icu", email mail, address inet, span int4range, code char(3), size size,
+            doc jsonb, founded timestamp);
+          ${
+            [
+              `INSERT INTO typed VALUES (1, 'Zug', 'Ada@x.org', '192.0.2.7', '[9,10)', 'CH', 'large', '{"n": 1}', '0044-03-15 BC')`,
+              `INSERT INTO typed VALUES (2, 'de Bilt', 'ada@x.org', '192.0.2.0/24', '[10,11)', 'NL', 'small', '{"n": 1.0}', NULL)`,
+            ][at] ?? ''
+          }`,
+      ),
+    );
+
+    it.each([
+      ['address', "SELECT id FROM typed WHERE address = '192.0.2.7'"],
+      ['address', 'SELECT address::text FROM typed'],
+      ['email', 'SELECT count(DISTINCT email) FROM typed'],
+      ['email', 'SELECT a.id FROM typed a JOIN typed b USING (email)'],
+      ['email', "SELECT id FROM typed WHERE email LIKE 'ada%'"],
+      ['email', "SELECT id FROM typed WHERE 'ada@x.org' IN (SELECT email FROM typed)"],
+      ['email', 'SELECT email FROM typed UNION SELECT city FROM typed'],
+      ['email', 'SELECT email, count(*) FROM typed GROUP BY ALL'],
+      ['span', 'SELECT lower(span) FROM typed'],
+      ['city', 'SELECT * FROM typed ORDER BY 2 LIMIT 1'],
+      ['city', 'WITH t(a, b) AS (SELECT id, upper(city) FROM typed) SELECT max(b) FROM t'],
+      ['city', "SELECT id FROM (SELECT id, coalesce(city, '') AS place FROM typed) WHERE place < 'f'"],
+      ['city', 'SELECT rank() OVER (ORDER BY t.city) FROM typed t'],
+      ['city', "SELECT string_agg(city, ',' ORDER BY city) FROM typed"],
+      ['code', "SELECT id FROM typed WHERE code = 'CH '"],
+      ['code', "SELECT id FROM typed WHERE code LIKE '%H'"],
+      ['size', "SELECT id FROM typed WHERE size > 'small'"],
+      ['doc', 'SELECT DISTINCT doc FROM typed'],
+      ['founded', 'SELECT founded FROM typed'],
+    ])('names the column %s in refusing %s', async (column, text) => {
+      await expect(shop.rows(text)).rejects.toThrow(`column "${column}" of "typed"`);
+    });
+
+    it.each([
+      ['SELECT address FROM typed WHERE email IS NOT NULL ORDER BY id', '192.0.2.7,192.0.2.0/24'],
+      ['SELECT span FROM (SELECT span FROM typed ORDER BY size LIMIT 1)', '[10,11)'],
+      ["SELECT count(email) FROM typed WHERE lower(email) = 'ada@x.org'", '2'],
+      [
+        "SELECT city FROM typed WHERE city IN ('Zug') OR city LIKE 'de%' GROUP BY city ORDER BY length(city)",
+        'Zug,de Bilt',
+      ],
+      ['SELECT city FROM typed ORDER BY city COLLATE en', 'de Bilt,Zug'],
+      ['SELECT id AS city FROM typed ORDER BY city', '1,2'],
+      ['SELECT arg_max(city, id) FROM typed', 'de Bilt'],
+      ["SELECT code FROM typed WHERE code = 'CH' AND code LIKE 'C%' AND size = 'large'", 'CH'],
+      ["SELECT sum((doc->>'n')::int) FROM typed WHERE doc->>'n' = '1'", '1'],
+    ])('answers %s', async (text, expected) => {
+      expect((await shop.rows(text)).flatMap(Object.values).join()).toBe(expected);
+    });
   });
 });

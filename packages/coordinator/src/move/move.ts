@@ -30,18 +30,59 @@ const maxBatch = 4 * 2 ** 20;
 /** An import that may have run must not be sent again. */
 const once = { down: 0, unreachable: 0 } as const;
 
+/** Milliseconds for which a call waits for a node whose session has ended. */
+const maxAbsence = 10_000;
+/** A call gives up after so many moves in a row that a lost session has ended before they did anything new. */
+const maxFruitless = 5;
+
 /** The last move of each coordinator. Nodes cannot tell its moves apart, so they take turns here. */
 const lastMoves = new WeakMap<Coordinator, Promise<unknown>>();
 
 export async function moveShards(coordinator: Coordinator, given: MovePlan, options: MoveOptions): Promise<MoveResult> {
   const plan = checkMove(given, options, coordinator.codec);
   const before = lastMoves.get(coordinator);
-  const move = coordinator.keepAlive(async () => (await before, new Move(coordinator, plan, options).run()));
+  const move = coordinator.keepAlive(async () => (await before, runMove(coordinator, plan, options)));
   lastMoves.set(
     coordinator,
     Promise.allSettled([move]).then(() => undefined),
   );
   return move;
+}
+
+/**
+ * On a busy machine, a node may wait for a processor for longer than its lease. That ends its session with the jobs of the move, although
+ * the node is fine. They cannot be repeated one by one, but a new move can begin anywhere.
+ */
+async function runMove(
+  coordinator: Coordinator,
+  plan: Pick<MovePlan, 'from' | 'map'>,
+  options: MoveOptions,
+): Promise<MoveResult> {
+  const tally: Tally = { copied: new Set(), dropped: 0 };
+  for (let fruitless = 0; ;) {
+    const before = tally.copied.size + tally.dropped;
+    try {
+      return await new Move(coordinator, plan, options, tally).run();
+    } catch (error) {
+      fruitless = tally.copied.size + tally.dropped > before ? 0 : fruitless + 1;
+      const isLapse = error instanceof ClusterError && (error.code === 'lease_lost' || error.code === 'down');
+      if (!isLapse || fruitless === maxFruitless || !(await isBack(coordinator, error.node, options))) throw error;
+    }
+  }
+}
+
+async function isBack(coordinator: Coordinator, node: string | undefined, { signal }: MoveOptions): Promise<boolean> {
+  for (let waited = 0; node !== undefined && waited < maxAbsence && !signal?.aborted; waited += patience) {
+    await pause(patience, { clock: coordinator.current().clock });
+    if (coordinator.current().node(node)?.state === 'up') return true;
+  }
+  return false;
+}
+
+/** What all moves of one call have done. A replica may be copied twice. */
+interface Tally {
+  readonly copied: Set<string>;
+  dropped: number;
 }
 
 class Move {
@@ -51,11 +92,13 @@ class Move {
   /** The first failure ends the other copies. */
   readonly #failure: AbortController = new AbortController();
   readonly #signal: AbortSignal;
+  readonly #tally: Tally;
   #claim: Claim;
   #done = 0;
   #total = 0;
 
-  constructor(coordinator: Coordinator, plan: Pick<MovePlan, 'from' | 'map'>, options: MoveOptions) {
+  constructor(coordinator: Coordinator, plan: Pick<MovePlan, 'from' | 'map'>, options: MoveOptions, tally: Tally) {
+    this.#tally = tally;
     this.#coordinator = coordinator;
     this.#plan = plan;
     this.#options = options;
@@ -113,7 +156,7 @@ class Move {
     await this.#atEach(nodes, (steps) => this.#retire(steps));
     await this.#atEach(nodes, ({ node }) => guard.thaw(node));
     await this.#atEach(nodes, (steps) => this.#clear(steps));
-    return { copied: copies.length, dropped: this.#done - copies.length, left: [...claim.absent].sort() };
+    return { copied: this.#tally.copied.size, dropped: this.#tally.dropped, left: [...claim.absent].sort() };
   }
 
   /** A wrong name should not show only after hours of copying. */
@@ -148,6 +191,7 @@ class Move {
       if (i === turns.length - 1 || this.#signal.aborted) throw failure;
     }
     await this.#claim.order(node, { do: 'hold', shards: [keyOf(shard)] });
+    this.#tally.copied.add(`${node} ${keyOf(shard)}`);
     this.#done += 1;
     this.#tell({ step: 'copy', shard: shard.id, node });
   }
@@ -163,7 +207,8 @@ class Move {
       this.#tell({ step: 'copy', shard: shard.id, node, rows });
     });
     if (size instanceof Error) return size;
-    await this.#call('import', shard, node, { rows: [], last: true });
+    const { allowLostSettings } = this.#options;
+    await this.#call('import', shard, node, { rows: [], last: true, ...(allowLostSettings && { allowLostSettings }) });
     await this.#check(original, copy, size);
     return undefined;
   }
@@ -249,6 +294,7 @@ class Move {
     for (const shard of drop) {
       await this.#call('drop', shard, node);
       await this.#claim.order(node, { do: 'forget', shards: [keyOf(shard)] });
+      this.#tally.dropped += 1;
       this.#done += 1;
       this.#tell({ step: 'drop', shard: shard.id, node });
     }

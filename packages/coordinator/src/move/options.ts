@@ -1,5 +1,5 @@
 import type { Rules } from '@muster/base';
-import { aFunction, anInteger, aText, badOptions, checkOptions, ClusterError, isObject } from '@muster/base';
+import { aFunction, anInteger, aSwitch, aText, badOptions, checkOptions, ClusterError, isObject } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { mostListed, shardPartOf } from '@muster/rexi';
 import { packMap } from '../hub/map-follower.ts';
@@ -25,6 +25,11 @@ export interface MoveOptions {
   readonly concurrency?: number;
   /** Shards that you have loaded yourself at all their nodes of the new map. They are not copied. */
   readonly loaded?: readonly (number | string)[];
+  /**
+   * Accepts a copy of a PostgreSQL database without the settings and rights that the new node may not set. The last call of the import gets
+   * it as a field. Default: such a move fails before it switches, with the SQL that was refused.
+   */
+  readonly allowLostSettings?: boolean;
   readonly onProgress?: (progress: MoveProgress) => void;
   readonly signal?: AbortSignal;
 }
@@ -55,6 +60,7 @@ const rules: Rules<MoveOptions> = {
   check: aText,
   concurrency: anInteger(1, 64),
   loaded: { holds: Array.isArray, is: 'a list of shard ids' },
+  allowLostSettings: aSwitch,
   onProgress: aFunction,
   signal: { holds: (value) => value instanceof AbortSignal, is: 'an AbortSignal' },
 };

@@ -36,7 +36,20 @@ export function columnOf(columns: readonly Column[], name: string, need: 'equali
 const samples = ['01', '1', '10', '2', 'A', 'B', 'a', 'a ', 'a-', 'e', 'e\u0301', 'z', '\u00e9', '\uff5a', '\u{1f600}'];
 const sampleRows = sql.raw(samples.map((text) => `UNION ALL SELECT '${text}'`).join(' '));
 
-/** Lets the database sort samples by the column's collation, which reads no row. Returns whether that is by code point, which `equality` does not need. */
+/** Lets the database sort samples by the column's collation, which reads no row. Returns what that has in common with code points. */
+export async function likenessOf(
+  connection: Connection,
+  query: Sql,
+  name: string,
+): Promise<'order' | 'equality' | 'nothing'> {
+  const none = sql`SELECT CAST(${identifier(name)} AS TEXT) AS sample FROM ${subquery(query)} WHERE 1 = 0`;
+  const sorting = sql`SELECT sample FROM (${none} ${sampleRows}) AS samples GROUP BY 1 ORDER BY 1`;
+  const { rows } = await (connection.inspect?.(sorting) ?? connection.run(sorting));
+  if (rows.length < samples.length) return 'nothing';
+  return rows.every(({ sample }, at) => sample === samples[at]) ? 'order' : 'equality';
+}
+
+/** Returns whether the column sorts by code point, which `equality` does not need. */
 export async function checkCollation(
   { driver, connection }: { readonly driver: Driver; readonly connection: Connection },
   query: Sql,
@@ -44,12 +57,10 @@ export async function checkCollation(
   need: 'equality' | 'order' | 'extreme',
 ): Promise<boolean> {
   if (kind !== 'text') return true;
-  const none = sql`SELECT CAST(${identifier(name)} AS TEXT) AS sample FROM ${subquery(query)} WHERE 1 = 0`;
-  const sorting = sql`SELECT sample FROM (${none} ${sampleRows}) AS samples GROUP BY 1 ORDER BY 1`;
-  const { rows } = await (connection.inspect?.(sorting) ?? connection.run(sorting));
-  const isSorted = rows.every(({ sample }, at) => sample === samples[at]);
-  const fits = need === 'equality' || (isSorted && !(need === 'extreme' && hidesCollation));
-  if (rows.length === samples.length && fits) return isSorted;
+  const likeness = await likenessOf(connection, query, name);
+  const isSorted = likeness === 'order';
+  if (need === 'equality' ? likeness !== 'nothing' : isSorted && !(need === 'extreme' && hidesCollation))
+    return isSorted;
   throw badOptions(
     `The column "${name}" has a collation that cannot be followed across shards; use COLLATE ${driver.binary} in the table or the query. To ignore case, apply lower() first.`,
   );

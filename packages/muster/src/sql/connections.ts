@@ -1,8 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { badOptions, ClusterError, pause, retry, systemClock, whenAborted } from '@muster/base';
-import { warningFields } from '@muster/rexi';
 import type { JobContext } from '@muster/worker/jobs';
-import type { Access, Connection, Driver, Replica, Warning } from './driver.ts';
+import type { Access, Connection, Driver, Replica } from './driver.ts';
 
 /** How long a job waits for a lock or a free connection, in ms. */
 export const busyTimeout = 30_000;
@@ -26,8 +25,6 @@ export function replicaOf(ctx: JobContext): Replica {
     };
   throw badOptions('A job of muster/sql needs a shard; give the cluster a shard map, and call with shard or key.');
 }
-
-const warn = (ctx: JobContext, { code, text }: Warning): void => ctx.log(text, warningFields({ code }));
 
 /** The connections of one process. Jobs wait only briefly for each other here: two merges could each hold what the other needs. */
 export class Connections {
@@ -86,8 +83,7 @@ export class Connections {
     };
     try {
       signal.throwIfAborted();
-      const warning = await connection.begin();
-      if (warning !== undefined) warn(ctx, warning);
+      await connection.begin();
     } catch (error) {
       await release();
       throw error;

@@ -35,15 +35,9 @@ export interface Written {
   readonly rows: Row[];
 }
 
-export interface Warning {
-  readonly code: `MUSTER_${string}`;
-  readonly text: string;
-}
-
 /** One job uses a connection at a time, for one transaction. */
 export interface Connection {
-  /** Undefined: there is nothing to warn of. */
-  begin(): Promise<Warning | undefined>;
+  begin(): Promise<void>;
   run(statement: Sql): Promise<Written>;
   /** Fetches each batch only when it is asked for. */
   read(query: Sql): AsyncIterable<Row[]> | Iterable<Row[]>;
@@ -61,6 +55,12 @@ export interface Connection {
 }
 
 export type Access = 'read' | 'write';
+
+interface RestoreOptions {
+  readonly signal: AbortSignal;
+  /** As in `moveShards`. */
+  readonly allowLostSettings: boolean;
+}
 
 /** What differs between the kinds of databases. */
 export interface Driver {
@@ -86,7 +86,7 @@ export interface Driver {
   isBusy(error: unknown): boolean;
   /** Writes a consistent copy to `file`. Returns what else `restore` needs, as JSON data. */
   dump(replica: Replica, file: string, ctx: JobContext): Promise<unknown>;
-  restore(replica: Replica, file: string, about: unknown, ctx: JobContext): Promise<void>;
+  restore(replica: Replica, file: string, about: unknown, options: RestoreOptions): Promise<void>;
   /** `mayBeShared`: another node has the same name for its replica, so this one may be the source of the move. */
   drop(replica: Replica, mayBeShared: boolean): Promise<void>;
 }

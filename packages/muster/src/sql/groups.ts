@@ -1,5 +1,4 @@
 import { badOptions, isObject, shown } from '@muster/base';
-import { warningFields } from '@muster/rexi';
 import type { Grouping, GroupKey, Measure } from '@muster/rexi/reduction';
 import { max, min, sum } from '@muster/rexi/reduction';
 import type { JobContext } from '@muster/worker/jobs';
@@ -39,12 +38,11 @@ export async function groupingOf<Of extends Measures>(
   const level = ctx.groupLevel ?? Infinity;
   const columns = await transaction.connection.describe(query);
   const keys = by.map((name) => columnOf(columns, name, 'equality'));
-  for (const [at, key] of keys.entries())
-    if (!(await checkCollation(transaction, query, key, 'equality')))
-      ctx.log(
-        `Groups are ordered and compared by the code points of "${key.name}", and not by its collation. Sort them yourself, or select it with COLLATE ${transaction.driver.binary} if that is intended.`,
-        warningFields({ code: 'MUSTER_SQL_COLLATION', ordersKey: at }),
-      );
+  const unordered: (string | null)[] = [];
+  for (const key of keys.slice(0, level)) {
+    const isOrdered = key.kind !== 'label' && (await checkCollation(transaction, query, key, 'equality'));
+    unordered.push(isOrdered ? null : key.name);
+  }
 
   async function measureOf(name: string, how: unknown): Promise<unknown> {
     if (isObject(how)) return how;
@@ -71,6 +69,11 @@ export async function groupingOf<Of extends Measures>(
         return canonical ? canonical(row[name] as never) : row[name];
       }) as GroupKey,
     of: Object.fromEntries(measures) as never,
-    dialect: { keys: keys.map(collationOf), nulls: transaction.driver.nulls, forms },
+    dialect: {
+      keys: keys.map(collationOf),
+      nulls: transaction.driver.nulls,
+      forms,
+      ...(unordered.some(Boolean) && { unordered }),
+    },
   };
 }

@@ -18,6 +18,7 @@ interface Trailer {
 interface Import {
   readonly rows: readonly (Uint8Array | Trailer)[];
   readonly last: boolean;
+  readonly allowLostSettings?: boolean;
 }
 
 /** The jobs for `cluster.moveShards`. */
@@ -40,7 +41,7 @@ export function movesOf(driver: Driver, connections: Connections): Moves {
     yield { sha256: await pinging(ctx, digestOf(file)), about };
   }
 
-  async function importShard({ rows, last }: Import, ctx: JobContext): Promise<void> {
+  async function importShard({ rows, last, allowLostSettings = false }: Import, ctx: JobContext): Promise<void> {
     const staging = stagingOf(replicaOf(ctx));
     const [file, trailer] = [join(staging, 'dump'), join(staging, 'trailer')];
     await mkdir(staging, { recursive: true, mode: 0o700 });
@@ -50,7 +51,7 @@ export function movesOf(driver: Driver, connections: Connections): Moves {
     const { sha256, about } = JSON.parse(await readFile(trailer, 'utf8')) as Trailer;
     if (sha256 !== (await pinging(ctx, digestOf(file))))
       throw new ClusterError('incomplete', 'The copy of the shard differs from its export; move again.');
-    await pinging(ctx, driver.restore(replicaOf(ctx), file, about, ctx));
+    await pinging(ctx, driver.restore(replicaOf(ctx), file, about, { signal: ctx.signal, allowLostSettings }));
     await rm(staging, { recursive: true });
   }
 

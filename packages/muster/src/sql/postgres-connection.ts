@@ -1,7 +1,7 @@
 import { importPeer } from '@muster/backends';
 import type { Client, Connection as Wire, FieldDef, QueryArrayResult } from 'pg';
 import { checkNames, isoTime } from './columns.ts';
-import type { Access, Column, Connection, Row, Warning } from './driver.ts';
+import type { Access, Column, Connection, Row } from './driver.ts';
 import { jsonOf, numbered, sql, type Sql, subquery } from './statement.ts';
 
 type Reader = readonly [kind: Column['kind'], read: (text: string) => unknown, form?: string];
@@ -45,15 +45,7 @@ const settings = [watchClient, 'DateStyle=ISO', 'extra_float_digits=3', 'bytea_o
 const reset =
   'RESET ALL; RESET SESSION AUTHORIZATION; RESET ROLE; CLOSE ALL; DEALLOCATE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES; SELECT pg_advisory_unlock_all()';
 
-function warningOf(zone: string): Warning | undefined {
-  if (/^(?:Etc\/)?(?:UTC|UCT|GMT|Greenwich|Universal|Zulu)[+-]?0?$/i.test(zone)) return undefined;
-  return {
-    code: 'MUSTER_SQL_TIME_ZONE',
-    text: `PostgreSQL has the time zone ${zone}, but jobs run in UTC, so their days and stored times differ from those of other clients. Choose with postgres({ timeZone }): 'server', 'UTC' or another zone.`,
-  };
-}
-
-export async function connect(url: URL, access: Access, timeZone?: string): Promise<Connection> {
+export async function connect(url: URL, access: Access, timeZone = 'server'): Promise<Connection> {
   const { default: pg } = await importPeer('postgres adapter', 'pg', () => import('pg'));
   const client = new pg.Client({
     connectionString: url.href,
@@ -85,9 +77,8 @@ export async function connect(url: URL, access: Access, timeZone?: string): Prom
     isUsable: () => isOpen,
     async begin() {
       const mode = access === 'read' ? 'ISOLATION LEVEL REPEATABLE READ READ ONLY' : '';
-      const zone = timeZone === 'server' ? '' : `SET LOCAL TimeZone=${client.escapeLiteral(timeZone ?? 'UTC')}`;
-      const [, shown] = [await send(sql.raw(`BEGIN ${mode}; SHOW TimeZone; ${settings}; ${zone}`))].flat();
-      return timeZone === undefined ? warningOf(String(shown?.rows[0]?.[0])) : undefined;
+      const zone = timeZone === 'server' ? '' : `SET LOCAL TimeZone=${client.escapeLiteral(timeZone)}`;
+      await send(sql.raw(`BEGIN ${mode}; ${settings}; ${zone}`));
     },
     end: (how) => client.query(`${how}; ${reset}`),
     async describe(query) {

@@ -1,7 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { aText, anything, badOptions, checkOptions, messageOf, pause, shown, systemClock } from '@muster/base';
-import { warningFields } from '@muster/rexi';
 import { Database } from './database.ts';
 import type { Connection, Replica, Row } from './driver.ts';
 import { withIdAsName } from './names.ts';
@@ -16,7 +15,7 @@ interface PostgresOptions {
   readonly url: string | undefined | ((replica: Replica) => string);
   /**
    * The zone in which days begin and times without an offset are read: a name such as `Europe/Berlin`, or `server` for the one that other
-   * clients get. A timestamptz arrives in UTC in any case. Default: UTC, with a warning if the server has another zone.
+   * clients get. A timestamptz arrives in UTC in any case. Default: `server`.
    */
   readonly timeZone?: string;
 }
@@ -69,15 +68,14 @@ export function postgres(options: PostgresOptions): Database {
       });
     },
     dump: (replica, file, { signal }) => dump(urlOf(options, replica), replica, file, signal),
-    async restore(replica, file, about, ctx) {
+    async restore(replica, file, about, { signal, allowLostSettings }) {
       const url = urlOf(options, replica);
       const refused = await create(url, replica, about as About);
-      await runTool('pg_restore', url, ['--single-transaction', file], ctx.signal);
-      if (refused.length === 0) return;
-      ctx.log(
-        `The shard ${replica.shard} was copied to ${replica.node} without some settings or rights. Let an administrator run:\n${refused.join('\n')}`,
-        warningFields({ code: 'MUSTER_SQL_SETTINGS' }),
-      );
+      if (refused.length > 0 && !allowLostSettings)
+        throw badOptions(
+          `The shard ${replica.shard} stays where it is, since ${replica.node} may not give its copy some settings or rights. Give its user more rights. Or move with allowLostSettings: true, and then let an administrator run:\n${refused.join('\n')}`,
+        );
+      await runTool('pg_restore', url, ['--single-transaction', file], signal);
     },
     async drop(replica, mayBeShared) {
       const url = urlOf(options, replica);

@@ -1,7 +1,9 @@
 // The types of SQLite and PostgreSQL as DuckDB's, and which comparisons mean the same in both.
 import { badOptions, shown } from '@muster/base';
+import { likenessOf } from '../columns.ts';
 import type { Connection } from '../driver.ts';
 import { identifier, sql, type Sql } from '../statement.ts';
+import { maxDigits, needsPlaces, type Places, wideDecimal } from './decimal-places.ts';
 import type { Dialect, ForeignColumn } from './foreign-tables.ts';
 import { literal } from './tree.ts';
 
@@ -63,8 +65,10 @@ const sqliteTypes: readonly (readonly [declared: RegExp, type: string])[] = [
 ];
 
 export const sqliteDialect: Dialect = async (connection, table) => {
+  // A virtual table does not enforce NOT NULL. A primary key with an index of its own is no rowid, and may be null.
   const { rows } = await connection.run(sql`SELECT name, upper(type) AS declared,
-    NOT ("notnull" OR (upper(type) = 'INTEGER' AND pk = 1 AND sum(pk) OVER () = 1)) AS nullable,
+    NOT (("notnull" OR (pk = 1 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(${table}) WHERE origin = 'pk')))
+      AND EXISTS (SELECT 1 FROM pragma_table_list(${table}) WHERE type = 'table')) AS nullable,
     (SELECT encoding FROM pragma_encoding) AS encoding
     FROM pragma_table_xinfo(${table}) WHERE hidden <> 1 ORDER BY cid`);
   const columns: ForeignColumn[] = [];
@@ -77,7 +81,8 @@ export const sqliteDialect: Dialect = async (connection, table) => {
       Number(digits) <= 38
         ? `DECIMAL(${digits},${scale})`
         : sqliteTypes.find(([pattern]) => pattern.test(declared))?.[1];
-    const type = known ?? (await storedType(connection, table, name));
+    const stored = known === undefined ? await storedTypes(connection, table, name) : [known];
+    const [type = '"NULL"'] = stored;
     const isTime = /^(DATE|TIMESTAMP)/.test(type);
     const operands = { BIGINT: numberOperand(/integer/), VARCHAR: textOperand, BOOLEAN: booleanOperand } as Record<
       string,
@@ -91,6 +96,7 @@ export const sqliteDialect: Dialect = async (connection, table) => {
       name,
       type,
       isNullable: Number(nullable) !== 0,
+      restrictions: await sqliteRestrictions(connection, table, name, stored),
       selected: sql`+${identifier(name)}`,
       compared,
       aggregates: compared && { min: sql`min(${compared})`, max: sql`max(${compared})`, sum: sql`sum(${compared})` },
@@ -107,6 +113,8 @@ export const sqliteDialect: Dialect = async (connection, table) => {
         const fits = type === 'BIGINT' ? typeof value === 'bigint' : type !== 'BLOB' && !(value instanceof Uint8Array);
         // DuckDB would take an offset after a space for the name of a zone.
         if (isTime && typeof value === 'string') return value.replace(/ (?=[+-][\d:]+$)/, '');
+        if (digits && typeof value === 'number' && !hasPlaces(value, Number(scale)))
+          throw misfit(table, name, type, value);
         if (fits && (typeof value === 'string' ? !/^(DOUBLE|DECIMAL)/.test(type) : !isTime)) return String(value);
         throw misfit(table, name, type, value);
       },
@@ -115,21 +123,34 @@ export const sqliteDialect: Dialect = async (connection, table) => {
   return columns;
 };
 
-/** A column without a known type, as in many views, has that of its values. */
-async function storedType(connection: Connection, table: string, name: string): Promise<string> {
+/** SQLite stores a decimal as a float, whatever its scale. Sums of floats are off in their last digits. */
+const hasPlaces = (value: number, places: number): boolean =>
+  Math.abs(value - Number(value.toFixed(places))) <= 1e-9 * Math.max(Math.abs(value), 10 ** -places);
+
+/** A column without a known type, as in many views, has those of its values. The first can hold the others. */
+async function storedTypes(connection: Connection, table: string, name: string): Promise<string[]> {
   const { rows } = await connection.run(
     sql`SELECT DISTINCT typeof(${identifier(name)}) AS stored FROM ${identifier(table)}`,
   );
   const types = Object.entries({ blob: 'BLOB', text: 'VARCHAR', real: 'DOUBLE', integer: 'BIGINT' });
-  return types.find(([stored]) => rows.some((row) => row['stored'] === stored))?.[1] ?? '"NULL"';
+  return types.filter(([stored]) => rows.some((row) => row['stored'] === stored)).map(([, type]) => type);
 }
 
-/** For numbers without a precision that DuckDB has. With a greater scale, everyday products would overflow. */
-const wideDecimal = 'DECIMAL(38,9)';
-/** Further decimals are rounded, unless fewer than seven digits would remain. */
-const beyondWideDecimal = /(?<!\d)0\.000\d{6}0*[1-9]|(?<![.\d])\d{30}|NaN|Infinity/;
+async function sqliteRestrictions(
+  connection: Connection,
+  table: string,
+  name: string,
+  [type, ...others]: readonly string[],
+): Promise<ForeignColumn['restrictions']> {
+  if (type !== 'DOUBLE' && others.length > 0) return [{ kind: 'printed', has: 'values of several types' }];
+  if (type !== 'VARCHAR') return [];
+  // This fails for a collation that only another program defines.
+  const likeness = await likenessOf(connection, sql`SELECT * FROM ${identifier(table)}`, name).catch(() => 'nothing');
+  if (likeness === 'order') return [];
+  return [{ kind: likeness === 'equality' ? 'order' : 'comparison', has: 'a collation of its own' }];
+}
 
-/** Any other type is the text that PostgreSQL prints. */
+/** The built-in types that DuckDB has too. Any other is the text that PostgreSQL prints. */
 const postgresTypes = new Map(
   Object.entries({
     bool: 'BOOLEAN',
@@ -138,8 +159,8 @@ const postgresTypes = new Map(
     int8: 'BIGINT',
     float4: 'FLOAT',
     float8: 'DOUBLE',
-    numeric: wideDecimal,
-    money: wideDecimal,
+    numeric: wideDecimal(),
+    money: wideDecimal(),
     oid: 'UINTEGER',
     date: 'DATE',
     time: 'TIME',
@@ -150,12 +171,16 @@ const postgresTypes = new Map(
     bytea: 'BLOB',
     json: 'JSON',
     jsonb: 'JSON',
+    text: 'VARCHAR',
+    varchar: 'VARCHAR',
+    bpchar: 'VARCHAR',
+    name: 'VARCHAR',
   }),
 );
 
 interface PostgresColumn {
   readonly name: string;
-  /** Of the items, if it is an array. */
+  /** Of the items, if it is an array. Unless it is built in or citext, it begins with its schema. */
   readonly base: string;
   readonly modifier: number;
   readonly list: boolean;
@@ -164,26 +189,61 @@ interface PostgresColumn {
   readonly labels: string | null;
   /** Whether the bytes of texts sort as their code points do. */
   readonly utf8: boolean;
+  /** That of its texts, or of those that are made from it. Null: it sorts by code point. */
+  readonly collation: string | null;
+  readonly deterministic: boolean;
 }
 
+/** NOT NULL holds only in plain tables, and only once it is validated. Children and partitions may lack it, or be foreign. */
+const mayHaveNull = sql`NOT a.attnotnull OR EXISTS (
+  WITH RECURSIVE family(id) AS (SELECT a.attrelid UNION SELECT inhrelid FROM pg_inherits JOIN family ON inhparent = id)
+  SELECT FROM family JOIN pg_class r ON r.oid = id JOIN pg_attribute m ON m.attrelid = id AND m.attname = a.attname
+  WHERE r.relkind NOT IN ('r', 'p') OR NOT m.attnotnull OR EXISTS (
+    SELECT FROM pg_constraint WHERE conrelid = id AND contype = 'n' AND NOT convalidated AND m.attnum = ANY(conkey)))`;
+
+/** The default collation is tried, since some C libraries sort by code point whatever its name. */
+const sortsByCodePoint = sql`CASE c.collprovider WHEN 'd' THEN 'B' < 'a' AND 'a-c' < 'ab' AND '10' < '2' AND 'Z' < '_'
+  ELSE c.collprovider = 'b' OR (c.collprovider = 'c' AND c.collcollate ~* '^(C|POSIX|C[.]UTF-?8)$') END`;
+
 export const postgresDialect: Dialect = async (connection, table) => {
-  const { rows } =
-    await connection.run(sql`SELECT a.attname::text AS name, item.typname::text AS base, item.oid <> own.oid AS list,
-      greatest(a.atttypmod, named.typtypmod) AS modifier, NOT a.attnotnull AS nullable,
-      getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') AS utf8,
+  const { rows } = await connection.run(sql`SELECT a.attname::text AS name, item.oid <> own.oid AS list,
+      CASE WHEN item.typnamespace = 'pg_catalog'::regnamespace OR item.typname = 'citext' THEN item.typname::text
+        ELSE concat(item.typnamespace::regnamespace, '.', item.typname) END AS base,
+      greatest(a.atttypmod, named.typtypmod) AS modifier, ${mayHaveNull} AS nullable,
+      getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') AS utf8, c.collisdeterministic AS deterministic,
+      CASE WHEN NOT (${sortsByCodePoint} AND getdatabaseencoding() IN ('UTF8', 'SQL_ASCII', 'LATIN1')) THEN c.collname::text END AS collation,
       (SELECT json_agg(enumlabel ORDER BY enumsortorder)::text FROM pg_enum WHERE enumtypid = item.oid) AS labels
     FROM pg_attribute a JOIN pg_type named ON named.oid = a.atttypid
       JOIN pg_type own ON own.oid = coalesce(nullif(named.typbasetype, 0), named.oid)
-      JOIN pg_type item ON item.oid = CASE own.typcategory WHEN 'A' THEN own.typelem ELSE own.oid END
+      JOIN pg_type item ON item.oid = CASE own.typcategory WHEN 'A' THEN coalesce(nullif(own.typelem, 0), own.oid) ELSE own.oid END
+      JOIN pg_collation c ON c.oid = coalesce(nullif(a.attcollation, 0), 'pg_catalog.default'::regcollation)
     WHERE a.attrelid = to_regclass(quote_ident(${table})) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`);
-  return (rows as unknown as PostgresColumn[]).map((column) => {
-    const found = postgresColumn(table, column);
-    return { ...found, ...postgresOperations(found.type, column) };
-  });
+  return (rows as unknown as PostgresColumn[]).map((column) => postgresColumn(table, column));
 };
 
+function postgresRestrictions({
+  base,
+  list,
+  labels,
+  collation,
+  deterministic,
+}: PostgresColumn): ForeignColumn['restrictions'] {
+  const collated = collation === 'default' ? 'the collation of the database' : `the collation ${collation}`;
+  if (!deterministic) return [{ kind: 'opaque', has: collated }];
+  const has = `the type ${base}${list ? '[]' : ''}`;
+  const ordered = collation === null ? [] : [{ kind: 'order', has: collated } as const];
+  if (labels) return [{ kind: 'enum', has }];
+  if (/^(text|varchar|name)$/.test(base)) return ordered;
+  if (base === 'bpchar') return [{ kind: list ? 'opaque' : 'padding', has: 'the type char(n)' }, ...ordered];
+  if (base === 'citext') return [{ kind: 'citext', has }, ...ordered];
+  if (base === 'json' || base === 'jsonb') return [{ kind: 'json', has }, ...ordered];
+  if (postgresTypes.has(base) && !(list && /^(bytea|interval)$/.test(base))) return [];
+  // Its cast to text adds a mask that it is not printed with.
+  return [{ kind: base === 'inet' ? 'opaque' : 'printed', has }, ...ordered];
+}
+
 /** What PostgreSQL does with a column as DuckDB would. */
-function postgresOperations(type: string, { name, base, list, labels, utf8 }: PostgresColumn): Partial<ForeignColumn> {
+function postgresOperations({ name, base, list, labels, utf8 }: PostgresColumn): Partial<ForeignColumn> {
   // It would refuse a text that is no label.
   if (labels && !list)
     return {
@@ -195,35 +255,58 @@ function postgresOperations(type: string, { name, base, list, labels, utf8 }: Po
   if (list || !(isText || /^(int[248]|float8|numeric|date|timestamp(tz)?|uuid|bool)$/.test(base))) return {};
   const value = isText ? sql`${identifier(name)} COLLATE "C"` : identifier(name);
   if (/^(uuid|bool)$/.test(base)) return { compared: value };
-  const compared = type === wideDecimal ? sql`round(${value}, 9)` : value;
   return {
-    compared,
-    aggregates: {
-      min: sql`min(${compared})::text`,
-      max: sql`max(${compared})::text`,
-      sum: sql`sum(${compared})::text`,
-    },
-    misfit:
-      type === wideDecimal
-        ? sql`(max(${value}) FILTER (WHERE abs(${value}) < 0.001 AND ${value} <> ${compared}))::text`
-        : undefined,
+    compared: value,
+    aggregates: { min: sql`min(${value})::text`, max: sql`max(${value})::text`, sum: sql`sum(${value})::text` },
   };
 }
 
-function postgresColumn(
-  table: string,
-  { name, base, modifier, list, nullable, labels }: PostgresColumn,
-): ForeignColumn {
+/** `planned`: the type that a statement has for it. */
+function postgresColumn(table: string, column: PostgresColumn, planned = ''): ForeignColumn {
+  const { name, base, modifier, labels } = column;
   const [digits, scale] = [(modifier - 4) >> 16, (modifier - 4) & 0xffff];
-  const isDecimal = base === 'numeric' && modifier >= 0 && digits <= 38 && scale <= digits;
+  const isFixed = base === 'numeric' && modifier >= 0 && digits <= maxDigits && scale <= digits;
+  const isOpen = base === 'numeric' && !isFixed;
+  const places = Math.max(9, Number(/^DECIMAL\(38,(\d+)\)/.exec(planned)?.[1] ?? 0));
   const labelled = labels && `ENUM(${(JSON.parse(labels) as string[]).map(literal).join(', ')})`;
-  const type = isDecimal ? `DECIMAL(${digits},${scale})` : (labelled ?? postgresTypes.get(base) ?? 'VARCHAR');
-  const value = base === 'money' ? sql`${identifier(name)}::numeric${sql.raw(list ? '[]' : '')}` : identifier(name);
-  const textOf = (text: unknown): string => {
-    if (type === wideDecimal && beyondWideDecimal.test(text as string)) throw misfit(table, name, type, text);
-    return text as string;
+  const decimal = isFixed ? `DECIMAL(${digits},${scale})` : wideDecimal(places);
+  const type = base === 'numeric' ? decimal : (labelled ?? postgresTypes.get(base) ?? 'VARCHAR');
+  const textOf = (value: unknown): string => {
+    const text = value as string;
+    // DuckDB would drop the era of a timestamp.
+    if ((base === 'numeric' && /NaN|Infinity/.test(text)) || (/^(date|timestamp)/.test(base) && text.includes(' BC')))
+      throw misfit(table, name, type, text);
+    if (isOpen) checkDigits(text, { table, column: name, places });
+    return text;
   };
-  const column = { name, type, isNullable: nullable, selected: sql`${value}::text`, textOf, operandOf: noOperand };
+  return {
+    name,
+    isNullable: column.nullable,
+    restrictions: postgresRestrictions(column),
+    textOf,
+    ...(isOpen && { as: (other: string) => postgresColumn(table, column, other) }),
+    ...postgresCell(type, column),
+    ...postgresOperations(column),
+  };
+}
+
+/** `text` is one number, or an array of them. */
+function checkDigits(text: string, planned: Places): void {
+  for (const [number, whole = '', fraction = ''] of text.matchAll(/0*(\d+)(?:\.(\d*[1-9])?0*)?/g)) {
+    const places = Math.max(planned.places, fraction.length);
+    if ((whole === '0' ? 0 : whole.length) + places > maxDigits)
+      throw misfit(planned.table, planned.column, wideDecimal(planned.places), number);
+    if (places > planned.places) throw needsPlaces({ ...planned, places });
+  }
+}
+
+function postgresCell(
+  type: string,
+  { name, base, list }: PostgresColumn,
+): Pick<ForeignColumn, 'type' | 'selected' | 'decoded' | 'operandOf'> {
+  const value = base === 'money' ? sql`${identifier(name)}::numeric${sql.raw(list ? '[]' : '')}` : identifier(name);
+  const column = { type, selected: sql`${value}::text`, operandOf: noOperand };
+  if (base === 'inet' && !list) return { ...column, selected: sql`abbrev(${value})` };
   if (list && /^(BLOB|INTERVAL)$/.test(type)) return { ...column, type: 'VARCHAR' };
   if (list)
     return {

@@ -3,9 +3,10 @@ import { badOptions, messageOf } from '@muster/base';
 import type { Transaction } from '../connections.ts';
 import type { Connection } from '../driver.ts';
 import { identifier, sql, type Sql } from '../statement.ts';
+import { placesIn } from './decimal-places.ts';
 import { need } from './declined.ts';
 import type { Session } from './engine.ts';
-import type { Condition, Delegation, Order, Read, Typed } from './messages.ts';
+import type { Condition, Delegation, Order, Read, Restriction, Typed } from './messages.ts';
 import { projection } from './schema.ts';
 import { gathered } from './splits.ts';
 import type { Found, Tables } from './storage.ts';
@@ -23,7 +24,11 @@ interface Cell {
 }
 
 export interface ForeignColumn extends Typed, Cell {
+  /** False only if the database has checked that for all rows. */
   readonly isNullable: boolean;
+  readonly restrictions: readonly Omit<Restriction, 'column'>[];
+  /** If it is a decimal without a fixed scale: the same column as a type that the plan has chosen. */
+  readonly as?: (type: string) => ForeignColumn;
   /** An operand for which the database finds at least the rows that DuckDB would. Undefined: there is none. */
   operandOf(operand: Condition['operands'][number], operator: Condition['operator']): Sql | undefined;
   /** Finds the values for which that does not hold. They pass every filter. */
@@ -64,19 +69,29 @@ export class ForeignTables implements Tables {
     this.#columns.set(table, all);
     const columns = all.map(({ name, type }) => ({ name, type }));
     const key = all.find(({ name }) => keyName !== undefined && folded(name) === folded(keyName));
-    if (key === undefined) return { columns, hasNullKey: true };
+    const restrictions = all.flatMap((each) => each.restrictions.map((one) => ({ ...one, column: each.name })));
+    if (key === undefined) return { columns, restrictions, hasNullKey: true };
     const { rows } = await this.#connection.run(
       sql`SELECT ${key.selected} AS cell FROM ${identifier(table)} LIMIT 256`,
     );
     return {
       columns,
+      restrictions,
       hasNullKey: key.isNullable,
       sample: [...new Set(rows.flatMap(({ cell }) => (cell === null ? [] : String(cell as string))))],
     };
   }
 
+  #columnsFor(table: string, reads: readonly Read[]): ForeignColumn[] {
+    const planned = reads.flatMap((read) => read.columns);
+    return (this.#columns.get(table) ?? []).map((column) => {
+      const { type } = planned.find(({ name }) => folded(name) === folded(column.name)) ?? column;
+      return column.as?.(type) ?? column;
+    });
+  }
+
   async provide(table: string, reads: readonly Read[]): Promise<string> {
-    const all = this.#columns.get(table) ?? [];
+    const all = this.#columnsFor(table, reads);
     const wanted = new Set(reads.flatMap((read) => read.columns).map(({ name }) => folded(name)));
     const columns = all.filter(({ name }) => wanted.has(folded(name)));
     const where = sql.join(
@@ -90,7 +105,7 @@ export class ForeignTables implements Tables {
   }
 
   async delegate(read: Read, { items, first }: Delegation): Promise<string> {
-    const all = this.#columns.get(read.table) ?? [];
+    const all = this.#columnsFor(read.table, [read]);
     const own = (name: string): ForeignColumn => {
       const column = columnOf(name, read, all);
       need(column, `"${name}" has another type on this shard`);
@@ -114,7 +129,7 @@ export class ForeignTables implements Tables {
       ${clause(sql`GROUP BY`, keys)} ${clause(sql`ORDER BY`, orders)} ${first ? sql`LIMIT ${first.count}` : sql``}`;
     // The last stage then asks for the rows instead, which never overflow.
     const copy = await this.#copy([...cells, ...misfits], rest).catch((error: unknown) => {
-      throw badOptions(messageOf(error), { cause: error });
+      throw placesIn(error) ? error : badOptions(messageOf(error), { cause: error });
     });
     return `SELECT ${[...cells.map((cell) => `${decoded(cell)} AS ${cell.name}`), 'true'].join(', ')} FROM ${copy}`;
   }

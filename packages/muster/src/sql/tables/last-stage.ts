@@ -7,6 +7,8 @@ import type { JobContext } from '@muster/worker/jobs';
 import { numbered } from '../statement.ts';
 import { type Asked, bind, parse } from './binding.ts';
 import { withTime } from './clock.ts';
+import { checkColumnUses } from './column-uses.ts';
+import { type Places, placesIn, withPlaces } from './decimal-places.ts';
 import type { Declaration } from './declaration.ts';
 import { reasonOf } from './declined.ts';
 import { Engine, type Session } from './engine.ts';
@@ -66,10 +68,12 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply,
   /** The error of a shard in a rewritten plan. It may have met a row that one DuckDB would have dropped first. */
   let fault: ClusterError | undefined;
   const failures: Plan['declined'][number][] = [];
+  const places: Places[] = [];
   for (let tries = 1; ; tries += 1) {
+    const mayRetry = (): boolean => tries < maxTries + shards.losses + failures.length + places.length;
     const kept = tries === 1 && declaration.needsShards ? descriptions.get(key) : undefined;
     const described = await shards.describe(parsed.tables, kept).catch((error: unknown) => {
-      if (tries >= maxTries + shards.losses + failures.length || !(error instanceof Stale)) throw error;
+      if (!mayRetry() || !(error instanceof Stale)) throw error;
     });
     if (!described) continue;
     if (kept === undefined) descriptions.set(key, described, serialize(described).length);
@@ -93,10 +97,18 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply,
     try {
       const small = request.small ?? smallAmong(parsed.tables, described, declaration, shards.maxBytes);
       const situation = { ...asked, request, small, described, engine, session, isPlain: fault !== undefined };
-      plan = await planOf(situation);
+      plan = await planOf({ ...situation, described: withPlaces(described, parsed.tables, places) });
       ready = await bringRows(plan, situation, shards, kept === undefined);
     } catch (error) {
       ctx.signal.throwIfAborted();
+      const needed = placesIn(error);
+      const isNew = places.every(
+        ({ table, column, places: had }) => table !== needed?.table || column !== needed.column || had < needed.places,
+      );
+      if (needed && isNew) {
+        places.push(needed);
+        continue;
+      }
       if (error instanceof PartsLost) shards.losses += 1;
       if (error instanceof ClusterError && error.code === 'limit') descriptions.delete(key);
       if (plan?.isTentative && (error as ClusterError).code !== 'unavailable') {
@@ -106,7 +118,7 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply,
       }
       const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
       const isFault = error instanceof ClusterError && error.detail === 'sql' && plan?.isPlain === false;
-      if (tries >= maxTries + shards.losses + failures.length || !(mayBeOutdated || isFault)) {
+      if (!mayRetry() || !(mayBeOutdated || isFault)) {
         if (!(error instanceof ClusterError && error.code === 'limit'))
           throw withAdvice(error, parsed.tables, described);
         if (plan === undefined || error.detail !== 'maxBytes') throw fault ?? error;
@@ -245,6 +257,7 @@ async function makePlan(situation: Situation): Promise<Planned> {
     );
   }
   const statement = { text, values, ...check(tree, [...declaration.tables.keys()]) };
+  checkColumnUses(statement, tables, declaration.settings['default_collation'] !== undefined);
   const isForeign = declaration.connections?.driver.dialect !== 'duckdb';
   const planning = {
     session,

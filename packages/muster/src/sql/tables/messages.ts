@@ -215,9 +215,19 @@ export interface Typed {
   readonly collation?: string | undefined;
 }
 
+/** A column of SQLite or PostgreSQL that DuckDB would treat in another way. `restrictions.ts` says what each kind allows. */
+export interface Restriction {
+  readonly column: string;
+  readonly kind: 'order' | 'comparison' | 'citext' | 'padding' | 'enum' | 'json' | 'printed' | 'opaque';
+  /** For the error, such as `the type inet`. */
+  readonly has: string;
+}
+
 /** A table on one shard. */
 export interface TableFacts {
   readonly columns: readonly Typed[];
+  /** Version 0.6 sends none. */
+  readonly restrictions?: readonly Restriction[];
   /** Whether the shard column may have a null. */
   readonly hasNullKey?: boolean;
   /** Whether a sample of the shard column is where the ring would put it. `mostly`: too much of it for chance. Undefined: there is no row. */

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { badOptions } from '@muster/base';
 import type { Sharding } from './declaration.ts';
 import type { Session } from './engine.ts';
-import type { Description, ShardId, TableFacts, Typed } from './messages.ts';
+import type { Description, Restriction, ShardId, TableFacts, Typed } from './messages.ts';
 import { folded, quoted } from './tree.ts';
 
 /** The shard column: rows with equal values in columns of one `domain` are on the same shard. Nulls may be anywhere. */
@@ -18,6 +18,8 @@ export interface ShardKey {
 export interface Table {
   readonly name: string;
   readonly columns: readonly Typed[];
+  /** Those of all shards. */
+  readonly restrictions?: readonly Restriction[];
   readonly isSharded: boolean;
   readonly key: ShardKey | undefined;
   /** After an exchange: rows that agree in all of these columns, also in nulls, are on one shard. */
@@ -89,7 +91,11 @@ export async function unified(
   const columns: Typed[] = [];
   for (const found of variants.values()) columns.push(await commonType(session, name, found));
   const isUniform = shards.every(([, facts]) => JSON.stringify(facts.columns) === JSON.stringify(columns));
-  const table = { name, columns, isUniform, isSharded: sharding !== undefined, key: undefined };
+  const restrictions = restrictionsOf(
+    columns,
+    shards.map(([, facts]) => facts),
+  );
+  const table = { name, columns, restrictions, isUniform, isSharded: sharding !== undefined, key: undefined };
   if (typeof sharding !== 'string') return table;
   const key = columns.find((column) => folded(column.name) === folded(sharding));
   if (key === undefined)
@@ -105,6 +111,15 @@ export async function unified(
       shards.map(([, facts]) => facts),
     ),
   };
+}
+
+/** Enums whose labels differ between shards become texts, and so lose their order. */
+function restrictionsOf(columns: readonly Typed[], shards: readonly TableFacts[]): Restriction[] {
+  const all = shards.flatMap(({ restrictions = [] }) => restrictions);
+  return [...new Map(all.map((each) => [`${each.kind} ${each.column}`, each])).values()].map((each) => {
+    const isText = columns.some(({ name, type }) => name === each.column && type.startsWith('VARCHAR'));
+    return each.kind === 'enum' && isText ? { ...each, kind: 'order', has: 'enums that differ between shards' } : each;
+  });
 }
 
 async function commonType(

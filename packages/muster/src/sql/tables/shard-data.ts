@@ -167,8 +167,13 @@ export class ShardData implements AsyncDisposable {
 async function engineOf({ settings }: Declaration, ctx: JobContext, transaction?: Transaction): Promise<Engine> {
   const shown =
     transaction?.driver.dialect === 'postgres' ? await transaction.connection.run(sql`SHOW TimeZone`) : undefined;
-  const zone = shown?.rows[0]?.['TimeZone'] ?? 'UTC';
-  return Engine.of(ctx, zone === 'UTC' ? settings : { TimeZone: zone as string, ...settings }, { isSealed: false });
+  const zone = (shown?.rows[0]?.['TimeZone'] ?? 'UTC') as string;
+  // DuckDB lacks the other zones of POSIX, or reads their sign the other way.
+  if (!/^(?!posix|right|localtime)(?:[a-z]+\/[\w/+-]+|[a-z-]+|GMT[+-]?0|[ECMP]ST\d[ECMP]DT)$/i.test(zone))
+    throw badOptions(
+      `A statement cannot use the time zone "${zone}" of PostgreSQL; name it with postgres({ timeZone }), as in 'Europe/Berlin'.`,
+    );
+  return Engine.of(ctx, zone === 'UTC' ? settings : { TimeZone: zone, ...settings }, { isSealed: false });
 }
 
 function placementOf(sample: readonly string[], range: Description['range']): Partial<TableFacts> {

@@ -1,0 +1,318 @@
+// Follows the restricted columns of SQLite and PostgreSQL through a statement, and checks each use of them.
+// Where it cannot tell which column a name or a position means, it assumes all that may be meant.
+import type { Checked } from './guard.ts';
+import type { Bound } from './messages.ts';
+import { checkUse, type Origins, type Use } from './restrictions.ts';
+import type { Table } from './schema.ts';
+import type { Expression, From, Join, Node, Query, Select } from './tree.ts';
+import { folded, isJoin, isQuery, isSelect, isTable, nodesIn } from './tree.ts';
+
+/** A column of a table or a result. Without a name, it stands for any number of columns. */
+interface Field {
+  readonly name: string | undefined;
+  readonly origins: Origins;
+  /** The alias of its table. */
+  readonly source?: string;
+  /** USING has merged it with another column, so `*` leaves it out. */
+  readonly isMerged?: boolean;
+}
+
+interface Scope {
+  readonly fields: readonly Field[];
+  readonly outer: Scope | undefined;
+}
+
+/** The parts of nodes that only this file reads. */
+interface Parts {
+  readonly case_checks?: readonly Readonly<Record<'when_expr' | 'then_expr', Expression>>[];
+  readonly else_expr?: Expression;
+}
+
+const names = (list: string): RegExp => new RegExp(`^(?:${list.trim().split(/\s+/).join('|')})$`);
+
+/** They return their arguments without looking at them. */
+const carries =
+  names(`any_value arbitrary first last (first|last|nth)_value lag lead list array_agg list_value unnest unlist if ifnull
+  struct_pack row (array|list|struct)_extract`);
+const sorts =
+  names(`min max greatest least median mode mad \\w*quantile\\w* percentile\\w* histogram\\w* \\w*sort \\w*grade_up
+  (list|array)_(min|max|median|mode|aggr\\w*|transform|apply|filter|reduce) apply filter reduce aggregate`);
+const picksByOrder = names('arg_?(min|max)\\w* (min|max)_by');
+const compares = names(`nullif contains approx_count_distinct approx_top_k entropy
+  (list|array)_(contains|has\\w*|position|indexof|distinct|unique|intersect) && @> <@`);
+const copiesText =
+  names(`lower upper lcase ucase len length char_length \\|\\| concat concat_ws string_agg substr substring left right
+  [lr]?trim md5 !?~~\\*`);
+const matches = names('!?~~ !?~~~ \\w*like_escape regexp_\\w+ suffix ends_with');
+/** Their results are no texts, and so have no collation. */
+const measures =
+  names(`len length char_length strlen strpos instr position ascii unicode contains starts_with ends_with prefix suffix
+  !?~~[~*]? \\w*like_escape regexp_(matches|full_match) approx_count_distinct entropy hash (try_)?strptime levenshtein \\w+_similarity
+  (json_)?array_length json_(valid|exists|contains) (list|array)_(contains|has\\w*|position|indexof|unique)`);
+
+const originsIn = (fields: readonly Field[]): Origins => fields.flatMap(({ origins }) => origins);
+
+/** A text that is computed from another one has its collation. */
+const inherited = (origins: Origins): Origins => origins.filter(({ kind }) => kind === 'order');
+
+function originsAt(fields: readonly Field[], index: number): Origins {
+  const open = fields.findIndex(({ name }) => name === undefined);
+  return originsIn(open >= 0 && open <= index ? fields.slice(open) : fields.slice(index, index + 1));
+}
+
+function renamed(fields: readonly Field[], aliases: readonly string[] = []): Field[] {
+  const others = fields.filter(({ name }, at) => at >= aliases.length || name === undefined);
+  return [...aliases.map((alias, at) => ({ name: folded(alias), origins: originsAt(fields, at) })), ...others];
+}
+
+function lookUp(scope: Scope | undefined, path: readonly string[]): Origins {
+  if (scope === undefined) return [];
+  const [first, second] = path.map(folded);
+  const ofTable = scope.fields.filter(({ source }) => source === first);
+  const found = [
+    ofTable.filter(({ name }) => second !== undefined && (name ?? second) === second),
+    scope.fields.filter(({ name }) => name === first),
+    ofTable,
+  ].find((fields) => fields.length > 0);
+  if (found) return originsIn(found);
+  // The path may begin with the schema.
+  const further = first === 'main' ? lookUp(scope, path.slice(1)) : lookUp(scope.outer, path);
+  return [...originsIn(scope.fields.filter(({ name }) => name === undefined)), ...further];
+}
+
+/**
+ * `hasCollation`: the user has chosen one for all texts.
+ * @throws ClusterError `bad_options` if the statement might treat a column in another way than its database
+ */
+export function checkColumnUses(
+  { tree, values }: Checked & Bound,
+  tables: ReadonlyMap<string, Table>,
+  hasCollation: boolean,
+): void {
+  const fields = new Map([...tables].map(([name, table]) => [name, fieldsOf(table, hasCollation)]));
+  if (originsIn([...fields.values()].flat()).length > 0) new Uses(fields, values).ofQuery(tree);
+}
+
+function fieldsOf({ name: table, columns, restrictions = [] }: Table, hasCollation: boolean): readonly Field[] {
+  const all = restrictions
+    .filter(({ kind }) => !(hasCollation && (kind === 'order' || kind === 'comparison')))
+    .map((each) => ({ ...each, table }));
+  return columns.map(({ name }) => ({
+    name: folded(name),
+    origins: all.filter(({ column }) => folded(column) === folded(name)),
+  }));
+}
+
+class Uses {
+  /** Of tables, and of the entries of WITH, whose names are unique. */
+  readonly #fields: Map<string, readonly Field[]>;
+  readonly #values: readonly unknown[];
+
+  constructor(fields: Map<string, readonly Field[]>, values: readonly unknown[]) {
+    this.#fields = fields;
+    this.#values = values;
+  }
+
+  ofQuery(query: Query, outer?: Scope): readonly Field[] {
+    for (const { key, value } of query.cte_map.map)
+      this.#fields.set(key, renamed(this.ofQuery(value.query_node, outer), value.aliases));
+    const [results, scope] = isSelect(query) ? this.#ofSelect(query, outer) : [this.#ofSet(query, outer), outer];
+    const termOf = (node: Expression): Origins => this.#ofTerm(node, results, { fields: results, outer: scope });
+    for (const { type, orders = [], distinct_on_targets: targets = [], limit, offset } of query.modifiers) {
+      for (const { expression } of orders) checkUse(termOf(expression), 'order');
+      if (type === 'DISTINCT_MODIFIER')
+        checkUse(targets.length > 0 ? targets.flatMap(termOf) : originsIn(results), 'equality');
+      this.#ofAll([limit, offset], outer);
+    }
+    return results;
+  }
+
+  /** A term of ORDER BY, GROUP BY or DISTINCT ON. */
+  #ofTerm(node: Expression, results: readonly Field[], scope: Scope): Origins {
+    if (node.literal?.kind === 'INTEGER') return originsAt(results, Number(node.literal.text) - 1);
+    return node.class === 'STAR' || node.class === 'POSITIONAL_REFERENCE' ? originsIn(results) : this.#of(node, scope);
+  }
+
+  #ofSelect(query: Select, outer: Scope | undefined): [readonly Field[], Scope] {
+    const results: Field[] = [];
+    // An alias of the select list counts only if no table has that name.
+    const scope = { fields: this.#ofFrom(query.from_table, outer), outer: { fields: results, outer } };
+    for (const item of query.select_list) {
+      const fields = this.#ofItem(item, scope);
+      // GROUP BY ALL takes the items without an aggregate.
+      const mayBeKey = !nodesIn(item).some(({ function_name: name = '' }) => carries.test(name) || sorts.test(name));
+      if (query.aggregate_handling === 'FORCE_AGGREGATES' && mayBeKey) checkUse(originsIn(fields), 'equality');
+      results.push(...fields);
+    }
+    for (const key of query.group_expressions) checkUse(this.#ofTerm(key, results, scope), 'equality');
+    this.#ofAll([query.where_clause, query.having, query.qualify], scope);
+    return [results, scope];
+  }
+
+  #ofItem(item: Expression, scope: Scope): readonly Field[] {
+    if (item.class !== 'STAR') {
+      const expands = nodesIn(item, (node) => !isQuery(node)).some((node) => node.class === 'STAR');
+      const name = expands ? undefined : folded(item.alias || (item.column_names?.at(-1) ?? ''));
+      return [{ name, origins: this.#of(item, scope) }];
+    }
+    const table = folded(item.relation_name ?? '');
+    const excluded = item.exclude_list?.map(folded) ?? [];
+    const replacements = (item.replace_list ?? []) as readonly { key: string; value: Expression }[];
+    const fields = scope.fields
+      .filter(({ source, isMerged }) => (table ? source === table : !isMerged))
+      .filter(({ name }) => name === undefined || !excluded.includes(name))
+      .map(({ name, origins }) => {
+        const replacement = replacements.find(({ key }) => folded(key) === name);
+        return { name, origins: replacement ? this.#of(replacement.value, scope) : origins };
+      });
+    const isPlain = !item.columns && !item.rename_list?.length && !item.qualified_exclude_list?.length;
+    if (isPlain && fields.length > 0) return fields;
+    return [{ name: undefined, origins: fields.length > 0 ? originsIn(fields) : lookUp(scope, [table]) }];
+  }
+
+  #ofSet(query: Query, outer: Scope | undefined): readonly Field[] {
+    const recursive = query as Partial<{
+      cte_name: string;
+      aliases: string[];
+      left: Query;
+      right: Query;
+      union_all: boolean;
+    }>;
+    const [first, ...others] = (query.children ?? [recursive.left, recursive.right]) as [Query, ...Query[]];
+    let fields = this.ofQuery(first, outer);
+    if (recursive.cte_name) this.#fields.set(recursive.cte_name, renamed(fields, recursive.aliases));
+    for (const other of others.map((each) => this.ofQuery(each, outer))) {
+      const merged = ({ name, origins }: Field, at: number): Field => ({
+        name,
+        origins: [...origins, ...(name === undefined ? originsIn(other) : originsAt(other, at))],
+      });
+      fields =
+        query.setop_type === 'UNION_BY_NAME'
+          ? [{ name: undefined, origins: originsIn([...fields, ...other]) }]
+          : fields.map(merged);
+    }
+    const keepsAll = recursive.union_all ?? (query.setop_all && query.setop_type?.startsWith('UNION'));
+    if (!keepsAll) checkUse(originsIn(fields), 'equality');
+    return fields;
+  }
+
+  #ofFrom(from: From, outer: Scope | undefined): readonly Field[] {
+    if (from.type === 'EMPTY') return [];
+    const fields = renamed(this.#ofSource(from, outer), from.column_name_alias);
+    return from.alias ? fields.map((field) => ({ ...field, source: folded(from.alias ?? '') })) : fields;
+  }
+
+  #ofSource(from: From, outer: Scope | undefined): readonly Field[] {
+    if (isTable(from)) return this.#fields.get(from.table_name) ?? [];
+    if (isJoin(from)) return this.#ofJoin(from, outer);
+    if (from.subquery) return this.ofQuery(from.subquery.node, outer);
+    const { source, ...rest } = from as From & { readonly source?: From };
+    const fields = source ? this.#ofFrom(source, outer) : [];
+    // PIVOT groups by the columns that it does not name.
+    checkUse(originsIn(fields), 'equality');
+    return [
+      { name: undefined, origins: [...originsIn(fields), ...this.#ofAll(Object.values(rest), { fields, outer })] },
+    ];
+  }
+
+  #ofJoin(join: Join, outer: Scope | undefined): readonly Field[] {
+    const left = this.#ofFrom(join.left, outer);
+    const right = this.#ofFrom(join.right, { fields: left, outer });
+    const scope = { fields: [...left, ...right], outer };
+    const common = left.flatMap(({ name = '' }) => (right.some((field) => field.name === name) ? name : []));
+    const used = join.ref_type === 'NATURAL' ? common : join.using_columns.map(folded);
+    for (const name of used) checkUse(lookUp(scope, [name]), join.ref_type === 'ASOF' ? 'order' : 'equality');
+    this.#ofAll(join.condition, scope);
+    if (/^(SEMI|ANTI)$/.test(join.join_type)) return left;
+    return [...left, ...right.map((field) => (used.includes(field.name ?? '') ? { ...field, isMerged: true } : field))];
+  }
+
+  /** Of the outermost expressions in any part of the tree. */
+  #ofAll(tree: unknown, scope: Scope | undefined): Origins {
+    const isExpression = (node: Node): boolean => node.class !== undefined;
+    return nodesIn(tree, (node) => !isExpression(node))
+      .filter(isExpression)
+      .flatMap((node) => this.#of(node, scope));
+  }
+
+  #of(node: Expression & Parts, scope: Scope | undefined): Origins {
+    if (node.column_names) return lookUp(scope, node.column_names);
+    if (node.class === 'STAR' || node.class === 'POSITIONAL_REFERENCE') return originsIn(scope?.fields ?? []);
+    if (node.class === 'FUNCTION' || node.class === 'WINDOW') return this.#ofCall(node, scope);
+    if (node.subquery) {
+      const results = originsIn(this.ofQuery(node.subquery.node, scope));
+      if (node.subquery_type === 'ANY') this.#compare(node, [...results, ...this.#ofAll(node.child, scope)]);
+      return node.subquery_type === 'SCALAR' ? results : [];
+    }
+    if (node.case_checks) {
+      this.#ofAll(
+        node.case_checks.map((each) => each.when_expr),
+        scope,
+      );
+      return this.#ofAll([node.case_checks.map((each) => each.then_expr), node.else_expr], scope);
+    }
+    const origins = this.#ofAll(Object.values(node), scope);
+    if (node.class === 'CAST') {
+      const isText = /^(text|varchar|string|(bp)?char\w*)$/i.test(node.type_expr?.type_name ?? '');
+      checkUse(origins, 'cast');
+      return isText ? inherited(origins) : [];
+    }
+    if (node.type?.startsWith('COMPARE_')) this.#compare(node, origins);
+    return /^(COMPARE_|CONJUNCTION_|COLLATE$|OPERATOR_(IS_|NOT$)|GROUPING)/.test(node.type ?? '') ? [] : origins;
+  }
+
+  #compare(node: Expression, origins: Origins): void {
+    const { left, right, input, lower, upper, child, children = [] } = node;
+    const operands = [left, right, input, lower, upper, child, ...children].flatMap((each) => each ?? []);
+    if (operands.some((each) => each.class === 'COLLATE')) return;
+    if (nodesIn(node).some((each) => [this.#valueOf(each)].flat().some((value) => String(value).endsWith(' '))))
+      checkUse(origins, 'spaces');
+    if (!/THAN|BETWEEN/.test(node.comparison_type ?? node.type ?? '')) return checkUse(origins, 'equality');
+    // DuckDB compares an enum with a text as text.
+    const enums = origins.filter(({ kind }) => kind === 'enum');
+    const typed = enums.length + operands.filter((each) => folded(each.type_expr?.type_name ?? '') === 'enum').length;
+    checkUse(origins, typed >= Math.max(2, operands.length) ? 'order' : 'range');
+  }
+
+  #ofCall(node: Expression, scope: Scope | undefined): Origins {
+    const name = folded(node.function_name ?? '');
+    const {
+      arguments: given = [],
+      partitions,
+      orders,
+      order_bys: order,
+      arg_orders: inner,
+      ...rest
+    } = node as Expression & { arg_orders?: unknown };
+    // In `x.f()`, x is the first argument.
+    const receiver = node.qualified_name?.path.slice(0, -1) ?? [];
+    const each = given.map(({ expression }) => this.#of(expression, scope));
+    const all = [...(receiver.length > 0 ? lookUp(scope, receiver) : []), ...each.flat()];
+    checkUse(this.#ofAll([orders, order, inner], scope), 'order');
+    checkUse([...this.#ofAll(partitions, scope), ...(node.distinct ? all : [])], 'equality');
+    this.#ofAll(Object.values(rest), scope);
+    if (name === 'count') return [];
+    if (carries.test(name)) return all;
+    if (picksByOrder.test(name)) {
+      checkUse(each[1] ?? [], 'order');
+      return each[0] ?? [];
+    }
+    const use = this.#useOf(name, given[1]?.expression);
+    checkUse(all, use);
+    if (measures.test(name)) return [];
+    return use === 'order' || use === 'equality' || name === 'json_extract' ? all : inherited(all);
+  }
+
+  #useOf(name: string, second: Expression | undefined): Use {
+    if (sorts.test(name)) return 'order';
+    if (compares.test(name)) return 'equality';
+    if (copiesText.test(name)) return 'text';
+    // Such a pattern does not see the padding of char(n).
+    const isPrefix = name.endsWith('~~') && second && /^[^ _]*%$/.test(String(this.#valueOf(second)));
+    return matches.test(name) && !isPrefix ? 'pattern' : 'function';
+  }
+
+  #valueOf({ literal, identifier }: Expression): unknown {
+    return literal?.text ?? this.#values[Number(identifier) - 1];
+  }
+}
