@@ -21,7 +21,7 @@ import type { Rosters, RostersOptions } from './placement/rosters.ts';
 import { SnapshotMoves } from './placement/snapshot-moves.ts';
 import type { ActorHandle, PlainActor } from './typed-actor.ts';
 
-export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience' | 'advisesGiveUp' | 'lives'> {
+export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience' | 'advisesGiveUp'> {
   /** Default: the system's. */
   readonly clock?: Clock;
   readonly nodes: () => ActorHosts;

@@ -1,7 +1,6 @@
 // `Cluster` gets these parts and imports only their types, so that a process loads their code when it first connects.
 import { Queues } from '@muster/queue/client';
 import type { EventEmitter } from 'node:events';
-import { lifeCheck } from '../actor/placement/life-check.ts';
 import { logMovesOf, rostersOf, snapshotMovesOf } from '../actor/placement/log-keepers.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { PlainActor } from '../actor/typed-actor.ts';
@@ -86,7 +85,6 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
   const { giveUpActorsAfter: ms } = options;
   const actors = new ClusterActors({
     clock: seams.clock,
-    lives: lifeCheck(seams.clock, (node, address) => coordinator.current().knock(node, address)),
     isFixed: !isNodeSource(options.nodes),
     advisesGiveUp: coordinator.nodeOwner.advisesGiveUp,
     patience: ms === undefined ? undefined : { ms, now: () => seams.clock.now() },

@@ -102,8 +102,6 @@ export class Incarnation {
   readonly release: IncarnationOptions['release'];
   readonly guardian: Guardianship;
   readonly members: Members;
-  /** Resolves if this node, which need not be a member, completes a handshake at this address. */
-  readonly knock: (node: string, address: string) => Promise<void>;
   /** The error that ended this incarnation. Undefined: it is running. */
   over: ClusterError | undefined;
   readonly windows: WindowBudget;
@@ -127,7 +125,7 @@ export class Incarnation {
   #isSetUp = false;
 
   constructor(options: IncarnationOptions) {
-    const { clock, entropy, constants, identity, secret, codec, hold, fenced } = options;
+    const { clock, entropy, constants, identity, codec, hold, fenced } = options;
     this.clock = clock;
     this.entropy = entropy;
     this.constants = constants;
@@ -146,10 +144,6 @@ export class Incarnation {
       ...options,
       fenced: (why, error) => this.#over(error, () => fenced(why), options.next),
     });
-    this.knock = async (expect, address) => {
-      const link = await options.transport.dial(address, { identity, secret, expect, timeout: constants.connect });
-      link.abort('the service has only checked that the node lives');
-    };
     this.members = this.#newMembers(options);
     this.members.take(options.list);
     this.#isSetUp = true;

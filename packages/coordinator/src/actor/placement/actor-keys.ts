@@ -59,7 +59,7 @@ async function* round(options: KeysOptions, seen: Set<string>): AsyncGenerator<s
     }
   }
   // Only the nodes that have used a shared store know whether it has lost something.
-  await expectWhole(options, await learnRoster(rosters, { listed: kind }), found);
+  expectWhole(options, await learnRoster(rosters, { listed: kind }), found);
   return found.hasMoved;
 }
 
@@ -82,17 +82,17 @@ async function* keysAt(node: ActorHost, { ask }: KeysOptions, seen: Set<string>)
 }
 
 /** The list is whole under the same condition under which a new actor may begin. @throws ClusterError */
-async function expectWhole(
+function expectWhole(
   { kind, rosters }: KeysOptions,
   all: readonly Heard[],
   { failures, isShared }: Findings,
-): Promise<void> {
+): void {
   const heard = all.map((each) => {
     const { node, cause } = each;
     const isSilent = cause !== undefined || (failures.has(node) && (!isShared || rosters.mayHold(node, kind)));
     return { ...each, reason: isSilent ? 'unknown' : 'none' };
   });
-  const [doubt] = await rosters.withoutDead(kind, rosters.doubts(kind, heard));
+  const [doubt] = rosters.doubts(kind, heard);
   if (doubt === undefined) return;
   const cause = [...failures].find(([{ name }]) => name === doubt.node)?.[1];
   const todo =

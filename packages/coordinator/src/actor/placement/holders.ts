@@ -151,10 +151,10 @@ export class Holders {
     if (outdated.length > 0) return this.#remove(name, outdated).then(() => undefined);
     await this.#forgetCopies(name, heard);
     // A log that was given away may have arrived at the missing node, and have grown there.
-    const doubts = holders.length === 0 ? await rosters.withoutDead(name.kind, rosters.doubts(name.kind, heard)) : [];
+    const doubts = holders.length === 0 ? rosters.doubts(name.kind, heard) : [];
     if (doubts.length > 0) {
       await rosters.spread(answering(heard));
-      throw inDoubt(actor, doubts, rosters.isFixed, this.#options);
+      throw inDoubt(actor, doubts, this.#options);
     }
     if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];
@@ -189,7 +189,7 @@ export class Holders {
       return void (await this.ask('gone', name, node.name, { seen: journey }));
     }
     const silent = this.rosters.doubts(name.kind, heard).filter((doubt) => doubt.why === 'silent' && doubt.store);
-    if (silent.length > 0) throw inDoubt(actor, silent, this.rosters.isFixed, this.#options);
+    if (silent.length > 0) throw inDoubt(actor, silent, this.#options);
     await this.rosters.ask('where', name, node, { doubtsImport: false });
   }
 
@@ -276,7 +276,7 @@ export class Holders {
       Boolean(home.store) && !roster.some(({ store, kinds }) => store === home.store && kinds.includes(kind));
     for (const { node, cause = 'it does not answer' } of failed)
       if (
-        (!rosters.isFixedFor(kind) || node === home.node) &&
+        (!rosters.knowsAllFor(kind) || node === home.node) &&
         keepers.some((each) => each.node === node && isIgnorant(each))
       )
         throw unavailable(`Node ${node.name} cannot store that ${home.node.name} holds logs of actors: ${cause}`);

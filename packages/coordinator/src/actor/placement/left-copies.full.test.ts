@@ -84,11 +84,12 @@ describe('The copy of a log that a node has kept although the log has arrived el
     for (const key of keys) await scene.disk('b').logs.remove(`/replaces/account/${key}`);
     await cutDrain(scene, 'b');
     expect(await scene.deposit(await scene.listing('abz'))).toEqual(
-      keys.map(() => expect.stringMatching(/^unavailable: .*a, b each have a copy.*array of nodes/) as unknown),
+      keys.map(() => expect.stringMatching(/^unavailable: .*a, b each have a copy.*give-up/) as unknown),
     );
-    await scene.stop('az');
-    expect(await scene.deposit(await scene.array('b'))).toEqual(all(3));
-    await scene.start('az');
+    await scene.stop('a');
+    await scene.operate('bz', (keepers) => keepers.giveUp(['a']));
+    expect(await scene.deposit(await scene.array('bz'))).toEqual(all(3));
+    await scene.start('a');
     expect(await scene.deposit(await scene.listing('abz'))).toEqual(all(4));
   });
 });

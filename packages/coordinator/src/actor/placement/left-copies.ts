@@ -24,8 +24,8 @@ export function expectOne(actor: string, given: readonly Heard[]): void {
   if (storesOf(given) <= 1) return;
   const text =
     `The nodes ${given.map(({ node }) => node.name).join(', ')} each have a copy of the log of actor ${actor}, and none knows which is the newest. ` +
-    'If that lasts, stop them, and compare with "muster actors show --logs". Then start the one with the newest copy, and send the actor a message from a service whose array of nodes ' +
-    'leaves out the others.';
+    'If that lasts, stop them, and compare with "muster actors show --logs". Then start the one with the newest copy, and run "muster actors give-up" for the others. ' +
+    'Their other actors keep their state only if you export and import them.';
   throw new ClusterError('unavailable', text, { detail: 'log' });
 }
 

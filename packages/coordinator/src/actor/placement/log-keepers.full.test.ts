@@ -94,14 +94,21 @@ describe('A durable actor whose node is missing from a source of node lists', ()
 });
 
 describe('An array of nodes', () => {
-  it('refuses the actors of a living node that it leaves out, and gives up those of a dead one with a warning', async () => {
-    const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    onTestFinished(() => warned.mockRestore());
+  it('refuses the actors of a node that it leaves out, alive or dead, until the node is listed again', async () => {
     const scene = await DiskScene.with('ab');
     expectSome(await scene.deposit(await scene.array('a')), 2, /If b still runs, add it to the list/);
     await scene.stop('b');
-    expect(new Set(await scene.deposit(await scene.array('a')))).toEqual(new Set([1, 3]));
-    expect(warned.mock.calls).toEqual([[expect.stringContaining('muster actors give-up b'), 'MusterWarning']]);
+    const between = await scene.deposit(await scene.array('a'));
+    expectSome(between, 3, /^unavailable: .*muster actors give-up b/);
+    await scene.start('b');
+    expect(await scene.deposit(await scene.array('ab'))).toEqual(between.map((each) => (each === 3 ? 4 : 2)));
+  });
+
+  it('lets the actors of a node that it leaves out begin anew once an operator has given that up', async () => {
+    const scene = await DiskScene.with('ab');
+    await scene.stop('b');
+    await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+    expect(new Set(await scene.deposit(await scene.array('a')))).toEqual(new Set([1, 2]));
   });
 
   it('refuses the actors of a node that has lost its data directory', async () => {

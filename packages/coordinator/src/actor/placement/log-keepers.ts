@@ -31,12 +31,7 @@ export class LogKeepers {
     this.#snapshots = snapshotMovesOf.get(cluster) as SnapshotMoves;
   }
 
-  /** From now on, the cluster handle misses a node with logs that its array of nodes leaves out. */
-  expectAll(): void {
-    this.#rosters.isFixed = false;
-  }
-
-  /** From now on, runs begin although the roster names a node beside the array: no other exists. */
+  /** From now on, actors begin although the roster names a node beside the array: no other exists. */
   expectNoOthers(): void {
     this.#rosters.isComplete = true;
   }

@@ -91,7 +91,7 @@ export class LogMoves {
         const heard = all.map((one) => (one.isRestored === true ? { ...one, reason: 'none' } : one));
         if (heard.some(({ reason }) => reason === 'here')) return void outdated.push({ actor });
         const doubts = rosters.doubts(name.kind, heard);
-        if (doubts.length > 0) throw inDoubt(actor, doubts, false);
+        if (doubts.length > 0) throw inDoubt(actor, doubts, { isFixed: false });
         if (heard.some(({ reason }) => reason === 'given')) outdated.push({ actor });
       });
       if ((await this.#step(node, { step: 'drop' }, outdated, 'none')).length < outdated.length)

@@ -73,12 +73,18 @@ export function reasonOf({ node, why, cause }: Doubt): string {
   return cause === undefined ? `${node} ${explanations[why]}.` : `${node} says: ${cause.replace(/\.?$/, '.')}`;
 }
 
+interface Circumstances {
+  /** Whether the nodes are an array, so that an unlisted one cannot join. */
+  readonly isFixed?: boolean;
+  readonly patience?: unknown;
+  readonly advisesGiveUp?: boolean | undefined;
+}
+
 /** The detail `keeper` says that waiting is in vain, because an operator must act. With `patience`, the service does that by itself, in time. */
 export function inDoubt(
   actor: string,
   doubts: readonly Doubt[],
-  isArray: boolean,
-  { patience, advisesGiveUp = true }: { patience?: unknown; advisesGiveUp?: boolean | undefined } = {},
+  { isFixed = true, patience, advisesGiveUp = true }: Circumstances = {},
 ): ClusterError {
   const nodesOf = (some: readonly Doubt[]): string[] => [...new Set(some.map(({ node }) => node))];
   const reasons = doubts.map(reasonOf);
@@ -98,7 +104,7 @@ export function inDoubt(
     ...(steps.length > 0 ? [`Bring the logs back, or, to give up their actors, ${steps.join(', and ')}`] : []),
   ];
   const isLasting = doubts.every(({ why, isRestored }) =>
-    why === 'silent' ? isRestored : why === 'unlisted' ? isArray : patience === undefined,
+    why === 'silent' ? isRestored : patience === undefined && (why === 'replaced' || isFixed),
   );
   return new ClusterError('unavailable', text.join(' '), { detail: isLasting ? 'keeper' : 'log' });
 }

@@ -1,4 +1,3 @@
-import { warn } from '@muster/base';
 import type { Roster, RosterEntry } from '@muster/rexi';
 import { changeRoster, digestOfRoster, isRoster, mergeRosters, workHandler } from '@muster/rexi';
 import type { ActorHost, ActorName } from './actor-place.ts';
@@ -14,8 +13,6 @@ export interface RostersOptions {
   readonly ask: AskAboutLog;
   /** A node has come up with logs that have begun to leave it, named `kind/key`. */
   readonly departed?: (actors: readonly string[]) => void;
-  /** Whether this node answers at this address. Never rejects. Default: none does. */
-  readonly lives?: (node: string, address: string) => Promise<boolean>;
   /** Whether the nodes are an array. Default: true. */
   readonly isFixed?: boolean;
   /** When the actors of a missing node are given up without an operator. Default: never. */
@@ -42,19 +39,14 @@ export class Rosters {
   readonly #stores: WeakMap<ActorHost, Pick<Heard, 'store' | 'isShared' | 'isRestored'>> = new WeakMap();
   /** The number of the session in which it has said that. */
   readonly #heardIn: WeakMap<ActorHost, number | undefined> = new WeakMap();
-  /** The dead nodes that the array leaves out, once a warning has named them. */
-  readonly #leftOut: Set<string> = new Set();
   #isUsed = false;
-  /** Whether the nodes are an array, which gives up the actors of a dead node by leaving it out. */
-  isFixed: boolean;
-  /** Whether that array is known to have all nodes, as that of a local cluster is. */
+  /** Whether the nodes are known to be all that exist, as those of a local cluster are. */
   isComplete = false;
   /** Whether this is the runner of a node, which knows all its peers. */
   beginsQueues = false;
 
   constructor(options: RostersOptions) {
     this.#options = options;
-    this.isFixed = options.isFixed ?? true;
   }
 
   get nodes(): readonly ActorHost[] {
@@ -69,13 +61,9 @@ export class Rosters {
     return this.#options.nodes().some(({ jobs }) => jobs.has(`${kind}.${workHandler}`));
   }
 
-  /**
-   * An array that lacks the node of a queue must not lead to a second one, whose jobs would be accepted and never run. Nor may a run of
-   * the engine begin anew, and repeat its completed checkpoints.
-   */
-  isFixedFor(kind: string): boolean {
-    const isRun = kind === 'runs' && this.#options.nodes().some(({ jobs }) => jobs.has('runs.runs'));
-    return this.isFixed && (!isRun || this.isComplete) && !this.isQueue(kind);
+  /** Whether no other node can have logs of the kind. A second queue would accept jobs that never run, so it takes no chance. */
+  knowsAllFor(kind: string): boolean {
+    return this.isComplete && !this.isQueue(kind);
   }
 
   /** A message to an actor is about to leave. A service without actors asks nothing. */
@@ -187,37 +175,17 @@ export class Rosters {
   /** Where logs may be that these answers say nothing of. Gives up what has been missing for too long, if that is wanted. */
   doubts(kind: string, heard: readonly Heard[]): Doubt[] {
     const { patience } = this.#options;
-    const find = (): Doubt[] => doubtsOf({ kind, heard, roster: this.#roster });
+    const counts = ({ why }: Doubt): boolean => why !== 'unlisted' || !this.knowsAllFor(kind);
+    const find = (): Doubt[] => doubtsOf({ kind, heard, roster: this.#roster }).filter(counts);
     // A node that has never answered has no name yet, and may be the one that seems unlisted.
     if (patience === undefined || heard.some(({ node }) => node.name === node.address)) return find();
     for (const { node, store, why } of find()) {
-      if (store === undefined || why === 'silent' || (why === 'unlisted' && this.isFixedFor(kind))) continue;
+      if (store === undefined || why === 'silent') continue;
       const since = this.#missing.get(store) ?? patience.now();
       this.#missing.set(store, since);
       if (patience.now() - since >= patience.ms) this.giveUp({ node, store });
     }
     return find();
-  }
-
-  /** The doubts that remain, since an array gives up the actors of the dead nodes that it leaves out. */
-  async withoutDead(kind: string, doubts: readonly Doubt[]): Promise<readonly Doubt[]> {
-    if (!this.isFixedFor(kind) || doubts.length === 0) return doubts;
-    const listed = doubts.filter(({ why }) => why !== 'unlisted');
-    if (this.isComplete || listed.length > 0) return listed;
-    const lives = await Promise.all(
-      doubts.map(async ({ node, store }) => {
-        const address = this.#roster.find((entry) => entry.store === store)?.address;
-        return address !== undefined && this.#options.lives?.(node, address);
-      }),
-    );
-    if (lives.includes(true)) return doubts.filter((_, at) => lives[at]);
-    for (const { node } of doubts)
-      if (this.#leftOut.size < this.#leftOut.add(node).size)
-        warn(
-          `Node ${node} has logs of durable actors, but the array of nodes leaves it out, and it cannot be reached. Its actors begin anew. ` +
-            `List it again, or, so that it cannot return with outdated logs, run: muster actors give-up ${node}`,
-        );
-    return [];
   }
 
   /**

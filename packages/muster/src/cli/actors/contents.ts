@@ -2,7 +2,6 @@
 import { ClusterError } from '@muster/base';
 import { badUsage, needed } from '@muster/base/cli';
 import { many, printable } from '@muster/base/text';
-import { LogKeepers } from '@muster/coordinator';
 import { LogError } from '@muster/log';
 import type { StoredActors } from '@muster/worker';
 import { createHash } from 'node:crypto';
@@ -224,7 +223,6 @@ async function withSource(args: Arguments, work: (source: Source) => Promise<voi
   if (args.logs !== undefined) return withStore(args, 'read', work);
   const { entriesOf } = await import('@muster/worker');
   await using cluster = await clusterOf(args);
-  new LogKeepers(cluster).expectAll();
   await work({
     async *names(kind) {
       if (kind === undefined) throw badUsage('With --nodes, name the kinds of actors.');
