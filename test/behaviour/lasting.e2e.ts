@@ -105,7 +105,7 @@ describe('A page token', slow, () => {
 });
 
 describe('A reference that a restart would end', slow, () => {
-  it('causes one warning for each kind of actors that stores it, and for workflows; a lasting one causes none', async () => {
+  it('fails the message or step that stores it, and causes a warning in the snapshot of a plain actor', async () => {
     const project = new Project(`
       import { actor } from 'muster/jobs';
       import { checkpoint } from '@muster/engine/jobs';
@@ -122,20 +122,24 @@ describe('A reference that a restart would end', slow, () => {
       export const extract = checkpoint(async (_, { document, store }) => {
         document.insert(document.root, { name: 'text', fields: { ref: await store.put('text') } });
       });`);
-    const { errors } = await project.run(`
+    const { output, errors } = await project.run(`
       const { Engine } = await import('@muster/engine');
       const { openStore } = await import('@muster/store');
       const store = await openStore({ name: 'files', connector: { kind: 'file', name: 'files', directory: 'objects' } });
       await cluster.actor('lasting', 'a').call('keep', await store.put('text'));
+      const pathIn = ({ message }) => /(\\S+) cannot be saved: it is a reference.*openStore/.exec(message)?.[1] ?? message;
       for (const kind of ['stored', 'events', 'reminded', 'sender', 'plain', 'forgetful'])
-        for (const key of kind === 'stored' ? 'aab' : 'a') await cluster.actor(kind, key).call('keep', await cluster.put('text'));
-      await new Engine(cluster, { run: 'a' }).register('extract').execute().done;
+        console.log(await cluster.actor(kind, 'a').call('keep', await cluster.put('text')).then(() => 'kept', pathIn));
+      console.log(await new Engine(cluster, { run: 'a' }).register('extract').execute().done.then(JSON.stringify, String));
       await cluster.close();
       await store.close();`);
     const warnings = linesOf(errors).map(
       (line) => /^muster: (.*) stores a reference .*openStore/.exec(line)?.[1] ?? line,
     );
-    const actors = ['events', 'plain', 'reminded', 'sender', 'stored'].map((kind) => `The actor "${kind}"`);
-    expect(warnings.toSorted()).toEqual(['A workflow', ...actors]);
+    expect(warnings).toEqual(['The actor "plain"']);
+    expect(linesOf(output)).toEqual([
+      ...['state.refs.0', 'event.0', 'message.ref', 'message.ref', 'kept', 'kept'],
+      expect.stringContaining('cannot be saved: it is a reference'),
+    ]);
   });
 });

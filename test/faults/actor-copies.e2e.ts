@@ -60,14 +60,14 @@ describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
     await a.close();
     expect(await callAll(b, 'cart', 'add')).toEqual(keys.map(() => 2));
 
-    for (const kind of ['card', 'pass']) await callAll(b, kind, 'add');
+    await expect(b.actor('card', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
+    await callAll(b, 'pass', 'add');
     const again = await start('a', { plainActors: 'shared' });
     expect(await callAll(again, 'cart', 'add')).toEqual(keys.map(() => 3));
 
-    // One warning for each kind whose added field has become NaN.
+    // A snapshot has no message that could fail.
     await b.close();
     expect(said.filter((line) => line.includes('NaN'))).toEqual([
-      expect.stringMatching(/migrate.*"card\/.*state\.points/),
       expect.stringMatching(/migrate.*"pass\/.*state\.points/),
     ]);
   });

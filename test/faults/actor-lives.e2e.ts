@@ -1,3 +1,4 @@
+import { operate } from '@muster/coordinator';
 import { collect } from '@muster/rigs/collect';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -25,6 +26,33 @@ async function start(id: string, logs?: string) {
   };
   return { node, cluster, keys, reach: ['--nodes', node.address, '--secret', lab.secretFile] };
 }
+
+it('Operators list, repeat and discard a failed reminder, with operate and with muster actors', async () => {
+  const { node, cluster, reach } = await start('unlucky');
+  await using operator = operate({ nodes: [node.address], secret: lab.secret, role: 'operator' });
+  const ada = cluster.actor('unlucky', 'ada');
+  const failureAfter = async (runs: number) => {
+    await expect.poll(() => ada.call('all'), { timeout: 60_000 }).toHaveLength(runs);
+    const { messages } = await operator.failedMessages();
+    expect(messages).toMatchObject([
+      { kind: 'unlucky', key: 'ada', reminder: 'later', why: 'The mail server is busy.' },
+    ]);
+    return messages[0]!;
+  };
+  await ada.call('remind', { ms: 0 });
+  expect(await operator.repeatMessage(await failureAfter(1))).toBe(1);
+  const { number } = await failureAfter(2);
+  expect(await actors('failed', 'unlucky', ...reach)).toMatch(
+    new RegExp(`^0 .*unlucky/ada +${number} +reminder later`, 's'),
+  );
+  expect(await actors('repeat', 'unlucky/ada', String(number), ...reach)).toMatch(/^0 1 reminder or message will run/);
+  expect(await operator.discardMessage(await failureAfter(3))).toBe(1);
+  await ada.call('remind', { ms: 0 });
+  await failureAfter(4);
+  expect(await actors('discard', 'unlucky/ada', 'all', ...reach)).toMatch(/^0 Discarded 1 failed/);
+  expect(await operator.failedMessages()).toEqual({ messages: [], hasMore: false, failures: [] });
+  node.signal('SIGKILL');
+}, 120_000);
 
 it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
   'A backup of a running node brings its actors to Redis, NATS and PostgreSQL, where reminders fire, actors expire, one is deleted, and a stuck message is discarded',

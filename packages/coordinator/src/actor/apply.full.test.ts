@@ -21,7 +21,7 @@ function jobs(init: () => unknown, apply: Apply) {
     },
     async count(state: Any, event: unknown, ctx: MessageContext<unknown>) {
       ctx.record(event);
-      state.calls = 1;
+      state.listener = () => undefined;
     },
   };
   const account = actor({ durable: true, throws: 'reply', init, apply, handlers } as never);

@@ -197,13 +197,18 @@ export class ClusterActors {
 
   /** Resolves when a durable message has taken effect at its receiver, now or earlier. */
   async deliver(
-    { from, to }: Delivery,
+    { from, to, keepsFailed }: Delivery,
     { number, handler, message, carrier }: Delivery['messages'][number],
   ): Promise<void> {
     const { codec, value } = this.#options;
     const name = { kind: to.slice(0, to.indexOf('/')), key: to.slice(to.indexOf('/') + 1) };
     const idempotencyKey = `${from} ${number}`;
-    const target = withKey(this.#followingTarget(name), name, { idempotencyKey, serial: [from, number] }, codec());
+    const target = withKey(
+      this.#followingTarget(name),
+      name,
+      { idempotencyKey, serial: [from, number], keepsFailed },
+      codec(),
+    );
     const args = new ChildArgs(message, false, undefined, carrier);
     await value(`${name.kind}.${handler}`, args, { idempotencyKey }, { ...target, isBackground: true });
   }

@@ -17,8 +17,9 @@ async function reminded(scene: LivesScene, options: object, then?: (due: Due, ct
 describe.each(places)('With logs on %s', (place) => {
   it('a recurring reminder keeps its times through sleep and errors, leaves out those that have passed, and can be cancelled', async () => {
     const scene = new LivesScene(place);
-    const { cluster, ada, fired, times } = await reminded(scene, { idleMs: 100 }, (_, ctx) => {
+    const { cluster, ada, fired, times } = await reminded(scene, { idleMs: 100 }, async (_, ctx) => {
       if (fired.length !== 2) ctx.record('billed');
+      await ctx.saved();
       if (fired.length < 3) throw new Error('The mail server is busy.');
     });
     await scene.outcome(ada.call('remind', ['tick', { every: 10_000, first: 1_000 }]));

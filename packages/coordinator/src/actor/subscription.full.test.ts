@@ -5,7 +5,8 @@ import { told } from '../../test/durable-scene.ts';
 import { LivesScene } from '../../test/lives-scene.ts';
 import type { Cluster } from '../api/cluster.ts';
 
-const kinds = { 'stored state': { durable: true }, events: { durable: true, apply: () => undefined }, plain: {} };
+const apply = ({ lines }: { lines: unknown[] }, line: unknown): void => void lines.push(line);
+const kinds = { 'stored state': { durable: true }, events: { durable: true, apply }, plain: {} };
 
 /** A room on two nodes. */
 async function started(options: object) {
@@ -13,9 +14,10 @@ async function started(options: object) {
   const room = actor({
     init: () => ({ lines: [] as unknown[] }),
     handlers: {
-      async say({ lines }, line: unknown, ctx: HandlerContext) {
+      async say({ lines }, line: unknown, ctx: HandlerContext<unknown>) {
         ctx.publish(line);
-        lines.push(line);
+        if ('apply' in options) ctx.record(line);
+        else lines.push(line);
         return ctx.node;
       },
       async flood(_, [from, count]: [number, number], ctx: HandlerContext) {

@@ -15,8 +15,6 @@ async function sceneWith(module: object) {
   return { scene, cluster: await scene.connect(), noted };
 }
 
-const forever = (): Promise<never> => new Promise(() => undefined);
-
 function roomOf(options: object = {}): object {
   return actor({
     isolation: 'shared',
@@ -88,27 +86,4 @@ describe('The log gets the error', () => {
     await scene.pass(500);
     expect(noted('actor-said')).toEqual([expect.stringMatching(/cart\/ada.*after its caller had left.*mail server/)]);
   });
-});
-
-it('A durable handler that changes its state without an event causes one warning, and others cause none', async () => {
-  const wallet = actor({
-    durable: true,
-    init: () => ({ balance: 0, flags: new Set<string>(), live: new EventEmitter(), waiters: [] as (() => void)[] }),
-    apply: (state, amount: number) => void (state.balance += amount),
-    handlers: {
-      deposit: async (_state, _args, ctx) => (ctx.record(1), await Promise.resolve(), ctx.record(2)),
-      listen: async ({ live, waiters }) => void (live.on('line', forever), waiters.push(() => {})),
-      alone: async ({ flags }) => flags.add('frozen').size,
-      before: async (state, _args, ctx) => ((state.balance += 1), ctx.record(1)),
-      after: async (state, _args, ctx) => (ctx.record(1), void (state.balance += 1)),
-    },
-  });
-  const { scene, cluster, noted } = await sceneWith({ wallet });
-  for (const handler of ['deposit', 'listen', 'alone', 'before', 'after', 'after', 'deposit'])
-    await scene.outcome(cluster.actor('wallet', 'ada').call(handler));
-  await scene.pass(10);
-  const named = noted('actor-said').map(
-    (line) => /wallet\/ada.*without an event during \W+wallet\.(\w+)/.exec(line)?.[1],
-  );
-  expect(named).toEqual(['alone', 'before', 'after']);
 });

@@ -92,11 +92,12 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect(fired).toHaveLength(keys.length);
   });
 
-  it('comes again, later each time, until its handler has recorded', async () => {
+  it('comes again, later each time, until its handler has saved', async () => {
     const attempts: number[] = [];
     const onReminder = async (_: unknown, { attempt }: Due, ctx: CartContext): Promise<void> => {
       attempts.push(attempt);
       if (attempt === 3) ctx.record(await (ctx.cluster as unknown as Cluster).call('echo', 'asked'));
+      await ctx.saved();
       throw new Error('fails before and after its event');
     };
     const { scene, ada } = await reminded(place, { onReminder, throws: 'crash' });
@@ -121,7 +122,7 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect(rounds).toBe(250);
   });
 
-  it.each(['returns', 'records'])('that sets itself again is repeated until its handler %s', async (how) => {
+  it.each(['returns', 'saves'])('that sets itself again is repeated until its handler %s', async (how) => {
     const attempts: number[] = [];
     const onReminder = async (_: unknown, { name, attempt }: Due, ctx: CartContext): Promise<void> => {
       ctx.remind(name, 60_000);
@@ -130,6 +131,7 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
       if (attempt === 1) throw new Error('not now');
       if (how === 'returns') return;
       ctx.record('done');
+      await ctx.saved();
       throw new Error('too late to matter');
     };
     const { scene, ada } = await reminded(place, { onReminder, idleMs: 100 });

@@ -185,11 +185,10 @@ export class WakeUps {
       }
       return receipt;
     } catch (error) {
-      return {
-        ...receipt,
-        why: messageOf(error).slice(0, maxErrorLength),
-        code: (error as { readonly code?: string }).code,
-      };
+      const { code, detail } = error as { readonly code?: string; readonly detail?: string };
+      const hasSaved = code === 'job_failed' && detail === 'interrupted';
+      const failed = hasSaved ? delivery.messages.find(({ number }) => number > receipt.done)?.number : undefined;
+      return { ...receipt, why: messageOf(error).slice(0, maxErrorLength), code, failed };
     } finally {
       this.#carrying.delete(line);
     }

@@ -1,7 +1,7 @@
 import { ClusterError, systemClock, systemEntropy, refuseUnknown } from '@muster/base';
 import { expectNode } from '@muster/base/files';
-import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
 import { mayAsk, newIdentity, wsTransport } from '@muster/rexi';
+import type { FailedMessage, FailedOrder, KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
 import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
@@ -70,6 +70,17 @@ export interface EventSelection {
   /** Above so many jobs a second, the node sums up short ones. Default: 2000. */
   readonly rate?: number | undefined;
 }
+
+/** The failed reminders and messages of all nodes, each once. */
+export interface FailedMessages {
+  readonly messages: readonly FailedMessage[];
+  /** Whether a node has more than `limit`. */
+  readonly hasMore: boolean;
+  readonly failures: readonly NodeFailure[];
+}
+
+/** One failed reminder or message. Without `number`: all of that actor. */
+type FailedSelection = Pick<FailedMessage, 'kind' | 'key'> & Pick<FailedOrder, 'number'>;
 
 type OperationName = keyof OperationTakes;
 type Asked<Name extends OperationName> = Promise<Answers<OperationAnswers[Name]>>;
@@ -147,6 +158,46 @@ export class Operator implements AsyncDisposable {
   /** The actors, those with the most waiting messages first. */
   actors({ limit, kind, ...selection }: Limited & { readonly kind?: string | undefined } = {}): Asked<'node-actors'> {
     return this.#ask('node-actors', given({ limit, kind }), selection);
+  }
+
+  /**
+   * The reminders and messages of `ctx.send` whose handlers have failed after they had saved changes. Without `key`, the nodes read the log
+   * of each actor that has reminders, unsent messages or an expiry.
+   */
+  async failedMessages({
+    limit,
+    kind,
+    key,
+    ...selection
+  }: Limited & { readonly kind?: string; readonly key?: string } = {}): Promise<FailedMessages> {
+    const { answers, failures } = await this.#ask('node-failed-messages', given({ limit, kind, key }), selection);
+    // Nodes may share their logs.
+    const all = answers.flatMap(({ value }) => value.messages);
+    const messages = new Map(all.map((each) => [`${each.number} ${each.kind}/${each.key}`, each]));
+    return { messages: [...messages.values()], hasMore: answers.some(({ value }) => value.more > 0), failures };
+  }
+
+  /** Lets a failed reminder or message run again, from its beginning. Resolves with how many there were. @throws ClusterError */
+  repeatMessage(failed: FailedSelection): Promise<number> {
+    return this.#resolve('repeat', failed);
+  }
+
+  /** Drops a failed reminder or message. Resolves with how many there were. @throws ClusterError */
+  discardMessage(failed: FailedSelection): Promise<number> {
+    return this.#resolve('discard', failed);
+  }
+
+  /** Any other node than the one that runs the actor would take its log away. */
+  async #resolve(what: FailedOrder['do'], { kind, key, number }: FailedSelection): Promise<number> {
+    const found = await this.#ask('node-failed-messages', { kind, key, limit: 1 });
+    const holders = found.answers.filter(({ value }) => value.messages.length > 0);
+    const holder = holders.find(({ value }) => value.live.length > 0) ?? holders[0];
+    const order = { kind, key, do: what, ...given({ number }) };
+    const { answers, failures } = holder
+      ? await this.#ask('resolve-failed', order, { only: [holder.address] })
+      : { answers: [], failures: found.failures };
+    if (failures[0] !== undefined) throw failures[0].error;
+    return answers[0]?.value.resolved ?? 0;
   }
 
   /** What the dashboard shows of a queue. @internal */

@@ -30,7 +30,7 @@ it('Each command that takes nodes also takes certificates', async () => {
 it.each([
   ['actors', 'An action is missing. Actions: list, show'],
   ['actors move a', 'Write it as: muster actors move FROM... TO'],
-  ['actors import a --nodes b', '--nodes is an option of list, show, discard, export'],
+  ['actors import a --nodes b', '--nodes is an option of list, show, failed, repeat, discard, export'],
   ['batches a --partition b', '--partition is an option of aside, retry'],
   ['runs cancel a b', 'Write it as: muster runs cancel NAME'],
 ])('muster %s is refused with what the verb takes', async (line, says) => {

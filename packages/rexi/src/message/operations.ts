@@ -2,6 +2,7 @@
  * The names that a `request` may have: which roles may use each, and what its values look like. They are packed like values of users.
  */
 import type { Trace } from '@muster/base';
+import type { FailedMessage, FailedOrder } from './failed-messages.ts';
 import type { Role } from '../seams.ts';
 import type { ActorFacts, ExecutorFacts, FailureGroup, NodeEvents, ObjectFacts, PartFacts } from './observations.ts';
 
@@ -160,6 +161,14 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     takes: '`{limit?, kind?}`: 1 to 4096, default 1000; only of this kind',
     answers: '`{actors, more}`: a list of `{kind, key, phase, waiting, running, restarts, age, cause?, linked}`',
   },
+  'node-failed-messages': {
+    from: people,
+    changes: false,
+    says: 'The reminders and messages that durable actors keep as failed, in the logs that the node can read.',
+    takes: '`{limit?, kind?, key?}`: 1 to 4096, default 1000; only of this kind, or of this actor',
+    answers:
+      '`{messages, more, live}`: a list of `{kind, key, number, reminder?, to?, handler?, at, why}`, how many more there are, and which of their actors run there',
+  },
   'node-objects': {
     from: people,
     changes: false,
@@ -190,6 +199,13 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     takes: '`{refs, why?}` (at most 4096), or `{coordinator, why?}`',
     answers:
       '`{killed, unknown, left}`: how many are gone, which `refs` the node does not have, and which jobs still live after `killGrace` + `kill` ms',
+  },
+  'resolve-failed': {
+    from: operator,
+    changes: true,
+    says: 'Repeats or discards failed reminders and messages of one actor. It takes over its log if the actor does not run there.',
+    takes: '`{kind, key, do, number?}`: `do` is `"repeat"` or `"discard"`; without `number`, all',
+    answers: '`{resolved}`: how many',
   },
   drain: {
     from: operator,
@@ -400,10 +416,12 @@ export interface OperationTakes {
   'node-executors': { readonly limit?: number } | undefined;
   'node-failures': { readonly limit?: number } | undefined;
   'node-actors': { readonly limit?: number; readonly kind?: string } | undefined;
+  'node-failed-messages': { readonly limit?: number; readonly kind?: string; readonly key?: string } | undefined;
   'node-objects': { readonly limit?: number } | undefined;
   'node-queue': { readonly queue: string; readonly id?: string | undefined; readonly state?: string | undefined };
   'node-tree': undefined;
   kill: KillOrder;
+  'resolve-failed': FailedOrder & { readonly kind: string; readonly key: string };
   drain: { readonly ms?: number } | undefined;
   reload: undefined;
   'log-level': { readonly level: LogLevel };
@@ -431,10 +449,17 @@ export interface OperationAnswers {
   };
   'node-failures': { readonly failures: readonly FailureGroup[]; readonly more: number };
   'node-actors': { readonly actors: readonly ActorFacts[]; readonly more: number };
+  /** `live`: those of their actors that run at the node, as `kind/key`. */
+  'node-failed-messages': {
+    readonly messages: readonly FailedMessage[];
+    readonly more: number;
+    readonly live: readonly string[];
+  };
   'node-objects': ObjectFacts;
   'node-queue': unknown;
   'node-tree': readonly PartFacts[];
   kill: { readonly killed: number; readonly unknown: readonly string[]; readonly left: readonly string[] };
+  'resolve-failed': { readonly resolved: number };
   drain: { readonly jobs: number; readonly ms: number };
   reload: { readonly jobs: readonly string[]; readonly release?: string | undefined };
   'log-level': { readonly before: LogLevel; readonly level: LogLevel };

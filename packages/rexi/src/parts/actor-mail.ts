@@ -14,6 +14,8 @@ export interface Delivery {
     readonly message: Uint8Array;
     readonly carrier?: Carrier | undefined;
   }[];
+  /** The sender keeps a message that fails after its handler has saved something. The receiver is told so. */
+  readonly keepsFailed?: boolean | undefined;
 }
 
 /** How far a delivery has got. */
@@ -23,12 +25,16 @@ export interface Receipt extends Pick<Delivery, 'from' | 'to'> {
   /** The error of the next one. */
   readonly why?: string;
   readonly code?: string | undefined;
+  /** The number of that one, if its handler has saved something, so that it must not run again. */
+  readonly failed?: number | undefined;
 }
 
 export interface WakeArgs {
   /** How many deliveries the coordinator takes. Default: none. */
   readonly takes?: number;
   readonly receipt?: Receipt;
+  /** What an operator decides about failed reminders and messages. Without `number`: all. */
+  readonly failed?: { readonly do: 'repeat' | 'discard'; readonly number?: number | undefined };
 }
 
 /** How far a subscriber has read. */

@@ -10,7 +10,7 @@ import type { Jobs } from '../node/jobs/jobs.ts';
 import { drained } from '../node/jobs/termination.ts';
 import { type EventTexts, recordEvent } from '../node/record.ts';
 import { maxChildren } from '../node/requests/observations.ts';
-import { aSwitch, aText, fieldsOf, whole } from '../node/requests/question.ts';
+import { aSwitch, aText, fieldsOf, oneOf, whole } from '../node/requests/question.ts';
 import { defaultLimit, limit } from '../node/requests/reports.ts';
 import { isRefused, type Places, refusesLogs, refusesSnapshots } from '../node/temporary.ts';
 import type { Session } from '../node/sessions.ts';
@@ -36,6 +36,17 @@ const logged: EventTexts = new Map([
   ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],
   ['snapshots-stay', ['info', 'no other node has taken the snapshots of actors; keep the data of this node']],
   ['message-waits', ['warn', 'a message of an actor cannot be delivered, and is kept']],
+  [
+    'message-failed',
+    [
+      'error',
+      'a reminder or message of an actor has failed after it saved changes, and is kept; see "muster actors failed"',
+    ],
+  ],
+  [
+    'too-many-failed',
+    ['error', 'an actor has no room for more failures, so its reminders and messages wait; see "muster actors failed"'],
+  ],
   ['reminder-failed', ['warn', 'a reminder of an actor has failed']],
   ['relay-stuck', ['warn', 'this copy cannot reach the others through the table relay, and keeps trying']],
   ['copy-lapsed', ['warn', 'this copy could not tell the others that it lives, and stops the handlers of its actors']],
@@ -47,7 +58,7 @@ const logged: EventTexts = new Map([
     'field-lacked',
     [
       'warn',
-      'a handler has stored NaN in a field that the stored state lacked: `init` is only for new actors, so give the field a default where it is read, as in `(state.points ?? 0) + 1`, or raise `version` and use `migrate`',
+      'a snapshot has NaN in a field that the stored state lacked: `init` is only for new actors, so give the field a default where it is read, as in `(state.points ?? 0) + 1`, or raise `version` and use `migrate`',
     ],
   ],
   ['actor-said', ['warn', 'an actor reported a problem']],
@@ -89,6 +100,29 @@ export class ActorExtension implements Extension, LazyActors {
       const { limit: most = defaultLimit, kind } = fieldsOf(read(), { limit, kind: aText });
       const all = this.loaded?.facts(kind) ?? [];
       return { actors: all.slice(0, most), more: Math.max(0, all.length - most) };
+    },
+    'node-failed-messages': async (_peer, read) => {
+      const { limit: most = defaultLimit, kind, key } = fieldsOf(read(), { limit, kind: aText, key: aText });
+      const { messages, live } = await this.#use((actors) => actors.failed(kind, key));
+      return {
+        messages: messages.slice(0, most),
+        more: Math.max(0, messages.length - most),
+        live: live.slice(0, most),
+      };
+    },
+    'resolve-failed': async ({ id }, read) => {
+      const fields = {
+        kind: aText,
+        key: aText,
+        do: oneOf('repeat', 'discard'),
+        number: whole(0, Number.MAX_SAFE_INTEGER),
+      };
+      const { kind, key, do: what, number } = fieldsOf(read(), fields);
+      if (kind === undefined || key === undefined || what === undefined)
+        throw new ClusterError('bad_options', 'Name "kind" and "key", and "do": repeat or discard.');
+      const resolved = await this.#use((actors) => actors.resolveFailed(kind, key, { do: what, number }));
+      this.#jobs.port.note('operator', { by: id, did: what, actor: `${kind}/${key}`, resolved });
+      return { resolved };
     },
   };
 

@@ -82,11 +82,7 @@ async function* keysAt(node: ActorHost, { ask }: KeysOptions, seen: Set<string>)
 }
 
 /** The list is whole under the same condition under which a new actor may begin. @throws ClusterError */
-function expectWhole(
-  { kind, rosters }: KeysOptions,
-  all: readonly Heard[],
-  { failures, isShared }: Findings,
-): void {
+function expectWhole({ kind, rosters }: KeysOptions, all: readonly Heard[], { failures, isShared }: Findings): void {
   const heard = all.map((each) => {
     const { node, cause } = each;
     const isSilent = cause !== undefined || (failures.has(node) && (!isShared || rosters.mayHold(node, kind)));

@@ -148,7 +148,11 @@ export function kindsOf(jobs: ReadonlyMap<string, unknown>): ReadonlySet<string>
 export function withKey(
   target: RequestTarget,
   name: ActorName,
-  identity: { readonly idempotencyKey: string; readonly serial?: readonly [from: string, number: number] },
+  identity: {
+    readonly idempotencyKey: string;
+    readonly serial?: readonly [from: string, number: number];
+    readonly keepsFailed?: boolean | undefined;
+  },
   codec: ValueCodec,
 ): RequestTarget {
   const value = codec.pack({ actor: name.key, ...identity, ...mannerOf(name) });

@@ -1,7 +1,7 @@
 import { queue } from '@muster/queue';
 import { actor } from '@muster/worker/jobs';
 import { FragileLogs, NodeDisk } from '@muster/worker/testing';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';
 import type { Cluster } from '../../api/cluster.ts';

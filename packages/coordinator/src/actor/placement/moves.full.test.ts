@@ -92,7 +92,7 @@ it('A durable actor that lives beside its log goes on when a service asks its no
   let starts = 0;
   const account = actor({
     durable: true,
-    init: () => (starts += 1),
+    init: () => ((starts += 1), {}),
     apply: () => undefined,
     handlers: { look: async () => 1 },
   });

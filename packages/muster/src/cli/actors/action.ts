@@ -5,7 +5,7 @@ import type { Verb } from '../verbs.ts';
 
 export const flags = {
   logs: option('STORE', 'a log store in place of --nodes; a directory only while its node is stopped'),
-  json: toggle('for list and nodes: prints one JSON document'),
+  json: toggle('for list, failed and nodes: prints one JSON document'),
   ...serviceFlags(),
 };
 

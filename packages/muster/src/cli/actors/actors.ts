@@ -1,6 +1,6 @@
 import { command } from '../command.ts';
 import { flags } from './action.ts';
-import { discard, exportLogs, importLogs, list, show } from './contents.ts';
+import { discard, exportLogs, failed, importLogs, list, repeat, show } from './contents.ts';
 import { accept, giveUp, nodes, rebalance } from './keepers.ts';
 import { move } from './move.ts';
 import { Verbs } from '../verbs.ts';
@@ -8,6 +8,8 @@ import { Verbs } from '../verbs.ts';
 const verbs = new Verbs('muster actors', {
   list,
   show,
+  failed,
+  repeat,
   discard,
   export: exportLogs,
   import: importLogs,

@@ -1,8 +1,10 @@
 /** The actions about what actors have stored. */
 import { ClusterError } from '@muster/base';
 import { badUsage, needed } from '@muster/base/cli';
-import { many, printable } from '@muster/base/text';
+import { many, printable, table } from '@muster/base/text';
+import type { Cluster } from '@muster/coordinator';
 import { LogError } from '@muster/log';
+import type { FailedMessage, FailedOrder } from '@muster/rexi';
 import type { StoredActors } from '@muster/worker';
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
@@ -58,16 +60,80 @@ export const show: Action = {
   },
 };
 
-export const discard: Action = {
-  words: 'KIND/KEY NUMBER',
-  says: 'gives up a message that this actor has sent and that cannot be delivered; show prints its number',
+export const failed: Action = {
+  words: '[KIND|KIND/KEY]...',
+  says: 'prints the reminders and messages that are kept as failed; with --nodes, name the kinds',
+  flags: [...ofSources, 'json'],
+  run: (args, terminal) =>
+    withSource(args, async (source) => {
+      const { explain } = await import('@muster/worker');
+      const all: FailedMessage[] = [];
+      for await (const actor of namesOf(source, args.words, terminal))
+        for (const { is, value } of explain(await source.read(actor))) {
+          if (is !== 'failed') continue;
+          const { message: _, ...facts } = value as FailedMessage & { readonly message: unknown };
+          all.push({ ...facts, ...partsOf(actor) });
+        }
+      const lines = table<FailedMessage>(
+        [
+          { head: 'ACTOR', of: ({ kind, key }) => printable(`${kind}/${key}`) },
+          { head: 'NUMBER', of: ({ number }) => String(number) },
+          {
+            head: 'WHAT',
+            of: ({ reminder, to, handler }) => printable(to ? `${handler} to ${to}` : `reminder ${reminder}`),
+          },
+          { head: 'ERROR', of: ({ why }) => printable(why) },
+        ],
+        all,
+      );
+      printSaid(terminal, args, [{ messages: all }, all.length > 0 ? lines : ['Nothing is kept as failed.']]);
+    }),
+};
+
+export const repeat: Action = {
+  words: 'KIND/KEY NUMBER|all',
+  says: 'runs a failed reminder or message again; what it had saved counts twice',
   flags: ofNodes,
   async run(args, terminal) {
-    const [actor = '', word = ''] = args.words;
-    if (actor.indexOf('/') < 1) throw badUsage('Name the sender, as in account/ada.');
+    const { actor, number } = chosenBy(args.words);
+    await using cluster = await clusterOf(args);
+    const count = await resolveFailed(cluster, actor, { do: 'repeat', number });
+    if (count === 0) throw badUsage(`Actor ${actor} has no such failure. Run: muster actors failed ${actor}`);
+    terminal.out(`${many(count, 'reminder or message', 'reminders or messages')} will run again.\n`);
+    return 0;
+  },
+};
+
+/** Without a number: all failures of the actor. */
+function chosenBy([actor = '', word = '']: readonly string[]): { actor: string; number: number | undefined } {
+  if (actor.indexOf('/') < 1) throw badUsage('Name the actor that has set or sent it, as in account/ada.');
+  if (word !== 'all' && !/^\d+$/.test(word)) throw badUsage(`Name a number, or all; got ${word}.`);
+  return { actor, number: word === 'all' ? undefined : Number(word) };
+}
+
+/** Resolves with how many failures the order concerns. */
+async function resolveFailed(cluster: Cluster, actor: string, order: FailedOrder): Promise<number> {
+  const { kind, key } = partsOf(actor);
+  const answer = await cluster.actor(kind, key).call('$wake', { failed: order });
+  const { reason, resolved = 0 } = answer as { readonly reason: string; readonly resolved?: number };
+  if (reason === 'later') throw new ClusterError('unavailable', `Actor ${actor} is starting or ending. Try again.`);
+  return resolved;
+}
+
+export const discard: Action = {
+  words: 'KIND/KEY NUMBER|all',
+  says: 'drops a failed reminder or message, or by its number one that cannot be delivered; show prints that',
+  flags: ofNodes,
+  async run(args, terminal) {
+    const { actor, number: done } = chosenBy(args.words);
     const { entriesOf, explain } = await import('@muster/worker');
     await using cluster = await clusterOf(args);
-    const [{ kind, key }, done] = [partsOf(actor), Number(word)];
+    const count = await resolveFailed(cluster, actor, { do: 'discard', number: done });
+    if (count > 0 || done === undefined) {
+      terminal.out(`Discarded ${many(count, 'failed reminder or message', 'failed reminders or messages')}.\n`);
+      return 0;
+    }
+    const { kind, key } = partsOf(actor);
     const sender = cluster.actor(kind, key);
     const waiting = async (): Promise<{ number: number; from: string; to: string }[]> => {
       const lines = explain(await entriesOf((after) => sender.call('$read', { after }) as never));
@@ -78,7 +144,7 @@ export const discard: Action = {
     // A receipt counts for all earlier messages too.
     if (all.find((one) => one.to === to)?.number !== done)
       throw badUsage(
-        `Name the first message that waits for its receiver; got ${word}. Run: muster actors show ${actor}`,
+        `Name the first message that waits for its receiver; got ${done}. Run: muster actors show ${actor}`,
       );
     await sender.call('$wake', { receipt: { from, to, done } });
     if ((await waiting()).some(({ number }) => number === done))

@@ -1,7 +1,7 @@
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import { messageOf, onAbort } from '@muster/base';
-import type { ActorFacts } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import type { ActorFacts, FailedMessage, FailedOrder } from '@muster/rexi';
+import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole, Executor } from '../../contract/executor.ts';
 import type { Draining, HandOver } from '../../contract/hand-over.ts';
 import type { JobView } from '../../contract/views.ts';
@@ -13,13 +13,15 @@ import { Lives, notDurable } from './journal/lives.ts';
 import type { DueActors, DueQuestion } from './journal/lives.ts';
 import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
 import type { Pin } from './snapshots/snapshots.ts';
+import { listFailed } from './reminders/failed-lists.ts';
+import type { WakeAnswer } from './reminders/schedule.ts';
 import { Room } from './room.ts';
 import { isPinned, joinsActor, readAddress } from './address.ts';
 import { LogOrders } from './placement/log-orders.ts';
 import type { LogOrder } from '../../contract/actor-order.ts';
 import { logOrders } from '../../contract/actor-order.ts';
 import type { ActorDown } from '../define/orders.ts';
-import { readExit } from '../define/orders.ts';
+import { nameOf, readExit } from '../define/orders.ts';
 import type { ActorRules } from '../../contract/actor-table.ts';
 import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 
@@ -182,6 +184,42 @@ export class Actors implements HandOver {
     return this.#lives.due([...kinds], max, asked).catch((cause: unknown) => {
       throw new ClusterError('unavailable', `The index of due actors cannot be read: ${String(cause)}`, { cause });
     });
+  }
+
+  /** The reminders and messages that are kept as failed, and which of their actors run here. @throws ClusterError `unavailable` */
+  async failed(kind?: string, key?: string): Promise<{ messages: FailedMessage[]; live: string[] }> {
+    const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
+    const kinds = new Set(roles.flatMap((role) => (role && wakes(role.rules) ? role.kind : [])));
+    const actorsOf = async (each: string): Promise<{ kind: string; key: string }[]> => {
+      const keys = key === undefined ? this.#lives.scheduled(each) : Promise.resolve([key]);
+      return (await keys.catch((cause: unknown) => Promise.reject(unusable(`${each}/…`, cause)))).map((one) => ({
+        kind: each,
+        key: one,
+      }));
+    };
+    const actors = await Promise.all([...kinds].filter((each) => each === (kind ?? each)).map(actorsOf));
+    const messages = await listFailed(this.logs, actors.flat());
+    return { messages, live: [...new Set(messages.map(nameOf))].filter((name) => this.#live.has(name)) };
+  }
+
+  /** Repeats or discards failed messages of an actor. Resolves with their number. @throws ClusterError */
+  async resolveFailed(kind: string, key: string, failed: FailedOrder): Promise<number> {
+    const name = nameOf({ kind, key });
+    const role = this.#roleOf(kind);
+    const args = new ValueCodec().pack({ failed });
+    if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
+    const wake = async (): Promise<WakeAnswer | undefined> => {
+      const live = this.#live.get(name);
+      if (live !== undefined) return live.wake(args);
+      const isHere = role?.rules.durable === true && (await this.logs.has(name));
+      return isHere ? this.#lives.tend({ ...role, order: 'wake' }, key, args) : undefined;
+    };
+    const answer = await this.logs.turns
+      .take(name, wake)
+      .catch((cause: unknown) => Promise.reject(unusable(name, cause)));
+    if (answer?.reason === 'later')
+      throw new ClusterError('unavailable', `Actor ${name} is starting or ending. Try again.`);
+    return answer?.resolved ?? 0;
   }
 
   /** The same as `close` when the node ends, so that no log will move any more. */

@@ -152,7 +152,8 @@ type Checked<Schemas, Name> = Name extends keyof Schemas
 export interface ActorOptions<State, Handlers, Schemas = object, Event = never, Snapshot = never> extends ActorManner {
   /**
    * Creates the state for this key, at the first message and after each crash. For a durable actor, recorded events are
-   * applied to it afterwards, so it must always return the same state. Without `apply`, it runs at each start until a handler has changed the state.
+   * applied to it afterwards; without `apply`, it runs at each start until the state is saved. A durable actor saves a first state that would
+   * differ next time. To find that out, Muster may call `init` twice.
    */
   readonly init: (key: string, ctx: InitContext) => State | Promise<State>;
   /**
@@ -189,11 +190,11 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never, 
    * actor.
    */
   readonly trapExit?: (state: State, ended: LinkedEnd) => unknown;
-  /** Handles the reminders that `ctx.remind` has set, like messages. If it throws before it records, it is called again later. Requires `durable`. */
+  /** Handles the reminders that `ctx.remind` has set, like messages. If it fails, it is undone and called again later, or kept as failed if it has saved changes. Requires `durable`. */
   readonly onReminder?: (state: State, reminder: DueReminder, ctx: HandlerContext<Event>) => unknown;
   /** Returns the messages that a new subscriber gets first, such as a history. It only reads, and may run while a handler awaits. */
   readonly onSubscribe?: (state: State) => readonly unknown[];
-  /** Called once at the end of the actor, even after an error in a handler, but not if its process died. */
+  /** Called once at the end of the actor, even after an error in a handler, but not if its process died. A durable actor saves its changes. */
   readonly terminate?: (state: State, reason: ActorEnd) => unknown;
   /** Handlers that may run at the same time as others. Default: none. */
   readonly concurrent?: readonly (keyof Handlers & string)[];

@@ -88,6 +88,6 @@ export class ActorOutput {
 
 /** Whether somebody could act on it, or the log get it. */
 function showsState(message: FromExecutor): boolean {
-  if (message.type === 'request') return message.operation !== 'own';
+  if (message.type === 'request') return message.operation !== 'own' && message.operation !== 'handled';
   return !['taken', 'heard', 'printed', 'stopped'].includes(message.type);
 }

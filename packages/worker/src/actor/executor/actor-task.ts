@@ -35,6 +35,8 @@ interface ActorArgs {
   readonly key: string;
   /** Packed. Undefined: there is none. */
   readonly snapshot?: Uint8Array | undefined;
+  /** Whether the agent knows the request `handled`. */
+  readonly handles?: boolean;
   /** Whether it wants the request `timers`. */
   readonly timers?: boolean;
   /** Whether it knows the request `check`. */
@@ -88,7 +90,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   #writing: Promise<void> = Promise.resolve();
   /** Only for actors whose state is in a log. */
   readonly #durable: DurableState | undefined;
-  /** Only if that has the state itself, and no events. */
+  /** Only if that is of a user's kind. */
   readonly #changes: Changes | undefined;
   #publications: Publications | undefined;
   #hasAddedNaN = false;
@@ -101,7 +103,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.concurrent = [...(options.concurrent ?? [])];
     if (options.durable === true) this.#durable = new DurableState(this, options, (text) => this.#log(text, {}));
     const [durable, crash] = [this.#durable, (error: unknown): void => super.blame(error)];
-    if (durable?.stored)
+    if (durable !== undefined && this.job.actor?.rules.isOwn !== true)
       this.#changes = new Changes({ actor: this, durable, gate: this.#gate, messages: this.#messages, crash });
   }
 
@@ -130,7 +132,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     const { key, snapshot } = this.args as ActorArgs;
     this.key = key;
     const ctx = this.#actorContext(key);
-    if (this.#durable !== undefined) return this.#durable.make(key, ctx);
+    if (this.#durable !== undefined) return this.#durable.make(key, ctx, (this.args as ActorArgs).handles === true);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);
     return restore(key, unpackState(this.host.snapshotCodec, snapshot, 'snapshot', this.#options) as never, ctx);
   }
@@ -143,16 +145,21 @@ export class ActorTask extends RunningTask implements HostedActor {
     return this.#made && this.state === 'open';
   }
 
+  get #shownState(): unknown {
+    const guard = this.#durable?.guard;
+    return guard === undefined ? this.#state : guard.view;
+  }
+
   /** The handler as a job with the state already bound. */
   bound(job: LoadedJob): LoadedJob {
     const known = this.#bound.get(job.name);
     if (known !== undefined) return known;
     const { handlers } = this.#options;
     const handler = (job as MessageJob).handler as unknown as (...all: unknown[]) => unknown;
-    const plain: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#state, args, ctx]);
+    const plain: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#shownState, args, ctx]);
     const follow: LoadedJob['run'] = (from, { signal }) =>
       handler(this.#published.follow(from as SubscriptionPlace | undefined, () => this.#greeting(), signal));
-    const run = isSubscription(job) ? follow : (this.#changes?.around(plain, job.stream) ?? plain);
+    const run = isSubscription(job) ? follow : (this.#changes?.around(plain, job) ?? plain);
     const remind: LoadedJob['run'] = (args, ctx) => {
       const reminder = args as { readonly message: Uint8Array };
       return run({ ...reminder, message: this.host.plainCodec.unpack(reminder.message) }, ctx);
@@ -176,8 +183,12 @@ export class ActorTask extends RunningTask implements HostedActor {
     queueMicrotask(() => {
       if (this.state === 'ended') return;
       this.#durable?.stored?.keepFirst();
-      this.#durable?.published(authorOf(this.#gate, by) ?? this, published.count);
-      if (this.#changes?.capture(by) !== false) published.release();
+      const author = authorOf(this.#gate, by) ?? this;
+      this.#durable?.published(author, published.count);
+      if (this.#changes?.capture(by) === false) return published.retract();
+      // What subscribers may have seen cannot be undone.
+      if (this.#durable?.keyed.mayUndo(author) === true) this.#durable.output.catchUp();
+      published.release();
     });
   }
 
@@ -190,8 +201,8 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   #greeting(): readonly unknown[] {
     const { onSubscribe } = this.#options;
-    if (onSubscribe === undefined || this.#changes?.capture(undefined) === false) return [];
-    const messages: unknown = onSubscribe(this.#state);
+    if (onSubscribe === undefined || this.#changes?.mayShow(undefined) === false) return [];
+    const messages: unknown = onSubscribe(this.#shownState);
     // A copy, since it is packed a moment later.
     if (Array.isArray(messages)) return [...(messages as unknown[])];
     throw new ClusterError(
@@ -212,16 +223,16 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   send(by: HostedTask, to: unknown, handler: string, args: unknown): void {
     this.#durableTo('use ctx.send').send(by, () =>
-      packOutgoing(storingCodec(this, this.host.plainCodec), to, handler, args, carrierFrom(by.context)),
+      packOutgoing(storingCodec(this.host.plainCodec), to, handler, args, carrierFrom(by.context)),
     );
     this.#durable?.stored?.keepFirst();
     // Any output would save the message, so the state must be there first.
-    if (this.#changes !== undefined) queueMicrotask(() => this.#changes?.capture(by));
+    if (this.#durable?.stored !== undefined) queueMicrotask(() => this.#changes?.capture(by));
   }
 
   async saved(by: HostedTask): Promise<void> {
     this.#durableTo('wait for its log');
-    this.#changes?.capture(by);
+    this.#changes?.expectCaptured(by);
     // The agent forgets a message at its end, and would not answer.
     const asker = by.state === 'ended' ? this : by;
     if (asker.state === 'ended') throw new ClusterError('closed', 'The actor has ended.');
@@ -229,7 +240,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   remind(by: HostedTask, name: string, when: unknown, message: unknown): void {
-    this.#change(by, 'remind', packReminder(storingCodec(this, this.host.plainCodec), name, when, message));
+    this.#change(by, 'remind', packReminder(storingCodec(this.host.plainCodec), name, when, message));
   }
 
   cancelReminder(by: HostedTask, name: string): void {
@@ -245,7 +256,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (operation === 'remind') {
       this.#expectReminders();
       durable.stored?.keepFirst();
-      this.#changes?.capture(by);
+      this.#changes?.expectCaptured(by);
     }
     durable.change(by, operation, payload);
     if (operation === 'delete') for (const timer of this.#timers) timer.cancel();
@@ -279,11 +290,10 @@ export class ActorTask extends RunningTask implements HostedActor {
       message.waitsFrom = Infinity;
       return begin();
     }
-    if (concurrent) return (this.#durable?.stray?.begin(message.job), begin());
+    if (concurrent) return begin();
     this.#gate.enter(message, () => {
       if (message.state !== 'open') return message.skip();
       if (this.#isTrap(message)) this.#reportOwnWork(true);
-      this.#durable?.stray?.begin(message.job);
       begin();
     });
   }
@@ -314,7 +324,6 @@ export class ActorTask extends RunningTask implements HostedActor {
   left(message: RunningTask): void {
     if (!this.#messages.delete(message.id)) return;
     if (this.#isTrap(message)) this.#reportOwnWork(false);
-    if (!isSubscription(message.job)) this.#durable?.stray?.end(message.job);
     this.#gate.leave(message);
   }
 
@@ -400,6 +409,7 @@ export class ActorTask extends RunningTask implements HostedActor {
         this.#trials = new Trials(this, this.#gate, () => snapshot?.(state));
       void this.#trials?.answer();
       this.host.send({ type: 'taken', task: this.id });
+      this.#durable?.saveFirst();
       for (const wish of this.#firstReminders.splice(0)) if (this.#durable?.isNew === true) this.#remind(wish);
       this.#planSnapshot(this.#durable?.isOverdue);
       if (this.host.isSpoiled) this.offerMove();
@@ -503,7 +513,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       if (isAnnounced) reportPacking(this, true);
       const sent = sendSnapshot(this, value);
       const { snapshot: restored } = this.args as ActorArgs;
-      if (restored !== undefined) this.stores(restored, sent);
+      if (restored !== undefined) this.#warnOfNaN(restored, sent);
       return true;
     } catch (error) {
       if (isAnnounced) reportPacking(this, false);
@@ -536,12 +546,16 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (this.state === 'ended') return;
     // An actor that has no other way may save its state there.
     const divides = (snapshot ?? this.#durable) === undefined;
-    const run = (): unknown => this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
+    const say = (error: unknown): void => this.#log('terminate failed', { error: described(error).message });
+    // Its clean-up must not stop at a change that no event records.
+    if (this.#durable?.guard !== undefined) this.#durable.guard.refuse = say;
+    const run = (): unknown => this.host.inside(this, () => this.#options.terminate?.(this.#shownState, this.#why));
     try {
       if (terminate !== undefined) await time.watch(this, { ...limit, divides }, run);
     } catch (error) {
-      this.#log('terminate failed', { error: described(error).message });
+      say(error);
     }
+    if (terminate !== undefined && this.#why !== 'crashed') this.#changes?.captureLast(say);
     this.finish({ type: 'stopped', task: this.id });
   }
 
@@ -551,14 +565,15 @@ export class ActorTask extends RunningTask implements HostedActor {
     return atMost(this, { ms: this.#stopMs / 2, divides: false }, entered);
   }
 
-  /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
-  stores(before: Uint8Array, after: Uint8Array): void {
+  /** A snapshot belongs to no message that could fail. */
+  #warnOfNaN(before: Uint8Array, after: Uint8Array): void {
     const lacked = this.#hasAddedNaN ? undefined : addedNaN(this.host.snapshotCodec, before, after);
     if (lacked === undefined) return;
     this.#hasAddedNaN = true;
     this.#log('the stored state lacked a field', { lacked });
   }
 
+  /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
   #log(message: string, fields: Readonly<Record<string, unknown>>): void {
     if (this.state === 'ended') return;
     const line = packLine(this.host.plainCodec, message, fields);
@@ -579,8 +594,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       after: (ms, run) => (this.#noteTimers(), this.#after(ms, run)),
       record: (...events) => this.record(this, events),
       saved: () => this.saved(this),
-      remind: (name, when, message) =>
-        this.#remind(packReminder(storingCodec(this, host.plainCodec), name, when, message)),
+      remind: (name, when, message) => this.#remind(packReminder(storingCodec(host.plainCodec), name, when, message)),
       publish: (message) => this.publish(this, message),
       warn: (message, fields) => this.#log(message, fields),
     };

@@ -2,9 +2,10 @@ import type { HostedTask } from '../../executor/host.ts';
 import type { LoadedJob } from '../../job/load.ts';
 import { notSerializable } from '../../executor/tasks/failure.ts';
 import { RunningTask } from '../../executor/tasks/running-task.ts';
-import { isSubscription } from '../define/orders.ts';
+import { isSubscription, remindOf } from '../define/orders.ts';
 import type { DurableState } from './durable-state.ts';
 import type { Gate } from './gate.ts';
+import { unviewed } from './state-guard.ts';
 
 interface ChangesOptions {
   readonly actor: RunningTask;
@@ -16,54 +17,145 @@ interface ChangesOptions {
 }
 
 /**
- * Decides when an actor whose state is stored itself looks for changes: when a handler or a timer ends, and before either lets others
- * see the state. So what a handler does up to then is saved together.
+ * Decides what becomes of the changes in a user's durable actor. A state that is stored itself is looked at when a handler or a timer ends,
+ * and before either lets others see it. So what a handler does up to then is saved together.
+ *
+ * Changes are undone if they cannot be saved, or if a message fails that will come again. That happens in place only while no other
+ * handler runs, whose changes would go with them.
  */
 export class Changes {
   readonly #options: ChangesOptions;
+  /** Why the changes of this running message cannot be saved. It fails when its handler has ended. */
+  #refusal: { readonly of: RunningTask; readonly error: unknown } | undefined;
 
   constructor(options: ChangesOptions) {
     this.#options = options;
+    if (options.durable.stored === undefined) return;
     options.durable.output.beforeShowing = (id) => {
       const by = options.messages.get(id);
       // What was published has been captured, and there may be a thousand subscribers.
-      return (by !== undefined && isSubscription(by.job)) || this.capture(by);
+      return (by !== undefined && isSubscription(by.job)) || this.mayShow(by);
     };
   }
 
-  /** However the handler ends, its changes are recorded before that is reported. */
-  around(run: LoadedJob['run'], isStream: boolean): LoadedJob['run'] {
-    const ended = (ctx: object): void => void this.capture(this.#messageOf(ctx));
-    if (!isStream) return (args, ctx) => (async () => run(args, ctx))().finally(() => ended(ctx));
-    return async function* (args, ctx) {
+  /** However the handler ends, its changes are settled before that is reported. */
+  around(run: LoadedJob['run'], { stream, name, actor }: LoadedJob): LoadedJob['run'] {
+    const { durable } = this.#options;
+    const isReminder = name === remindOf(actor?.kind ?? '');
+    const ended = (message: RunningTask | undefined, hasFailed: boolean): void => this.#ended(message, hasFailed);
+    const messageOf = (ctx: object): RunningTask | undefined => this.#messageOf(ctx);
+    if (stream)
+      return async function* (args, ctx) {
+        try {
+          const result = yield* run(args, ctx) as AsyncGenerator;
+          durable.guard?.check();
+          return result;
+        } finally {
+          ended(messageOf(ctx), false);
+        }
+      };
+    return async (args, ctx) => {
+      const message = isReminder ? messageOf(ctx) : undefined;
+      if (message !== undefined) durable.keyed.comesAgain(message);
+      let result: unknown;
       try {
-        return yield* run(args, ctx) as AsyncGenerator;
-      } finally {
-        ended(ctx);
+        result = await run(args, ctx);
+        durable.guard?.check();
+      } catch (error) {
+        ended(messageOf(ctx), true);
+        throw error;
       }
+      ended(messageOf(ctx), false);
+      if (message !== undefined && message.state !== 'ended') durable.handled(message);
+      // Packing through views would be slow.
+      return durable.guard === undefined ? result : unviewed(result);
     };
   }
 
-  /** Records what has changed. If that is impossible, the actor crashes and continues with its saved state, and false is returned. */
+  /** Records what has changed. False: that is impossible, so its message fails, or else the actor continues with its saved state after a crash. */
   capture(by: HostedTask | undefined): boolean {
-    const { actor, durable, gate, crash } = this.#options;
+    const { actor, durable, gate } = this.#options;
     if (actor.state === 'ended') return true;
     const author = authorOf(gate, by) ?? actor;
     try {
+      if (this.#refusal !== undefined) throw this.#refusal.error;
       durable.capture(author);
       return true;
     } catch (error) {
       // What it has sent or published must not be saved without the state.
-      durable.keyed.drop();
-      if (author !== actor) author.lose(notSerializable(error));
-      crash(error);
+      durable.keyed.discard();
+      this.#refusal ??= { of: author, error };
+      if (this.#refusal.of !== author || !this.#isAlone(author)) this.#crashIfRefused();
       return false;
     }
   }
 
+  /** The same after `terminate`, when no message is left that could fail. */
+  captureLast(failed: (error: unknown) => void): void {
+    const { actor, durable } = this.#options;
+    try {
+      if (actor.state !== 'ended' && this.#refusal === undefined) durable.capture(actor);
+    } catch (error) {
+      failed(error);
+    }
+  }
+
+  /** The same before a request or a row. A handler that is refused there would wait for ever, so the actor crashes. */
+  mayShow(by: HostedTask | undefined): boolean {
+    if (this.capture(by)) return true;
+    this.#crashIfRefused();
+    return false;
+  }
+
+  /** The same for a handler that can be told. @throws why its changes cannot be saved */
+  expectCaptured(by: HostedTask): void {
+    if (!this.capture(by)) throw this.#refusal?.error;
+  }
+
+  #ended(message: RunningTask | undefined, hasFailed: boolean): void {
+    const { durable } = this.#options;
+    const isAlone = message !== undefined && this.#isAlone(message);
+    durable.guard?.undo();
+    durable.guard?.release();
+    const comesAgain = hasFailed && isAlone && durable.keyed.mayUndo(message);
+    if (comesAgain && this.#refusal === undefined) return this.#undo(message);
+    if (this.capture(message)) return;
+    const refusal = this.#refusal;
+    if (!isAlone || refusal?.of !== message) return this.#crashIfRefused();
+    this.#refusal = undefined;
+    this.#undo(message);
+    durable.keyed.end(message, undefined);
+    message.lose(notSerializable(refusal.error));
+  }
+
+  #undo(message: RunningTask): void {
+    const { durable, crash } = this.#options;
+    if (!durable.undo(message))
+      crash(new Error(`The changes of "${message.job.name}" can only be undone by a restart.`));
+  }
+
+  #crashIfRefused(): void {
+    const { actor, durable, crash } = this.#options;
+    if (this.#refusal === undefined) return;
+    const { of, error } = this.#refusal;
+    durable.keyed.drop();
+    if (of !== actor) of.lose(notSerializable(error));
+    crash(error);
+  }
+
+  /** Whether it is a message, and no other code of the actor is under way. */
+  #isAlone(message: RunningTask): boolean {
+    const { gate, messages } = this.#options;
+    if (!messages.has(message.id) || (gate.inside ?? message) !== message) return false;
+    for (const other of messages.values()) if (other !== message && !isSubscription(other.job)) return false;
+    return true;
+  }
+
   #messageOf(ctx: object): RunningTask | undefined {
     const { gate, messages } = this.#options;
-    return authorOf(gate, undefined) ?? [...messages.values()].find(({ context }) => context === ctx);
+    if (gate.inside instanceof RunningTask && gate.inside.context === ctx) return gate.inside;
+    for (const message of messages.values()) if (message.context === ctx) return message;
+    return undefined;
   }
 }
 

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { shown } from '@muster/base';
+import { orUndefined, shown } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import type { InitContext, ActorOptions } from '../define/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../agent/journal/journal-entry.ts';
-import { readVersion, withVersion } from '../agent/journal/state-version.ts';
+import { asFirstState, isFirstState, readStored, withLinks, withVersion } from '../agent/journal/state-version.ts';
 import { ActorOutput } from './actor-output.ts';
 import { ApplyCheck, NextStateError } from './apply-check.ts';
 import type { HostedTask } from '../../executor/host.ts';
@@ -14,16 +14,21 @@ import { StoredState } from './stored-state.ts';
 import { storingCodec } from './storing-codec.ts';
 import { storesState } from '../define/kind.ts';
 import { isChange } from '../agent/journal/state-change.ts';
-import { StrayChanges } from './stray-changes.ts';
+import { RestoredFields } from './added-field.ts';
+import { Checkpoint } from './checkpoint.ts';
+import { adoptFirstState, FirstState } from './first-state.ts';
+import { relink, survey } from './shared-objects.ts';
+import { StateGuard } from './state-guard.ts';
 
 const newKey = 'Use another key for the actor, or remove its log so that it begins with `init`.';
 
-type Part = 'snapshot' | 'snapshot in the log' | 'list of events in the log';
+type Part = 'snapshot' | 'snapshot in the log' | 'list of events in the log' | 'first state';
 
 const remedies: Readonly<Record<Part, string>> = {
   snapshot: 'Remove the snapshot, so that the actor begins with `init`.',
   'snapshot in the log': `The events before it were removed. ${newKey}`,
   'list of events in the log': newKey,
+  'first state': newKey,
 };
 
 /** Unpacks a stored part of an actor's state, in the version of its kind. @throws ClusterError `version_mismatch` if it is newer */
@@ -39,15 +44,17 @@ export function unpackState(
       'The log of the actor has its state and no events, so its kind cannot have "apply". Give a kind with events a new name.';
     throw new ClusterError('bad_options', text);
   }
-  const { version: from, packed } = readVersion(stored);
+  const { version: from, packed, links } = readStored(stored);
   if (from > version) {
     const text = `The state of the actor has version ${from}, and this code has version ${version}. The state is kept: deploy code with version ${from} or later.`;
     throw new ClusterError('version_mismatch', text);
   }
   const value = unpack(codec, packed, what);
+  relink(value, links);
   const isList = what === 'list of events in the log';
   const step = isList ? migrateEvent : migrate;
-  if (from === version || step === undefined || value === undefined) return value;
+  // `migrate` is for snapshots, which need not have the shape of the state.
+  if (from === version || step === undefined || value === undefined || what === 'first state') return value;
   const migrated = (old: unknown): unknown => {
     const next = step(old as never, from);
     if (next !== undefined && !(next instanceof Promise)) return next;
@@ -77,6 +84,8 @@ function refuse(): never {
 
 /** A run that finds so many entries behind the newest snapshot takes one at once, because runs may all end before `snapshotMs`. */
 const overdueEntries = 32;
+/** Events can be undone in a state of up to so many values. To copy a larger one would slow each reminder and sent message down. */
+const maxUndoneValues = 10_000;
 
 /**
  * The state of a durable actor in its executor. Events change it here. The agent writes them to the log before any
@@ -93,15 +102,22 @@ export class DurableState {
   readonly output: ActorOutput;
   readonly keyed: KeyedMessages;
   /** Only for a user's kind with events. */
-  readonly stray: StrayChanges | undefined;
+  guard: StateGuard | undefined;
   /** Only for a kind without `apply`. */
   readonly stored: StoredState | undefined;
   /** Whether the log had nothing of the actor at its start. */
   isNew = false;
+  #tellsHandled = false;
   readonly #check: ApplyCheck;
   readonly #actor: HostedActor;
   readonly #options: ActorOptions<unknown, unknown>;
   #state: unknown;
+  /** What `init` has made in a kind with events, if the log must get it. */
+  #firstState: Uint8Array | undefined;
+  /** Only for a user's kind with events that began from a snapshot. */
+  #restored: RestoredFields | undefined;
+  /** The state before the first event of a message that may be undone. `never`: it is too large, or has hidden parts. */
+  #beforeEvents: { readonly of: HostedTask; readonly checkpoint: Checkpoint } | 'never' | undefined;
   /** Number of event lists since the last snapshot. */
   #recorded = 0;
   /** The same for replies and sent messages. They make the log longer, but do not change the state. */
@@ -116,23 +132,21 @@ export class DurableState {
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
     const { apply = () => undefined } = options;
     this.output = new ActorOutput(actor);
-    this.stored = storesState(options)
-      ? new StoredState(storingCodec(actor, actor.host.snapshotCodec), options, warn)
-      : undefined;
-    this.keyed = new KeyedMessages(actor, this.output, this.stored !== undefined);
+    this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options) : undefined;
+    this.keyed = new KeyedMessages(actor, this.output, this.stored);
     this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
-    const isChecked = options.apply !== undefined && actor.job.actor?.rules.isOwn !== true;
-    this.stray = isChecked ? new StrayChanges(() => this.#state, warn) : undefined;
     this.#actor = actor;
     this.#options = options;
   }
 
-  /** Restores the state from the log. */
-  async make(key: string, ctx: InitContext): Promise<unknown> {
+  /** Restores the state from the log. `tellsHandled`: the agent knows the request `handled`. */
+  async make(key: string, ctx: InitContext, tellsHandled: boolean): Promise<unknown> {
+    this.#tellsHandled = tellsHandled;
     const { host } = this.#actor;
     const { stored } = this;
+    const first = new FirstState({ kind: this.#options, key, ctx, clock: host.clock });
     const replay = new Replay({
-      ...(stored === undefined ? this.#fromEvents(key, ctx) : this.#fromChanges(stored)),
+      ...(stored === undefined ? this.#fromEvents(key, ctx, first) : this.#fromChanges(stored)),
       deleted: () => this.keyed.clear(),
       keyed: (entry, isMade) => {
         const lists = this.keyed.replay(entry, isMade);
@@ -143,43 +157,85 @@ export class DurableState {
     for (;;) {
       const page = await host.ask(this.#actor, 'replay', empty);
       if (page.length === 0) break;
-      const { first, values } = readPage(page);
-      await replay.take(first, values);
+      const { first: position, values } = readPage(page);
+      await replay.take(position, values);
     }
     this.keyed.replayed();
     this.isOverdue = replay.sinceSnapshot >= overdueEntries;
     this.isNew = replay.isNew;
     this.#state = replay.state;
-    if (stored === undefined) return this.#state;
-    const { init, restore = (_key, value): unknown => value } = this.#options;
-    const unpacked = (): unknown => unpackState(host.snapshotCodec, stored.bytes, 'snapshot in the log', this.#options);
-    this.#state = await (stored.bytes.length === 0 ? init(key, ctx) : restore(key, unpacked() as never, ctx));
-    stored.begin(this.#state);
+    if (stored !== undefined) await this.#beginStored(stored, key, ctx, first);
+    else if (!this.#isOwn) await this.#beginEvents(first);
     return this.#state;
   }
 
-  #fromEvents(key: string, ctx: InitContext): StateFactory {
-    const { host } = this.#actor;
+  /** Queues, runs and catalogs keep the rules by themselves, and do not pay for checks. */
+  get #isOwn(): boolean {
+    return this.#actor.job.actor?.rules.isOwn === true;
+  }
+
+  async #beginStored(stored: StoredState, key: string, ctx: InitContext, first: FirstState): Promise<void> {
+    const { snapshotCodec } = this.#actor.host;
+    const { snapshot, restore = (_key, value): unknown => value } = this.#options;
+    if (stored.bytes.length > 0) {
+      const saved = unpackState(snapshotCodec, stored.bytes, 'snapshot in the log', this.#options);
+      this.#state = await restore(key, saved as never, ctx);
+      stored.begin(this.#state);
+      return;
+    }
+    this.#state = await first.make();
+    const { value, bytes } = stored.begin(this.#state);
+    // A state that is more than data may have opened something, which a second `init` would do again.
+    const isData = snapshot === undefined || orUndefined(() => snapshotCodec.pack(this.#state)) !== undefined;
+    if (await first.varies(value, bytes, isData ? (state) => stored.pack(state).bytes : undefined)) stored.keepFirst();
+  }
+
+  async #beginEvents(first: FirstState): Promise<void> {
+    this.guard = new StateGuard(this.#state);
+    const packed = this.isNew ? orUndefined(() => Buffer.from(this.#packWhole(this.#state))) : undefined;
+    if (packed !== undefined && (await first.varies(this.#state, packed, (state) => this.#packWhole(state))))
+      this.#firstState = asFirstState(packed);
+  }
+
+  /** Saves what `init` has made, if it might make something else next time. */
+  saveFirst(): void {
+    const firstState = this.#firstState;
+    this.#firstState = undefined;
+    if (firstState !== undefined) this.keyed.recordFirst(firstState);
+    else if (this.stored?.bytes.length === 0) this.capture(this.#actor);
+  }
+
+  #packWhole(value: unknown): Uint8Array {
+    const packed = this.#actor.host.snapshotCodec.pack(value, 'snapshot');
+    return withLinks(withVersion(packed, this.#options.version), this.#isOwn ? [] : survey(value).links);
+  }
+
+  #fromEvents(key: string, ctx: InitContext, first: FirstState): StateFactory {
+    const { snapshotCodec } = this.#actor.host;
     const { init, restore, apply } = this.#options;
     this.#rehearse = (snapshot) =>
       restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse, remind: refuse });
     return {
-      init: () => init(key, ctx),
-      restore: (snapshot) => {
+      init: () => {
+        this.#restored = undefined;
+        return this.#isOwn ? init(key, ctx) : first.make();
+      },
+      restore: async (snapshot) => {
         if (restore === undefined)
           throw new ClusterError(
             'bad_options',
             'The log of the actor starts with a snapshot, so its kind needs the option "restore".',
           );
-        return restore(
-          key,
-          unpackState(host.snapshotCodec, snapshot, 'snapshot in the log', this.#options) as never,
-          ctx,
-        );
+        const saved = unpackState(snapshotCodec, snapshot, 'snapshot in the log', this.#options);
+        const state = await restore(key, saved as never, ctx);
+        if (!this.#isOwn) this.#restored = new RestoredFields(state);
+        return state;
       },
       apply: (state, events) => {
         this.#recorded += 1;
-        for (const event of this.#unpack(events)) apply?.(state, event as never);
+        if (isFirstState(events))
+          adoptFirstState(state, unpackState(snapshotCodec, events, 'first state', this.#options));
+        else for (const event of this.#unpack(events)) apply?.(state, event as never);
       },
     };
   }
@@ -197,12 +253,41 @@ export class DurableState {
   /** Records what handlers have changed in a state that is stored itself. @throws ClusterError `not_serializable`; errors of `snapshot` */
   capture(by: HostedTask): void {
     if (this.#isDeleted || this.stored === undefined) return;
-    const before = this.stored.bytes;
     const change = this.stored.changeOf(this.#state);
     if (change === undefined) return;
-    this.#actor.stores(before, this.stored.bytes);
     this.#recorded += 1;
     this.keyed.record(by, change);
+  }
+
+  /** Undoes what the message has done since it last saved something, as far as that is possible. False: the state is damaged now. */
+  undo(by: HostedTask): boolean {
+    if (this.#isDeleted) return true;
+    if (this.stored !== undefined) {
+      this.keyed.discard();
+      return this.stored.undo(this.#state);
+    }
+    const before = this.#beforeEvents;
+    // Events that cannot be undone are saved.
+    if (before === 'never') return true;
+    if (before?.of === by) before.checkpoint.restore();
+    this.#beforeEvents = undefined;
+    if (this.keyed.holdsFor(by)) this.keyed.discard();
+    return true;
+  }
+
+  /** The handler of a reminder has returned. The agent learns that before its last events, so that it saves both at once. */
+  handled(by: HostedTask): void {
+    if (this.#beforeEvents !== 'never') this.#beforeEvents = undefined;
+    if (!this.#tellsHandled) return;
+    if (this.keyed.holdsReminders(by)) this.output.catchUp();
+    this.output.send({ type: 'request', task: by.id, request: 0, operation: 'handled', payload: empty });
+  }
+
+  #prepareUndo(by: HostedTask): void {
+    const before = this.#beforeEvents;
+    if (before === 'never' || before?.of === by || !this.keyed.mayUndo(by)) return;
+    const checkpoint = Checkpoint.of(this.#state, maxUndoneValues);
+    this.#beforeEvents = checkpoint.isWhole ? { of: by, checkpoint } : 'never';
   }
 
   /** The actor has published so many messages in all its runs. */
@@ -225,7 +310,7 @@ export class DurableState {
     this.#replies += 1;
   }
 
-  /** The actor's `terminate` may change the state, so no snapshot begins or continues after this. */
+  /** The actor ends, so no snapshot begins or continues after this. */
   stopWriting(): void {
     this.#writing = 'never again';
   }
@@ -247,6 +332,8 @@ export class DurableState {
       );
     const { host } = this.#actor;
     const packed = withVersion(this.#pack(events), this.#options.version);
+    this.guard?.check();
+    this.#prepareUndo(by);
     this.#apply(packed);
     this.#recorded += 1;
     if (this.keyed.record(by, packed)) return;
@@ -289,9 +376,9 @@ export class DurableState {
   /** The limits of a value apply to each event. */
   #pack(events: readonly unknown[]): Uint8Array {
     const { plainCodec, snapshotCodec } = this.#actor.host;
-    if (events.length <= 1) return storingCodec(this.#actor, plainCodec).pack(events, 'event');
+    if (events.length <= 1) return storingCodec(plainCodec).pack(events, 'event');
     for (const [at, event] of events.entries()) plainCodec.snapshot(event, `event[${at}]`);
-    const packed = storingCodec(this.#actor, snapshotCodec).pack(events, 'event');
+    const packed = storingCodec(snapshotCodec).pack(events, 'event');
     if (packed.length <= maxListBytes) return packed;
     const text = `Events that are recorded together may have at most ${maxListBytes} bytes; got ${packed.length}. Record them in several messages.`;
     throw new ClusterError('not_serializable', text, { detail: 'event' });
@@ -311,13 +398,12 @@ export class DurableState {
     this.#tell(packEntry(entryKinds.snapshotBegin));
     const whole = this.stored?.snapshot;
     if (whole !== undefined) return () => this.#write(whole);
+    // Until a snapshot has replaced them, the events can still give such a field its right value.
+    this.#restored?.check();
     const value = await host.inside(this.#actor, () => snapshot?.(this.#state));
     const isWhole = value !== undefined || (await this.#needsNothing());
     if (this.#recorded > 0 || !isWhole) return undefined;
-    const bytes = withVersion(
-      storingCodec(this.#actor, host.snapshotCodec).pack(value, 'snapshot'),
-      this.#options.version,
-    );
+    const bytes = this.#packWhole(value);
     return () => this.#write(bytes);
   }
 
@@ -364,21 +450,20 @@ export class DurableState {
     const verdicts: Promise<void>[] = [];
     let isUntouched = true;
     this.#check.pay();
-    const watched = this.stray?.end();
     try {
       for (const event of this.#unpack(packed)) {
         const verdict = this.#check.apply(this.#state, event);
         if (verdict !== undefined) verdicts.push(verdict);
         isUntouched = false;
       }
+      this.#restored?.check();
     } catch (error) {
       if (!isUntouched || !(error instanceof NextStateError)) this.#actor.blame(error);
       throw error;
     } finally {
       if (verdicts.length > 0) this.output.waitFor(Promise.all(verdicts));
     }
-    // An async `apply` may go on.
-    if (watched !== undefined && verdicts.length === 0) this.stray?.begin(watched);
+    this.guard?.applied();
   }
 
   #unpack(packed: Uint8Array): readonly unknown[] {

@@ -4,15 +4,19 @@ import type { ActorOutput } from './actor-output.ts';
 import type { HostedTask } from '../../executor/host.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import type { Reply } from './replies.ts';
+import { sooner } from './reminders.ts';
 import { Replies } from './replies.ts';
+import type { StoredState } from './stored-state.ts';
 
 /** The sender of a durable message, and the message's number. */
 export type Serial = readonly [from: string, number: number];
 
 /** The content of an entry of the kind `keyed` or `step`: what one message has done, or older replies and serials for a snapshot. */
-type KeyedEntry = { readonly serials?: readonly Serial[] } & (
-  { readonly lists: readonly Uint8Array[]; readonly reply?: Reply } | { readonly kept: readonly Reply[] }
-);
+type KeyedEntry = {
+  readonly serials?: readonly Serial[];
+  /** The messages that have saved something, and whose handlers have not returned. */
+  readonly unfinished?: readonly Serial[];
+} & ({ readonly lists: readonly Uint8Array[]; readonly reply?: Reply } | { readonly kept: readonly Reply[] });
 
 /** What one message has done, and the agent does not know yet. */
 interface Unsent {
@@ -20,7 +24,7 @@ interface Unsent {
   readonly lists: Uint8Array[];
   readonly outgoing: Uint8Array[];
   /** Changes of reminders, which must neither overtake the events nor part them from the messages. */
-  readonly reminders: Uint8Array[];
+  readonly reminders: { readonly payload: Uint8Array; readonly since: number }[];
   bytes: number;
   published?: number;
 }
@@ -32,6 +36,7 @@ interface Running {
   /** Repetitions that wait for its end. */
   readonly repetitions: (() => void)[];
   hasRecorded: boolean;
+  hasSaved: boolean;
   refusal?: Promise<ClusterError | undefined>;
 }
 
@@ -53,14 +58,19 @@ const publisher = '$published';
  * entry with its key and its reply. If the actor says anything before, they go first, with the key alone: no event is ever saved without its key.
  *
  * A kind with `sends` keeps the events of all its messages back like that, so that they are saved with what the handler sends.
+ * So does every kind for reminders and messages of `ctx.send`, which are undone if they fail.
  */
 export class KeyedMessages {
   /** Whether all its entries are of the kind `step`. */
   readonly writesSteps: boolean;
   readonly #sends: boolean;
-  readonly #storesState: boolean;
+  readonly #stored: Pick<StoredState, 'commit'> | undefined;
   /** By sender: the number of its last message that has taken effect. Unlike a key, it stays, however long the sender is away. */
   #serials: Map<string, number> | undefined;
+  /** By sender: the number of its last message, if that has taken effect only in part. */
+  #unfinished: Map<string, number> | undefined;
+  /** The messages that come again if they fail, and whether each has saved something. */
+  #repeatable: WeakMap<HostedTask, boolean> | undefined;
   readonly #actor: HostedActor;
   readonly #output: ActorOutput;
   readonly #replies: Replies = new Replies();
@@ -74,11 +84,11 @@ export class KeyedMessages {
   /** Milliseconds since 1970 at the zero of the clock. */
   readonly #epoch: number;
 
-  constructor(actor: HostedActor, output: ActorOutput, storesState: boolean) {
+  constructor(actor: HostedActor, output: ActorOutput, stored: Pick<StoredState, 'commit'> | undefined) {
     const { sends = false, version = 1 } = actor.job.actor?.rules ?? {};
     this.#sends = sends;
-    this.#storesState = storesState;
-    this.writesSteps = sends || version > 1 || storesState;
+    this.#stored = stored;
+    this.writesSteps = sends || version > 1 || stored !== undefined;
     this.#actor = actor;
     this.#output = output;
     // oxlint-disable-next-line no-restricted-globals -- the age of a key must count in later processes
@@ -95,7 +105,7 @@ export class KeyedMessages {
    */
   replay(bytes: Uint8Array, isCopy: boolean): readonly Uint8Array[] | undefined {
     const entry = this.#actor.host.snapshotCodec.unpack(bytes) as KeyedEntry;
-    for (const serial of entry.serials ?? []) this.#count(serial);
+    this.#note(entry);
     if ('reply' in entry) this.#replies.add(entry.reply);
     if ('lists' in entry) return entry.lists;
     if (!isCopy) for (const reply of entry.kept) this.#kept.push(reply);
@@ -106,7 +116,7 @@ export class KeyedMessages {
   clear(): void {
     this.#replies.clear();
     this.#kept = [];
-    this.#serials = undefined;
+    this.#serials = this.#unfinished = undefined;
   }
 
   /** The log was read to its end. */
@@ -122,8 +132,35 @@ export class KeyedMessages {
     return number <= (this.#serials?.get(from) ?? 0);
   }
 
-  #count(serial: Serial): void {
-    if (!this.hasReceived(serial)) (this.#serials ??= new Map()).set(...serial);
+  /** Whether the message has failed or was interrupted after it had saved something. */
+  isUnfinished([from, number]: Serial): boolean {
+    return this.#unfinished?.get(from) === number;
+  }
+
+  #note(entry: KeyedEntry): void {
+    for (const serial of entry.serials ?? []) {
+      if (!this.hasReceived(serial)) (this.#serials ??= new Map()).set(...serial);
+      if ('lists' in entry) this.#unfinished?.delete(serial[0]);
+    }
+    for (const serial of entry.unfinished ?? []) (this.#unfinished ??= new Map()).set(...serial);
+  }
+
+  /** The message comes again if it fails, so what it does is kept back. */
+  comesAgain(by: HostedTask): void {
+    (this.#repeatable ??= new WeakMap()).set(by, false);
+  }
+
+  /** Whether it is such a message, and has saved nothing. */
+  mayUndo(by: HostedTask): boolean {
+    return this.#repeatable?.get(by) === false;
+  }
+
+  /** Forgets what was kept back, as if its message had never done that. */
+  discard(): void {
+    const running = this.#unsent && this.#running.get(this.#unsent.by);
+    if (running !== undefined) running.hasRecorded = running.hasSaved;
+    this.#unsent = undefined;
+    this.#output.beforeNext(undefined);
   }
 
   /** If a message with this key is running, calls `then` after its end, and returns true. */
@@ -132,7 +169,8 @@ export class KeyedMessages {
   }
 
   begin(by: HostedTask, id: string, serial?: Serial): void {
-    const running: Running = { id, serial, repetitions: [], hasRecorded: false };
+    const running: Running = { id, serial, repetitions: [], hasRecorded: false, hasSaved: false };
+    if (serial !== undefined) this.comesAgain(by);
     this.#running.set(by, running);
     this.#byId.set(id, running);
   }
@@ -143,7 +181,7 @@ export class KeyedMessages {
 
   /** Takes a list of events. False: it needs only an entry of the kind `events`. */
   record(by: HostedTask, list: Uint8Array): boolean {
-    const isKeyed = this.#running.has(by);
+    const isKeyed = this.#running.has(by) || this.mayUndo(by);
     if (!isKeyed && !this.writesSteps) return false;
     if ((this.#unsent?.bytes ?? 0) + list.length > maxUnsentBytes && this.#unsent?.bytes !== 0) this.#output.catchUp();
     const unsent = this.#hold(by, 'record');
@@ -152,6 +190,12 @@ export class KeyedMessages {
     const waits = this.#sends ? by !== this.#actor : isKeyed && unsent.bytes <= maxUnsentBytes;
     if (!waits) this.#output.catchUp();
     return true;
+  }
+
+  /** Saves what `init` has made, in a kind with events. */
+  recordFirst(stored: Uint8Array): void {
+    this.#hold(this.#actor).lists.push(stored);
+    this.#output.catchUp();
   }
 
   send(by: HostedTask, outgoing: Uint8Array): void {
@@ -172,13 +216,22 @@ export class KeyedMessages {
     return this.#unsent?.by === by;
   }
 
+  holdsReminders(by: HostedTask): boolean {
+    return this.#unsent?.by === by && this.#unsent.reminders.length > 0;
+  }
+
+  #unsentOf(by: HostedTask): Unsent {
+    const running = this.#running.get(by);
+    if (!this.holdsFor(by)) this.#output.catchUp();
+    this.#output.beforeNext(() => this.#save(by, running, { is: 'begun' }), by.id);
+    return (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
+  }
+
   #hold(by: HostedTask, deed?: 'record' | 'send'): Unsent {
     const running = this.#running.get(by);
     if (running !== undefined) running.hasRecorded = true;
-    if (!this.holdsFor(by)) this.#output.catchUp();
-    this.#output.beforeNext(() => this.#save(by, running, { is: 'begun' }), by.id);
-    const unsent = (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
-    if (!this.#sends || this.#storesState || deed === undefined) return unsent;
+    const unsent = this.#unsentOf(by);
+    if (!this.#sends || this.#stored !== undefined || deed === undefined) return unsent;
     const deeds: Deeds = this.#deeds?.get(by) ?? { first: unsent, now: new Set() };
     (this.#deeds ??= new WeakMap()).set(by, deeds);
     if (deeds.now.size === 0) queueMicrotask(() => this.#expectTogether(by, deeds));
@@ -199,7 +252,12 @@ export class KeyedMessages {
 
   /** Sets or cancels a reminder. */
   remind(by: HostedTask, payload: Uint8Array): void {
-    if (this.#sends && this.#unsent?.by === by) return void this.#unsent.reminders.push(payload);
+    if (this.mayUndo(by) || (this.#sends && this.holdsFor(by)))
+      this.#unsentOf(by).reminders.push({ payload, since: this.#now });
+    else this.#remind(by, payload);
+  }
+
+  #remind(by: HostedTask, payload: Uint8Array): void {
     // No message would fail if there is no room.
     if (by === this.#actor)
       return void by.host.ask(by, 'remind', payload).catch((error: unknown) => this.#actor.blame(error));
@@ -214,7 +272,7 @@ export class KeyedMessages {
 
   /** Resolves with the error if the agent had no room for a reminder of the message. Undefined: it has changed none. */
   refusalOf(by: HostedTask): Promise<ClusterError | undefined> | undefined {
-    if (this.#unsent?.by === by && this.#unsent.reminders.length > 0) this.#output.catchUp();
+    if (this.holdsReminders(by)) this.#output.catchUp();
     return this.#running.get(by)?.refusal;
   }
 
@@ -231,8 +289,7 @@ export class KeyedMessages {
 
   /** The actor ends, and nobody has seen what was kept back. So those messages can be repeated. */
   drop(): void {
-    this.#unsent = undefined;
-    this.#output.beforeNext(undefined);
+    this.discard();
     this.#running.clear();
     this.#byId.clear();
   }
@@ -241,6 +298,7 @@ export class KeyedMessages {
   *records(): Generator<Uint8Array> {
     const serials = [...(this.#serials ?? [])];
     const replies = this.#replies.list(this.#now);
+    if (this.#unfinished?.size) yield this.#pack({ kept: [], unfinished: [...this.#unfinished] });
     while (serials.length > 0) yield this.#pack({ kept: [], serials: serials.splice(-serialsPerEntry) });
     for (let from = 0, to = 0; from < replies.length; from = to) {
       for (let bytes = 0; to < replies.length && bytes < pieceBytes; to += 1) bytes += sizeOf(replies[to] as Reply);
@@ -250,16 +308,36 @@ export class KeyedMessages {
 
   #save(by: HostedTask, running: Running | undefined, outcome: Pick<Reply, 'is' | 'bytes'>): void {
     const { lists = [], outgoing = [], reminders = [], published } = this.#unsent ?? {};
-    const serial = running?.serial;
-    const reply = running && !serial ? { id: running.id, at: this.#now, ...outcome } : undefined;
     this.#unsent = undefined;
     this.#output.beforeNext(undefined);
-    if (reply !== undefined) this.#replies.add(reply);
+    // A second run would only set the same reminders again, so they alone do not count as saved.
+    if (outcome.is !== 'begun' || lists.length + outgoing.length > 0 || published !== undefined) {
+      const entry = this.#entryOf(lists, published, running, outcome);
+      this.#note(entry);
+      if ('reply' in entry) this.#replies.add(entry.reply);
+      if (running !== undefined) running.hasSaved = true;
+      if (this.mayUndo(by)) this.#repeatable?.set(by, true);
+      this.#stored?.commit();
+      for (const payload of outgoing) this.#tell(by, 'send', payload);
+      this.#tell(by, 'record', this.#pack(entry));
+    }
+    for (const { payload, since } of reminders) this.#remind(by, sooner(payload, this.#now - since));
+  }
+
+  #entryOf(
+    lists: readonly Uint8Array[],
+    published: number | undefined,
+    running: Running | undefined,
+    outcome: Pick<Reply, 'is' | 'bytes'>,
+  ): KeyedEntry {
+    const serial = running?.serial;
     const serials = [serial, published && ([publisher, published] as const)].filter((one) => typeof one === 'object');
-    for (const one of serials) this.#count(one);
-    for (const payload of outgoing) this.#tell(by, 'send', payload);
-    this.#tell(by, 'record', this.#pack({ lists, ...(reply && { reply }), ...(serials.length > 0 && { serials }) }));
-    for (const payload of reminders) this.remind(by, payload);
+    return {
+      lists,
+      ...(running && !serial && { reply: { id: running.id, at: this.#now, ...outcome } }),
+      ...(serials.length > 0 && { serials }),
+      ...(serial && outcome.is !== 'value' && { unfinished: [serial] }),
+    };
   }
 
   #tell(by: HostedTask, operation: string, payload: Uint8Array): void {

@@ -15,6 +15,7 @@ const interrupted = failure(
   'A message with this idempotency key has recorded events, but was interrupted before its reply. It is not run again: read the state of the actor.',
   'interrupted',
 );
+const unfinished = failure('job_failed', 'Its handler has saved changes, and has not returned.', 'interrupted');
 const forgotten = failure(
   'job_failed',
   'A message with this idempotency key was handled, but its reply is not kept: later replies needed the room, or it could not be stored. It is not run again.',
@@ -25,6 +26,8 @@ export interface MessageKey {
   readonly idempotencyKey: string;
   /** Only of a message of `ctx.send`. It is remembered instead of the key, and there is no reply. */
   readonly serial?: Serial;
+  /** Whether its sender keeps it if it fails after it has saved something. Otherwise its repetition succeeds. */
+  readonly keepsFailed?: boolean;
 }
 
 /** A message with an idempotency key. Its handler runs only if the actor does not know the key. */
@@ -32,6 +35,7 @@ export class KeyedTask extends FunctionTask {
   readonly #durable: Pick<DurableState, 'keyed' | 'replied'>;
   readonly #id: string;
   readonly #serial: Serial | undefined;
+  readonly #keepsFailed: boolean;
   #phase: 'waiting' | 'running' | 'over' = 'waiting';
 
   constructor(order: RunOptions, durable: Pick<DurableState, 'keyed' | 'replied'>, key: MessageKey) {
@@ -40,12 +44,15 @@ export class KeyedTask extends FunctionTask {
     this.#durable = durable;
     this.#id = JSON.stringify([name.slice((actor?.kind.length ?? 0) + 1), key.idempotencyKey]);
     this.#serial = key.serial;
+    this.#keepsFailed = key.keepsFailed === true;
   }
 
   override begin(): void {
     const { keyed } = this.#durable;
     if (this.state !== 'open') return this.skip();
     if (keyed.follow(this.#id, () => this.begin())) return;
+    if (this.#serial !== undefined && this.#keepsFailed && keyed.isUnfinished(this.#serial))
+      return this.#failAgain(unfinished);
     if (this.#serial !== undefined && keyed.hasReceived(this.#serial)) return this.conclude('reply', undefined);
     const reply = keyed.replyTo(this.#id);
     this.#phase = reply === undefined ? 'running' : 'over';
@@ -89,7 +96,7 @@ export class KeyedTask extends FunctionTask {
     const counts = this.state === 'open' && this.#durable.keyed.hasRecorded(this);
     this.#end(
       () => (counts ? this.#kept('error', { code, detail, message, error }) : undefined),
-      () => super.fail(failed),
+      () => super.fail(counts && this.#keepsFailed ? { ...failed, detail: unfinished.detail } : failed),
     );
   }
 
@@ -111,10 +118,14 @@ export class KeyedTask extends FunctionTask {
   }
 
   #repeat({ is, bytes = empty }: Reply): void {
-    const { host, id } = this;
-    if (is === 'value') return this.conclude('reply', host.plainCodec.unpack(bytes));
+    const { plainCodec } = this.host;
+    if (is === 'value') return this.conclude('reply', plainCodec.unpack(bytes));
+    this.#failAgain(is === 'error' ? (plainCodec.unpack(bytes) as Failure) : is === 'begun' ? interrupted : forgotten);
+  }
+
+  #failAgain(failed: Failure): void {
     // No handler has thrown now, so the actor must not crash.
-    host.send({ type: 'request', task: id, request: 0, operation: 'repeats', payload: empty });
-    this.fail(is === 'error' ? (host.plainCodec.unpack(bytes) as Failure) : is === 'begun' ? interrupted : forgotten);
+    this.host.send({ type: 'request', task: this.id, request: 0, operation: 'repeats', payload: empty });
+    this.fail(failed);
   }
 }

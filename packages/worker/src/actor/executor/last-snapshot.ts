@@ -6,7 +6,7 @@ import type { Gate } from './gate.ts';
 import type { HostedTask } from '../../executor/host.ts';
 import type { StepLimit } from './shared-time.ts';
 import { isShared, SharedTime, tell } from './shared-time.ts';
-import { storingCodec } from './storing-codec.ts';
+import { packWithRefs, passingRefRemedy } from './storing-codec.ts';
 
 const empty = new Uint8Array(0);
 
@@ -25,10 +25,14 @@ export function sendSnapshot(actor: HostedTask, value: unknown): Uint8Array {
 
 function packed(actor: HostedTask, value: unknown): Uint8Array {
   if (value === undefined) return empty;
-  const bytes = withVersion(
-    storingCodec(actor, actor.host.snapshotCodec).pack(value, 'snapshot'),
-    actor.job.actor?.rules.version,
-  );
+  const { host, job } = actor;
+  const { packed: plain, passing } = packWithRefs(host.snapshotCodec, value, 'snapshot');
+  // No message could fail in its place, and a refusal would lose the rest of the state.
+  if (passing.length > 0) {
+    const text = `The actor "${job.actor?.kind}" stores a reference to an object that ends with its node, session or owner, so it will be gone after a restart. ${passingRefRemedy}`;
+    host.send({ type: 'warning', text, once: text });
+  }
+  const bytes = withVersion(plain, job.actor?.rules.version);
   if (bytes.length <= maxObjectBytes) return bytes;
   const text = `The snapshot has ${bytes.length} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;
   throw new ClusterError('not_serializable', text);

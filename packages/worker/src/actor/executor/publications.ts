@@ -46,6 +46,14 @@ export class Publications {
     this.#waiting.clear();
   }
 
+  /** Takes back the messages that wait for `release`. */
+  retract(): void {
+    for (; this.count > this.#released; this.count -= 1) {
+      this.#bytes -= this.#kept.get(this.count)?.length ?? 0;
+      this.#kept.delete(this.count);
+    }
+  }
+
   /** The actor is about to end. Its streams end when they have all messages. */
   close(): void {
     this.#isOver = true;

@@ -2,7 +2,7 @@ import { isDate } from 'node:util/types';
 import { anything, checkOptions, isObject, shown, type Carrier } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { Packer } from './storing-codec.ts';
-import { packChange } from '../agent/reminders/agenda.ts';
+import { packChange, readChange } from '../agent/reminders/agenda.ts';
 
 const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
 /** The distance from the epoch that a Date can have. */
@@ -37,6 +37,12 @@ function timeOf(when: unknown): object {
     throw new ClusterError('bad_options', text);
   }
   return isDate(when) ? { at: time } : { ms: time };
+}
+
+/** The agent counts a delay from when it gets the reminder, which may have been kept back for so many ms. */
+export function sooner(payload: Uint8Array, keptMs: number): Uint8Array {
+  const wish = readChange(payload) as { readonly ms?: number };
+  return wish.ms === undefined ? payload : packChange({ ...wish, ms: wish.ms - keptMs });
 }
 
 /** What the agent gets for `ctx.cancelReminder`. @throws ClusterError `bad_options` */

@@ -2,6 +2,7 @@ import { ClusterError } from '@muster/rexi';
 import type { EntryKind, JournalEntry } from '../agent/journal/journal-entry.ts';
 import { entryKinds, readEntry } from '../agent/journal/journal-entry.ts';
 import { readChange } from '../agent/reminders/agenda.ts';
+import { isFailedName } from '../agent/reminders/failed.ts';
 
 /** How a kind of actors creates and changes its state. */
 export interface StateFactory {
@@ -115,8 +116,8 @@ export class Replay {
 /** A log has these entries for every run, and for the messages that a deleted actor has sent. */
 function outlivesActor({ kind, bytes }: JournalEntry): boolean {
   if (kind !== entryKinds.agenda) return kind === entryKinds.life || kind === entryKinds.outbox;
-  const { name, removed } = readChange(bytes) as { readonly name?: string; readonly removed?: string };
-  return (name ?? removed) === '';
+  const { name, removed = name } = readChange(bytes) as { readonly name?: string; readonly removed?: string };
+  return removed === '' || (removed !== undefined && isFailedName(removed));
 }
 
 function concat(pieces: readonly Uint8Array[], last?: Uint8Array): Uint8Array {

@@ -10,19 +10,13 @@ export class StatePicture {
   readonly size: number = 0;
   /** False: the state has more values than were allowed, and the deepest ones are missing. */
   readonly isWhole: boolean = true;
-  readonly #maxValues: number;
   readonly #contents: Map<object, readonly unknown[]> = new Map();
 
-  readonly #counts: ((value: unknown) => boolean) | undefined;
-
-  /** `counts`: which values belong to the picture. Default: all. */
-  constructor(state: unknown, maxValues: number, counts?: (value: unknown) => boolean) {
+  constructor(state: unknown, maxValues: number) {
     this.state = state;
-    this.#counts = counts;
-    this.#maxValues = maxValues;
     const found = new Set<object>(isObject(state) ? [state] : []);
     for (const object of found) {
-      const content = this.#contentOf(object, maxValues - this.size);
+      const content = contentOf(object, maxValues - this.size);
       if (content === undefined) {
         this.isWhole = false;
         return;
@@ -41,15 +35,10 @@ export class StatePicture {
   /** Whether nothing in the picture has changed. */
   get isCurrent(): boolean {
     for (const [object, before] of this.#contents) {
-      const now = this.#contentOf(object, this.#counts ? this.#maxValues : before.length);
+      const now = contentOf(object, before.length);
       if (now?.length !== before.length || now.some((value, at) => !Object.is(value, before[at]))) return false;
     }
     return true;
-  }
-
-  #contentOf(object: object, max: number): readonly unknown[] | undefined {
-    const content = contentOf(object, max);
-    return this.#counts ? content?.filter(this.#counts) : content;
   }
 }
 

@@ -1,29 +1,57 @@
 import { orUndefined } from '@muster/base';
+import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import type { Packer } from './storing-codec.ts';
 import { maxListBytes } from '../agent/journal/journal-entry.ts';
 import { applyChange, changeBetween, isChange } from '../agent/journal/state-change.ts';
-import { withVersion } from '../agent/journal/state-version.ts';
+import { withLinks, withVersion } from '../agent/journal/state-version.ts';
 import type { ActorOptions } from '../define/actor.ts';
+import { addedNaN, lackedField } from './added-field.ts';
+import { Checkpoint } from './checkpoint.ts';
+import { survey } from './shared-objects.ts';
+import { packWithRefs, passingRef } from './storing-codec.ts';
 
 const nothing: Buffer = Buffer.alloc(0);
+/** With `snapshot`, a state may have far more than is stored. A checkpoint covers so many values, and this many for each stored byte. */
+const minValues = 1_000;
+const valuesPerByte = 4;
+
+/** The state at one moment. */
+interface Stage {
+  /** What the log gives. Empty: nothing was saved yet. */
+  readonly bytes: Buffer;
+  /** The packed state. A start alone changes nothing in the log, even if it migrates the state. */
+  readonly seen: Buffer;
+  readonly checkpoint?: Checkpoint;
+}
+
+interface Packed {
+  readonly bytes: Buffer;
+  /** What was packed: the state, or its snapshot. */
+  readonly value: unknown;
+  readonly objects: Iterable<object>;
+  readonly passing: readonly string[];
+}
 
 /** The packed state of a durable actor without `apply`. It finds what handlers have changed by packing the state again. */
 export class StoredState {
-  /** What the log gives. Empty: nothing was saved yet. */
-  bytes: Buffer = nothing;
-  /** The state when it was last looked at. A start alone changes nothing in the log, even if it migrates the state. */
-  #seen: Buffer = nothing;
-  readonly #codec: Packer;
+  /** When it was last looked at. */
+  #now: Stage = { bytes: nothing, seen: nothing };
+  /** When a change last left for the log. */
+  #saved: Stage = this.#now;
+  #keepsFirst = false;
+  /** Earlier releases have stored references that a restart ends. Those must not fail later messages. */
+  #oldRefs: ReadonlySet<string> | undefined;
+  readonly #codec: ValueCodec;
   readonly #options: ActorOptions<unknown, unknown>;
-  /** Undefined: it has warned. */
-  #warn: ((text: string) => void) | undefined;
-  #changes = 0;
 
-  constructor(codec: Packer, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
-    this.#warn = options.snapshot === undefined ? warn : undefined;
+  constructor(codec: ValueCodec, options: ActorOptions<unknown, unknown>) {
     this.#codec = codec;
     this.#options = options;
+  }
+
+  /** What the log gives. Empty: nothing was saved yet. */
+  get bytes(): Buffer {
+    return this.#now.bytes;
   }
 
   /** Takes a change or a snapshot from the log. @throws ClusterError `bad_options` */
@@ -32,48 +60,57 @@ export class StoredState {
       const text = 'The log of the actor has events, so its kind needs "apply". Give a kind without events a new name.';
       throw new ClusterError('bad_options', text);
     }
-    this.bytes = applyChange(this.bytes, change);
+    this.#now = { bytes: applyChange(this.bytes, change), seen: nothing };
   }
 
   clear(): void {
-    this.bytes = nothing;
+    this.#now = { bytes: nothing, seen: nothing };
   }
 
   /** The actor begins with this state. @throws ClusterError `not_serializable` */
-  begin(state: unknown): void {
-    const packed = this.#pack(state);
-    this.#seen = packed.equals(this.bytes) ? this.bytes : packed;
+  begin(state: unknown): Pick<Packed, 'bytes' | 'value'> {
+    const { bytes } = this;
+    const packed = this.pack(state);
+    if (packed.passing.length > 0) this.#oldRefs = new Set(packed.passing);
+    const seen = packed.bytes.equals(bytes) ? bytes : packed.bytes;
+    this.#now = this.#saved = { bytes, seen, checkpoint: this.#checkpoint(state, packed) };
+    return packed;
   }
 
-  /** The actor leaves a trace, such as a reminder. So what `init` has returned counts as a change, since it may differ next time. */
+  /** What `init` has returned counts as a change, since it may differ next time. */
   keepFirst(): void {
-    if (this.bytes.length === 0) this.#seen = nothing;
+    this.#keepsFirst = true;
   }
 
   /** What the log must get now. Undefined: the state is as it was. @throws ClusterError `not_serializable` */
   changeOf(state: unknown): Uint8Array | undefined {
-    const packed = this.#pack(state);
-    if (packed.equals(this.#seen)) return undefined;
-    const change = changeBetween(this.bytes, packed);
-    this.bytes = this.#seen = packed;
-    this.#changes += 1;
-    // At the first, second, fourth change and so on, so that it costs next to nothing.
-    if (Number.isInteger(Math.log2(this.#changes))) this.#warnOfSharing(state);
-    return change;
+    const { bytes, seen } = this.#now;
+    const packed = this.pack(state);
+    if (packed.bytes.equals(seen) && !(this.#keepsFirst && bytes.length === 0)) return undefined;
+    const ref = packed.passing.find((key) => this.#oldRefs?.has(key) !== true);
+    if (ref !== undefined) throw passingRef(packed.value, 'state', ref);
+    const lacked = addedNaN(this.#codec, seen, packed.bytes);
+    if (lacked !== undefined) throw lackedField(lacked);
+    this.#now = { bytes: packed.bytes, seen: packed.bytes, checkpoint: this.#checkpoint(state, packed) };
+    return changeBetween(bytes, packed.bytes);
+  }
+
+  /** The changes so far have left for the log. */
+  commit(): void {
+    this.#saved = this.#now;
+  }
+
+  /** Undoes all changes since `commit`. False: some are out of its reach, such as private fields. */
+  undo(state: unknown): boolean {
+    if (this.#now === this.#saved && !this.differs(state)) return true;
+    this.#now = this.#saved;
+    this.#saved.checkpoint?.restore();
+    return !this.differs(state);
   }
 
   /** Whether the state has changed since `changeOf` looked at it. */
   differs(state: unknown): boolean {
-    return orUndefined(() => this.#pack(state).equals(this.#seen)) !== true;
-  }
-
-  #warnOfSharing(state: unknown): void {
-    const paths = this.#warn && sharedIn(state, 'state', new Map());
-    if (paths === undefined) return;
-    this.#warn?.(
-      `${paths.join(' and ')} are one object, but will be two when the actor starts again. Keep its key in one of the places, or freeze it if it never changes.`,
-    );
-    this.#warn = undefined;
+    return orUndefined(() => this.pack(state).bytes.equals(this.#now.seen)) !== true;
   }
 
   /** A change that needs no earlier one. */
@@ -81,29 +118,20 @@ export class StoredState {
     return changeBetween(nothing, this.bytes);
   }
 
-  #pack(state: unknown): Buffer {
+  /** @throws ClusterError `not_serializable` */
+  pack(state: unknown): Packed {
     const { snapshot, version } = this.#options;
-    const packed = withVersion(this.#codec.pack(snapshot === undefined ? state : snapshot(state), 'state'), version);
+    const value = snapshot === undefined ? state : snapshot(state);
+    const { packed, passing } = packWithRefs(this.#codec, value, 'state');
+    const { links, objects } = survey(value);
+    const whole = withLinks(withVersion(packed, version), links);
     // The codec may return a part of a buffer that it shares.
-    if (packed.length <= maxListBytes) return Buffer.from(packed);
-    const text = `The state of an actor without "apply" may have at most ${maxListBytes} bytes; got ${packed.length}. Divide it among several actors, or record events.`;
+    if (whole.length <= maxListBytes) return { bytes: Buffer.from(whole), value, objects, passing };
+    const text = `The state of an actor without "apply" may have at most ${maxListBytes} bytes; got ${whole.length}. Divide it among several actors, or record events.`;
     throw new ClusterError('not_serializable', text, { detail: 'state' });
   }
-}
 
-/** Two paths to one changeable object. `seen`: the path of each object so far. */
-function sharedIn(value: unknown, path: string, seen: Map<object, string>): readonly [string, string] | undefined {
-  if (typeof value !== 'object' || value === null) return undefined;
-  // oxlint-disable-next-line no-restricted-globals -- it reads no time
-  if (Object.isFrozen(value) || value instanceof Date || ArrayBuffer.isView(value)) return undefined;
-  const first = seen.get(value);
-  if (first !== undefined) return [first, path];
-  seen.set(value, path);
-  const entries: [unknown, unknown][] =
-    value instanceof Map ? [...value] : Object.entries(value instanceof Set ? [...value] : value);
-  for (const [key, part] of entries) {
-    const paths = typeof part === 'object' ? sharedIn(part, `${path}.${String(key)}`, seen) : undefined;
-    if (paths !== undefined) return paths;
+  #checkpoint(state: unknown, { value, objects, bytes }: Packed): Checkpoint {
+    return value === state ? new Checkpoint(objects) : Checkpoint.of(state, minValues + valuesPerByte * bytes.length);
   }
-  return undefined;
 }

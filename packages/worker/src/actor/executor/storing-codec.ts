@@ -1,26 +1,37 @@
 import type { ValueCodec } from '@muster/rexi';
-import { looksLikeObjectKey } from '@muster/store';
-import type { HostedTask } from '../../executor/host.ts';
+import { ClusterError } from '@muster/rexi';
+import { isObjectRef, looksLikeObjectKey } from '@muster/store';
+import { pathTo } from './state-objects.ts';
 
 export type Packer = Pick<ValueCodec, 'pack'>;
 
-/** The kinds of actors that this process has warned of. */
-const warned: WeakSet<object> = new WeakSet();
+/** Packs a value, and lists its references whose objects end with their node, session or owner. */
+export function packWithRefs(
+  codec: ValueCodec,
+  value: unknown,
+  root?: string,
+): { readonly packed: Buffer; readonly passing: readonly string[] } {
+  const plain = codec.packPlain(value);
+  if (plain !== undefined) return { packed: plain, passing: [] };
+  const snapshot = codec.snapshot(value, root);
+  return { packed: codec.packSnapshot(snapshot), passing: snapshot.refs.filter(looksLikeObjectKey) };
+}
 
-/** Packs what an actor stores. It warns of the references that a queue refuses, since released programs may store them. */
-export function storingCodec({ host, job }: HostedTask, codec: ValueCodec): Packer {
+/** Packs what a durable actor stores. It refuses the references that a restart would end. */
+export function storingCodec(codec: ValueCodec): Packer {
   return {
-    pack(value, root) {
-      const plain = codec.packPlain(value);
-      if (plain !== undefined) return plain;
-      const snapshot = codec.snapshot(value, root);
-      if (!warned.has(job) && snapshot.refs.some(looksLikeObjectKey)) {
-        warned.add(job);
-        const who = job.actor?.rules.isOwn === true ? 'A workflow' : `The actor "${job.actor?.kind}"`;
-        const text = `${who} stores a reference to an object that ends with its node, session or owner, so it will be gone after a restart. Store the value itself, or a reference to it in a store that lasts (openStore).`;
-        host.send({ type: 'warning', text, once: text });
-      }
-      return codec.packSnapshot(snapshot);
+    pack(value, root = 'value') {
+      const { packed, passing } = packWithRefs(codec, value, root);
+      if (passing[0] !== undefined) throw passingRef(value, root, passing[0]);
+      return packed;
     },
   };
+}
+
+export const passingRefRemedy = 'Store the value itself, or a reference to it in a store that lasts (openStore).';
+
+export function passingRef(value: unknown, root: string, key: string): ClusterError {
+  const path = pathTo(value, root, (object) => isObjectRef(object) && object.key === key) ?? root;
+  const text = `${path} cannot be saved: it is a reference to an object that ends with its node, session or owner, so it would be gone after a restart. ${passingRefRemedy}`;
+  return new ClusterError('not_serializable', text, { detail: path });
 }

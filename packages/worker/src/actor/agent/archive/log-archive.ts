@@ -2,9 +2,10 @@
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { ValueCodec, valueLimits } from '@muster/rexi';
-import { readChange } from '../reminders/agenda.ts';
+import { Agenda, type AgendaChange, readChange } from '../reminders/agenda.ts';
+import { factsOf, type Failed, isFailedName } from '../reminders/failed.ts';
 import { Outbox, type OutboxChange } from '../reminders/outbox.ts';
-import { readVersion } from '../journal/state-version.ts';
+import { isFirstState, readStored } from '../journal/state-version.ts';
 import { applyChange, isChange } from '../journal/state-change.ts';
 import { blankEndOf } from '../journal/blank-logs.ts';
 import { GivenLogs } from '../placement/given-logs.ts';
@@ -149,7 +150,7 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
   /** The changes since the last snapshot began. */
   const early: Uint8Array[] = [];
   const recorded = (is: string, bytes: Uint8Array): Line[] => {
-    if (!isChange(bytes)) return [{ is, value: unpacked([bytes]) }];
+    if (!isChange(bytes)) return [{ is: isFirstState(bytes) ? 'first state' : is, value: unpacked([bytes]) }];
     if (is === 'snapshot') state = early.reduce(applyChange, applyChange(new Uint8Array(0), bytes));
     else early.push(bytes);
     if (is !== 'snapshot') state &&= applyChange(state, bytes);
@@ -177,6 +178,16 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
     } else yield { is: `entry of kind ${kind}`, value: { bytes: bytes.length } };
   }
   yield* waitingIn(outbox);
+  for (const kept of failedIn(entries))
+    for (const facts of factsOf(kept)) yield { is: 'failed', value: { ...facts, message: unpacked([kept.message]) } };
+}
+
+/** The reminders and messages that a log keeps as failed. `entries` begin behind its last deletion. */
+export function failedIn(entries: readonly Uint8Array[]): Failed[] {
+  const agenda = new Agenda();
+  for (const entry of entries)
+    if (entry[0] === entryKinds.agenda) agenda.apply(readChange(entry.subarray(1)) as AgendaChange);
+  return [...agenda.failed.values()];
 }
 
 function* waitingIn({ changes }: Outbox): Generator<{ readonly is: string; readonly value: unknown }> {
@@ -201,7 +212,11 @@ function* keyedOf(entry: unknown, linesOf: (list: Uint8Array) => Line[]): Genera
 function planOf(bytes: Uint8Array): { readonly is: string; readonly value: unknown }[] {
   const { message, ...change } = readChange(bytes);
   if ('usedUntil' in change) return [{ is: 'used', value: change }];
-  if ('removed' in change) return change.removed === '' ? [] : [{ is: 'reminder ends', value: change.removed }];
+  if ('failed' in change) return [];
+  if ('removed' in change)
+    return change.removed === '' || isFailedName(String(change.removed))
+      ? []
+      : [{ is: 'reminder ends', value: change.removed }];
   return 'name' in change && change.name === ''
     ? []
     : [{ is: 'reminder', value: { ...change, message: unpacked([message]) } }];
@@ -209,7 +224,7 @@ function planOf(bytes: Uint8Array): { readonly is: string; readonly value: unkno
 
 function unpacked(pieces: readonly Uint8Array[]): unknown {
   try {
-    return codec.unpack(readVersion(Buffer.concat(pieces)).packed);
+    return codec.unpack(readStored(Buffer.concat(pieces)).packed);
   } catch (error) {
     return `unreadable: ${String(error)}`;
   }

@@ -28,6 +28,10 @@ export interface MessageLife {
   change(operation: 'remind' | 'delete', payload: Uint8Array): Error | void;
   /** The handler has returned a value. */
   returned(): void;
+  /** The same, before its last events. No value follows if its caller has left. */
+  handled(): void;
+  /** It is over without a value. `why`: its error, if it has one. */
+  ended(why?: string): void;
 }
 
 const empty = new Uint8Array(0);
@@ -91,6 +95,7 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   failed(task: number, failure: Failure): void {
+    this.#options.life?.ended(failure.message);
     // This comes first, because no message may start in a crashed actor.
     if (!this.#isRepetition) this.#options.failed(failure);
     this.#hold((events) => events.failed(task, failure));
@@ -98,6 +103,7 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   stopped(task: number): void {
+    this.#options.life?.ended();
     this.#isGone = true;
     this.#options.events.stopped(task);
   }
@@ -115,6 +121,7 @@ export class HeldEvents implements ExecutorEvents {
     if (operation === 'record') return this.#record(payload);
     if (operation === 'send') return void (this.#sent ??= []).push(readChange(payload) as Outgoing);
     if (operation === 'remind' || operation === 'delete') return this.#change(request, operation, payload);
+    if (operation === 'handled') return this.#options.life?.handled();
     if (operation === 'repeats') return void (this.#isRepetition = true);
     if (operation === 'saved') return this.#confirm(request);
     const leaves = operation === 'ask';

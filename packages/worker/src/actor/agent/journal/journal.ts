@@ -136,7 +136,7 @@ export class Journal {
   /** Deletes the actor, behind all that was recorded. Output waits until its data has left the store. */
   erase(): void {
     this.agenda.clear();
-    const keptFrom = this.agenda.outbox.size > 0 ? this.#keepOnlyOutbox() : undefined;
+    const keptFrom = this.agenda.hasSent ? this.#keepOnlyOutbox() : undefined;
     this.isBlank = true;
     const earlier = new Promise<void>((resolve) => (this.#opening ? this.whenOwned(resolve) : this.whenSaved(resolve)));
     const { log } = this.#options;
@@ -154,11 +154,13 @@ export class Journal {
     this.writeAfter(new Promise<void>((resolve) => this.whenSaved(resolve)));
     this.#append([packEntry(entryKinds.deleted), standInFor(outbox)]);
     this.changeOutbox(outbox.changes);
+    for (const failed of this.agenda.changes) this.change(failed);
     return last;
   }
 
-  changeOutbox(changes: readonly OutboxChange[]): void {
-    if (changes.length > 0) this.#append(this.#stage(changes));
+  /** `beside` is saved with them, or not at all. */
+  changeOutbox(changes: readonly OutboxChange[], ...beside: readonly AgendaChange[]): void {
+    if (changes.length > 0) this.#append([...this.#stage(changes), ...beside.map((each) => this.#applied(each))]);
   }
 
   /** Writes all but the last of these changes, and returns the entries that complete them. */
@@ -186,9 +188,9 @@ export class Journal {
     this.#lose({ cause, isTaken: false });
   }
 
-  /** Writes a change of the agenda. */
-  change(change: AgendaChange): void {
-    this.#append([this.#applied(change)]);
+  /** Writes changes of the agenda, all or none. */
+  change(...changes: readonly AgendaChange[]): void {
+    if (changes.length > 0) this.#append(changes.map((change) => this.#applied(change)));
   }
 
   /** Later output waits for this work too. If it fails, the log is lost. */
@@ -242,15 +244,20 @@ export class Journal {
     return values.length === 0 ? empty : packPage(first, values);
   }
 
-  /** Writes a list of events. `saved` is called when it is durable. `change` and `sent` are saved with it, or not at all. */
-  record(events: Uint8Array, saved: () => void, change?: AgendaChange, sent: readonly OutboxChange[] = []): void {
+  /** Writes a list of events. `saved` is called when it is durable. `changes` and `sent` are saved with it, or not at all. */
+  record(
+    events: Uint8Array,
+    saved: () => void,
+    changes: readonly AgendaChange[] = [],
+    sent: readonly OutboxChange[] = [],
+  ): void {
     this.wasDeleted = false;
     this.#waitingBytes += events.length;
     if (this.#waitingBytes > maxWaiting)
       return this.#lose({ cause: `more than ${maxWaiting} bytes of events wait for its log`, isTaken: false });
     const entries = entriesOf(events);
     const closing = this.#stage(sent);
-    if (change !== undefined) closing.push(this.#applied(change));
+    for (const change of changes) closing.push(this.#applied(change));
     const done = (): void => {
       this.#waitingBytes -= events.length;
       saved();

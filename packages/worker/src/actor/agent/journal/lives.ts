@@ -98,11 +98,11 @@ export class Lives {
     };
     const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
     const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
-    const undelivered = (facts: object): void => this.#options.note('message-waits', { actor, ...facts });
+    const note = (event: string, facts: object): void => this.#options.note(event, { actor, ...facts });
     const [{ expireMs }, news] = [rules, this.#news];
     return {
       journal,
-      schedule: index && new Schedule({ journal, index, news, kind, key, expireMs, now, undelivered }),
+      schedule: index && new Schedule({ journal, index, news, kind, key, expireMs, now, note }),
     };
   }
 
@@ -181,6 +181,13 @@ export class Lives {
       index.shorten().catch(() => undefined);
     }
     return { due, nextIn: Math.max(0, nextAt - now()) };
+  }
+
+  /** The keys of the actors of a kind that the index has, among them all with failed messages. @throws LogError */
+  async scheduled(kind: string): Promise<string[]> {
+    const index = await this.#index(kind);
+    await index.refresh();
+    return index.keys;
   }
 
   /** The node gets an order about a log. */

@@ -13,3 +13,39 @@ export function readVersion(stored: Uint8Array): { readonly version: number; rea
   if (stored[0] !== mark || stored.length < 5) return { version: 1, packed: stored };
   return { version: Buffer.from(stored.subarray(1, 5)).readUInt32BE(), packed: stored.subarray(5) };
 }
+
+/** No kind can have these versions, so code that does not know what they stand for refuses it. */
+const linkedVersion = 2 ** 32 - 2;
+const firstStateVersion = 2 ** 32 - 3;
+
+/** Adds the links of a state in which several paths lead to one object: their JSON, and its length as a `u32`. Others stay as they are. */
+export function withLinks(stored: Uint8Array, links: readonly number[]): Uint8Array {
+  if (links.length === 0) return stored;
+  const json = Buffer.from(JSON.stringify(links));
+  const length = Buffer.alloc(4);
+  length.writeUInt32BE(json.length);
+  return withVersion(Buffer.concat([stored, json, length]), linkedVersion);
+}
+
+/** Marks what `init` has made, which takes the place of the first list of events. */
+export function asFirstState(stored: Uint8Array): Uint8Array {
+  return withVersion(stored, firstStateVersion);
+}
+
+export function isFirstState(stored: Uint8Array): boolean {
+  return readVersion(stored).version === firstStateVersion;
+}
+
+/** Takes a stored state, snapshot or list of events apart. */
+export function readStored(stored: Uint8Array): ReturnType<typeof readVersion> & { readonly links: readonly number[] } {
+  const { version, packed } = readVersion(stored);
+  if (version === firstStateVersion) return readStored(packed);
+  if (version !== linkedVersion) return { version, packed, links: [] };
+  const bytes = Buffer.from(packed.buffer, packed.byteOffset, packed.length);
+  const end = bytes.length - 4;
+  const start = end - bytes.readUInt32BE(end);
+  return {
+    ...readVersion(bytes.subarray(0, start)),
+    links: JSON.parse(bytes.toString('utf8', start, end)) as number[],
+  };
+}

@@ -8,7 +8,7 @@ import { FormerState } from './former-state.ts';
 import type { MessageLife } from '../journal/held-events.ts';
 import { HeldEvents } from '../journal/held-events.ts';
 import type { Journal, JournalLoss } from '../journal/journal.ts';
-import type { Reminder } from '../reminders/agenda.ts';
+import type { ReminderRun } from '../reminders/schedule.ts';
 import { SnapshotWriter } from '../snapshots/keeping.ts';
 import type { Life, Lives } from '../journal/lives.ts';
 import type { Message, Turn } from './message.ts';
@@ -88,7 +88,7 @@ export class Persistence {
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
     // An executor of 0.6 refuses features without their flags.
-    return codec.pack({ key, confirms: true, plans: true, steps: true, timers: true, recurs: true });
+    return codec.pack({ key, handles: true, confirms: true, plans: true, steps: true, timers: true, recurs: true });
   }
 
   #waitFor<T>(answer: Promise<T>): Promise<T> {
@@ -142,7 +142,7 @@ export class Persistence {
     message.hasStarted = true;
     if (life === undefined || journal === undefined) return message.turn(turn);
     const { executor, actor, failed } = turn;
-    const effects = this.#effectsOf(message.job, life, due?.reminder);
+    const effects = this.#effectsOf(message.job, life, due?.run);
     // Muster's own actors ask their log themselves.
     const isContested = this.#options.isContested === true && this.#rules.isOwn !== true;
     const hold = (events: ExecutorEvents): ExecutorEvents =>
@@ -151,22 +151,41 @@ export class Persistence {
   }
 
   /** What one message may do to its durable actor. A reminder is used up with the first events of its handler, or when that returns. */
-  #effectsOf(job: JobView, life: Life, reminder: Reminder | undefined): MessageLife {
+  #effectsOf(job: JobView, life: Life, run: ReminderRun | undefined): MessageLife {
     const { journal, schedule } = life;
+    let hasFailed = false;
+    const ended = (why?: string): void => {
+      if (run === undefined || hasFailed) return;
+      hasFailed = why !== undefined;
+      if (!hasFailed && run.isHandled === true) schedule?.saving(run, (changes) => journal.change(...changes));
+      schedule?.ended(run, why);
+    };
+    const handled = (): void => {
+      if (run !== undefined && !hasFailed) run.isHandled = true;
+    };
     return {
       record: (events, saved, sent) => {
         if (schedule === undefined) return journal.record(events, saved);
         const changes = sent?.length ? schedule.send(sent) : undefined;
-        schedule.useUp(reminder, (end) => journal.record(events, saved, end, changes));
+        if (run === undefined) journal.record(events, saved, [], changes);
+        else schedule.saving(run, (beside) => journal.record(events, saved, beside, changes));
         schedule.use();
       },
       change: (operation, payload) => {
         if (operation === 'delete') return this.#erase(life, job);
-        const refusal = schedule?.remind(payload, reminder);
-        if (refusal !== undefined) this.#options.fail(job, refusal);
+        const refusal = schedule?.remind(payload, run);
+        if (refusal === undefined) return undefined;
+        ended(refusal.text);
+        this.#options.fail(job, refusal);
         return refusal;
       },
-      returned: () => (schedule?.useUp(reminder, (end) => end && journal.change(end)), schedule?.use()),
+      returned: () => {
+        handled();
+        ended();
+        schedule?.use();
+      },
+      handled,
+      ended,
     };
   }
 

@@ -1,4 +1,6 @@
 import { entryKinds, packEntry } from '../journal/journal-entry.ts';
+import type { Failed } from './failed.ts';
+import { never } from './failed.ts';
 import { Outbox } from './outbox.ts';
 
 /** A message that an actor has asked to get later. */
@@ -12,12 +14,14 @@ export interface Reminder {
   readonly dueAt: number;
   /** It recurs after so many ms. */
   readonly every?: number;
+  /** The name that its handler gets, if a later reminder had taken that when an operator repeated it. */
+  readonly formerName?: string;
   /** Packed. */
   readonly message: Uint8Array;
 }
 
-/** A reminder is set or removed, or the actor may have been used until that time. Null: its uses are no longer written. */
-export type AgendaChange = Reminder | { readonly removed: string } | { readonly usedUntil: number | null };
+/** A reminder or a failure is added or removed, or the actor may have been used until that time. Null: its uses are no longer written. */
+export type AgendaChange = Reminder | Failed | { readonly removed: string } | { readonly usedUntil: number | null };
 
 /** A change as bytes: the length of its JSON as a `u16`, the JSON, and the message of a reminder. */
 export function packChange(change: object): Uint8Array {
@@ -45,11 +49,17 @@ export function standInFor({ size }: Outbox): Uint8Array {
   return entryOf(size > 0 ? { name: '', at: 0, attempts: 0, dueAt: 0, message: new Uint8Array(0) } : { removed: '' });
 }
 
+const maxFailed = 10_000;
+const maxFailedBytes = 16 * 1024 * 1024;
+
 /** What the log of an actor says about its future: its reminders, its messages, and its last use, from which its expiry counts. */
 export class Agenda {
   /** It outlives a deletion. */
   readonly outbox: Outbox = new Outbox();
   readonly reminders: Map<string, Reminder> = new Map();
+  /** By `name`. The messages among them outlive a deletion. */
+  readonly failed: Map<string, Failed> = new Map();
+  #failedBytes = 0;
   /** No message has run later. Undefined: the kind had no expiry. */
   usedUntil: number | undefined;
   /** Of the messages of all reminders. */
@@ -60,12 +70,30 @@ export class Agenda {
     const name = 'removed' in change ? change.removed : change.name;
     this.bytes -= this.reminders.get(name)?.message.length ?? 0;
     this.reminders.delete(name);
+    this.#failedBytes -= this.failed.get(name)?.message.length ?? 0;
+    this.failed.delete(name);
     if ('removed' in change || name === '') return;
-    this.reminders.set(name, change);
-    this.bytes += change.message.length;
+    if ('failed' in change) {
+      this.failed.set(name, change);
+      this.#failedBytes += change.message.length;
+    } else {
+      this.reminders.set(name, change);
+      this.bytes += change.message.length;
+    }
+  }
+
+  /** Like reminders, failures are in the node's memory, and are written again with each snapshot. */
+  get hasRoomForFailure(): boolean {
+    return this.failed.size < maxFailed && this.#failedBytes < maxFailedBytes;
+  }
+
+  /** Whether messages that it has sent still wait, or have failed. */
+  get hasSent(): boolean {
+    return this.outbox.size > 0 || [...this.failed.values()].some(({ failed }) => 'to' in failed);
   }
 
   clear(): void {
+    for (const { name, failed } of this.failed.values()) if (!('to' in failed)) this.apply({ removed: name });
     this.reminders.clear();
     [this.usedUntil, this.bytes] = [undefined, 0];
   }
@@ -73,7 +101,7 @@ export class Agenda {
   /** The changes that give this agenda. */
   get changes(): AgendaChange[] {
     const { usedUntil } = this;
-    return [...this.reminders.values(), ...(usedUntil === undefined ? [] : [{ usedUntil }])];
+    return [...this.reminders.values(), ...this.failed.values(), ...(usedUntil === undefined ? [] : [{ usedUntil }])];
   }
 
   /** The reminder that is due first. Of equal ones, the one that was set first. */
@@ -83,9 +111,10 @@ export class Agenda {
     return first;
   }
 
-  /** When a reminder or message is due or, without any, the actor expires. Infinity: never. */
+  /** When a reminder or message is due or, without any, the actor expires. Infinity: never. Failures keep it, also in the index. */
   nextAt(expireMs: number = Infinity): number {
     const dueAt = Math.min(this.first?.dueAt ?? Infinity, this.outbox.first?.dueAt ?? Infinity);
-    return dueAt < Infinity ? dueAt : (this.usedUntil ?? Infinity) + expireMs;
+    if (dueAt < Infinity) return dueAt;
+    return this.failed.size > 0 ? never : (this.usedUntil ?? Infinity) + expireMs;
   }
 }

@@ -61,6 +61,11 @@ export class DueIndex {
     return [...(this.#marks.get(key)?.keys() ?? [])];
   }
 
+  /** The actors that have marks, as far as the index was read. */
+  get keys(): string[] {
+    return [...this.#marks.keys()];
+  }
+
   /** Replaces marks by one at that time, or by none if it is Infinity. Resolves with the id when that is durable. @throws LogError */
   mark(key: string, at: number, drop: readonly number[] = []): Promise<number> {
     return this.#append([{ key, drop, ...(at < Infinity && { at, node: this.#node }) }]);

@@ -94,6 +94,10 @@ export class Outbox {
     return line && { ...line.progress, next: line.messages[0]?.number ?? 0 };
   }
 
+  messageTo(to: string, number: number): Outgoing | undefined {
+    return this.#lines.get(to)?.messages.find((message) => message.number === number);
+  }
+
   deliveryTo(to: string): Delivery {
     const messages: Delivery['messages'][number][] = [];
     let bytes = 0;
@@ -105,7 +109,7 @@ export class Outbox {
       )
         break;
     }
-    return { from: this.#commit?.from ?? '', to, messages };
+    return { from: this.#commit?.from ?? '', to, messages, keepsFailed: true };
   }
 
   #add(commit: Commit): void {

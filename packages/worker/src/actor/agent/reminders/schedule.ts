@@ -1,9 +1,11 @@
 import { backoffDelay, systemEntropy } from '@muster/base';
-import type { Delivery, Receipt, WakeArgs } from '@muster/rexi';
+import type { Delivery, FailedOrder, Receipt, WakeArgs } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { AgendaChange, Reminder } from './agenda.ts';
 import { readChange } from './agenda.ts';
 import type { DueIndex } from './due-index.ts';
+import type { Failed } from './failed.ts';
+import { factsOf, failedName, failedOf } from './failed.ts';
 import type { Journal } from '../journal/journal.ts';
 import type { News } from './news.ts';
 import type { OutboxChange, Outgoing } from './outbox.ts';
@@ -13,7 +15,7 @@ import type { OutboxChange, Outgoing } from './outbox.ts';
 //   Schedule.remind    records it in the actor's log, whose `Agenda` lists all that are open
 //   DueIndex           tells coordinators which actors to wake, also those that do not run
 //   Schedule.deliver   gives a due reminder to the message that a coordinator has sent for it
-//   Schedule.useUp     removes it with the first events of its handler
+//   Schedule.saving    removes it with the first events of its handler. If that goes on, a `Failed` takes its place until it returns
 //
 // And a message of `ctx.send`:
 //
@@ -21,6 +23,8 @@ import type { OutboxChange, Outgoing } from './outbox.ts';
 //   News               answers the open question of a coordinator with that sender
 //   Schedule.wake      gives it to a coordinator, which calls the receiver, and comes back with a receipt
 //   KeyedTask          runs the receiver's handler, unless that has had the message
+//
+// One that fails comes again, unless its handler has saved something. Then the agenda keeps it as failed, until an operator decides.
 
 export interface ScheduleOptions {
   readonly journal: Journal;
@@ -32,7 +36,25 @@ export interface ScheduleOptions {
   readonly expireMs: number | undefined;
   /** Milliseconds since the epoch. */
   readonly now: () => number;
-  readonly undelivered: (facts: object) => void;
+  readonly note: (event: 'message-waits' | 'message-failed' | 'too-many-failed', facts: object) => void;
+}
+
+/** The delivery of one reminder. */
+export interface ReminderRun {
+  readonly reminder: Reminder;
+  /** Its handler has returned, although its last events may still come. */
+  isHandled?: boolean;
+  /** The reminder that its handler has set under the same name. */
+  successor?: Reminder;
+  /** What the log has in its place, since its handler has saved something. */
+  kept?: Failed;
+}
+
+/** The answer to the order `wake`. `resolved`: how many failures were repeated or discarded. */
+export interface WakeAnswer {
+  readonly reason: string;
+  readonly deliveries?: Delivery[];
+  readonly resolved?: number;
 }
 
 /** What an executor asks for: a reminder at a time or after a delay. Without either, it is cancelled. */
@@ -51,6 +73,8 @@ const backoff = { first: 1_000, max: 600_000 };
 const afterSilence = { first: 5_000, max: 60_000 };
 /** Fewer failures of a message are usual in a deployment. */
 const quietAttempts = 2;
+const maxErrorLength = 500;
+const interrupted = 'Its handler has saved changes, and has not returned.';
 /** All reminders of an actor are in the node's memory, and are written again with each snapshot. */
 const [maxReminders, maxBytes] = [10_000, 16 * 1024 * 1024];
 /** The last use is written once in this part of `expireMs`. An actor expires up to that much later. */
@@ -65,8 +89,7 @@ export class Schedule {
   #marking: Promise<unknown> | undefined;
   /** Marks of earlier lives, and earlier ones of this life. */
   #outdated: number[];
-  /** By reminder that is being delivered: the one that its handler has set under the same name. */
-  readonly #successors: WeakMap<Reminder, Reminder> = new WeakMap();
+  #run: ReminderRun | undefined;
 
   constructor(options: ScheduleOptions) {
     this.#options = options;
@@ -74,25 +97,28 @@ export class Schedule {
   }
 
   /** Answers the order `wake`. `erase` deletes the actor, if it has expired. @throws LogError, ClusterError */
-  async wake(
-    args: Uint8Array,
-    erase: () => void,
-  ): Promise<{ readonly reason: string; readonly deliveries?: Delivery[] }> {
+  async wake(args: Uint8Array, erase: () => void): Promise<WakeAnswer> {
     const { journal, now } = this.#options;
-    const { takes = 0, receipt } = Object(args.length === 0 ? undefined : codec.unpack(args)) as WakeArgs;
+    const { takes = 0, receipt, failed } = Object(args.length === 0 ? undefined : codec.unpack(args)) as WakeArgs;
     if (receipt !== undefined) this.#received(receipt);
+    this.#keepInterrupted();
+    const resolved = failed && this.#resolve(failed);
     const deliveries = this.#handOut(takes);
     const isDue = (journal.agenda.first?.dueAt ?? Infinity) <= now();
     // The receipt of a delivery corrects the index. If that takes long, the mark names the actor once more.
     if (!isDue && deliveries.length === 0) await this.#settle(erase);
-    else if (receipt !== undefined || deliveries.length > 0) await journal.saved();
-    return { reason: isDue ? 'due' : 'none', ...(deliveries.length > 0 && { deliveries }) };
+    else if ((receipt ?? failed) !== undefined || deliveries.length > 0) await journal.saved();
+    return {
+      reason: isDue ? 'due' : 'none',
+      ...(deliveries.length > 0 && { deliveries }),
+      ...(resolved !== undefined && { resolved }),
+    };
   }
 
   get #isOver(): boolean {
     const { journal, expireMs, now } = this.#options;
     const { agenda, wasDeleted } = journal;
-    if (agenda.reminders.size + agenda.outbox.size > 0) return false;
+    if (agenda.reminders.size + agenda.outbox.size + agenda.failed.size > 0) return false;
     const stayedForMessages = wasDeleted && agenda.outbox.changes.length > 0;
     return stayedForMessages || agenda.nextAt(expireMs) <= now();
   }
@@ -129,25 +155,89 @@ export class Schedule {
     const { journal, now } = this.#options;
     const { to, done, why } = receipt;
     const line = journal.agenda.outbox.lineOf(receipt);
-    if (line === undefined) return;
+    if (line === undefined || this.#keepMessage(receipt)) return;
     const isNews = done >= line.next;
     if (why === undefined)
       return journal.changeOutbox(isNews ? [{ to, done, attempts: 0, dueAt: Math.floor(now()) }] : []);
     const attempts = isNews ? 1 : Math.max(1, line.attempts);
     journal.changeOutbox([{ to, done, why, attempts, dueAt: Math.ceil(now() + backoffDelay(backoff, attempts - 1)) }]);
-    // A handler that has thrown after its events does not run again, so this may be the only word of it.
     if (attempts > quietAttempts || receipt.code === 'job_failed') this.#report(to, attempts, why);
   }
 
   #report(to: string, attempts: number, cause: string): void {
-    const { journal, undelivered } = this.#options;
-    undelivered({ to, attempts, waiting: journal.agenda.outbox.size, cause });
+    const { journal, note } = this.#options;
+    note('message-waits', { to, attempts, waiting: journal.agenda.outbox.size, cause });
+  }
+
+  /** Takes a message that must not run again out of its line, so that later ones pass it. False: the receipt has none, or there is no room. */
+  #keepMessage({ to, failed: number, why = '' }: Receipt): boolean {
+    const { journal, now } = this.#options;
+    const sent = number === undefined ? undefined : journal.agenda.outbox.messageTo(to, number);
+    if (number === undefined || sent === undefined || !this.#hasRoomForFailure()) return false;
+    const at = Math.floor(now());
+    const failed = failedOf({ number, to, handler: sent.handler, carrier: sent.carrier, why }, at, sent.message);
+    journal.changeOutbox([{ to, done: number, attempts: 0, dueAt: at }], failed);
+    this.#reportFailed(failed);
+    return true;
+  }
+
+  #hasRoomForFailure(): boolean {
+    const { journal, note } = this.#options;
+    const { hasRoomForFailure, failed } = journal.agenda;
+    if (!hasRoomForFailure) note('too-many-failed', { failed: failed.size });
+    return hasRoomForFailure;
+  }
+
+  #reportFailed(kept: Failed): void {
+    for (const { why, at: _, ...facts } of factsOf(kept))
+      this.#options.note('message-failed', { ...facts, cause: why });
+  }
+
+  #keepReminder(kept: Failed, why: string): void {
+    const failed = { ...kept, failed: { ...kept.failed, why: why.slice(0, maxErrorLength) } };
+    this.#options.journal.change(failed);
+    this.#reportFailed(failed);
+  }
+
+  /** Finds the reminders whose handlers have ended without a word, as in a crash. */
+  #keepInterrupted(): void {
+    const { agenda, isErased } = this.#options.journal;
+    if (isErased) return;
+    for (const kept of [...agenda.failed.values()])
+      if (kept.failed.why === undefined && kept !== this.#run?.kept) this.#keepReminder(kept, interrupted);
+  }
+
+  /** Does what an operator has decided. Returns how many failures that concerns. */
+  #resolve({ do: what, number }: FailedOrder): number {
+    const { journal } = this.#options;
+    const all = [...journal.agenda.failed.values()].filter(({ failed }) => failed.why !== undefined);
+    const chosen = all.filter(({ failed }) => failed.number === (number ?? failed.number));
+    for (const kept of chosen)
+      if (what === 'repeat') this.#repeat(kept);
+      else journal.change({ removed: kept.name });
+    return chosen.length;
+  }
+
+  #repeat({ name: removed, at, message, failed }: Failed): void {
+    const { journal, now } = this.#options;
+    if ('to' in failed) {
+      const { to, handler, carrier } = failed;
+      return journal.changeOutbox(this.send([{ to, handler, message, ...(carrier && { carrier }) }]), { removed });
+    }
+    const dueAt = Math.floor(now());
+    const isTaken = journal.agenda.reminders.has(failed.reminder);
+    const names = isTaken
+      ? { name: `$repeated ${failed.number}`, formerName: failed.reminder }
+      : { name: failed.reminder };
+    journal.change({ ...names, at, attempts: 1, dueAt, message }, { removed });
+    this.#cover(dueAt);
   }
 
   /** The log was read. A life relies on no mark of another one, which may have failed to write it. */
   begin(): void {
     // A life without a log has fenced nobody, so the marks may be those of a life that writes.
     if (this.#options.journal.isBlank) this.#outdated = [];
+    this.#keepInterrupted();
     this.#cover(this.#options.journal.agenda.nextAt(this.#options.expireMs));
   }
 
@@ -160,10 +250,10 @@ export class Schedule {
   }
 
   /**
-   * Sets or cancels a reminder. Returns why not, if there is no room. The one that the message delivers, `running`, is replaced only when it
+   * Sets or cancels a reminder. Returns why not, if there is no room. The one that the message delivers is replaced only when it
    * is used up, because it must come again if its handler fails.
    */
-  remind(payload: Uint8Array, running?: Reminder): ClusterError | undefined {
+  remind(payload: Uint8Array, run?: ReminderRun): ClusterError | undefined {
     const { journal, now } = this.#options;
     const {
       name,
@@ -186,7 +276,7 @@ export class Schedule {
       return new ClusterError('overloaded', text, { detail: 'reminders' });
     }
     const reminder = { name, at, attempts: 0, dueAt: at, message, ...(every !== undefined && { every }) };
-    if (running !== undefined && running === before) this.#successors.set(running, reminder);
+    if (run !== undefined && run.reminder === before) run.successor = reminder;
     else this.#change(reminder, at);
     return undefined;
   }
@@ -195,24 +285,49 @@ export class Schedule {
    * Begins to deliver the first due reminder. It is put off at once, so that it comes again later if its handler fails, however that happens.
    * Returns it with the arguments of the handler.
    */
-  deliver(): { readonly reminder: Reminder; readonly args: Uint8Array } | undefined {
+  deliver(): { readonly run: ReminderRun; readonly args: Uint8Array } | undefined {
     const { journal, now } = this.#options;
     const { first } = journal.agenda;
     if (first === undefined || first.dueAt > now()) return undefined;
     const dueAt = Math.ceil(now() + backoffDelay(backoff, first.attempts));
     const reminder = { ...first, attempts: first.attempts + 1, dueAt };
     journal.change(reminder);
-    const { name, at, attempts: attempt, message } = reminder;
-    return { reminder, args: codec.pack({ name, at, attempt, message }) };
+    this.#run = undefined;
+    this.#keepInterrupted();
+    if (!this.#hasRoomForFailure()) return undefined;
+    const { formerName: name = reminder.name, at, attempts: attempt, message } = reminder;
+    this.#run = { reminder };
+    return { run: this.#run, args: codec.pack({ name, at, attempt, message }) };
   }
 
-  /** Calls `write` with the change that uses a reminder up; with none if it is used up, or was replaced or cancelled. */
-  useUp(reminder: Reminder | undefined, write: (change?: AgendaChange) => void): void {
-    if (reminder === undefined || this.#options.journal.agenda.reminders.get(reminder.name) !== reminder)
-      return write();
-    const successor = this.#successors.get(reminder) ?? recurrenceOf(reminder, this.#options.now());
-    write(successor ?? { removed: reminder.name });
+  /** The handler of the reminder saves something, or has returned. Calls `write` with the changes that belong to that. */
+  saving(run: ReminderRun, write: (changes: readonly AgendaChange[]) => void): void {
+    const { journal, now } = this.#options;
+    const { reminder } = run;
+    const isOpen = journal.agenda.reminders.get(reminder.name) === reminder;
+    const successor = isOpen ? (run.successor ?? recurrenceOf(reminder, now())) : undefined;
+    write([...(isOpen ? [successor ?? { removed: reminder.name }] : []), ...this.#keeping(run)]);
     if (successor !== undefined) this.#cover(successor.dueAt);
+  }
+
+  #keeping(run: ReminderRun): AgendaChange[] {
+    const { journal, now } = this.#options;
+    const { kept, reminder } = run;
+    if (run.isHandled === true)
+      return kept && journal.agenda.failed.get(kept.name) === kept ? [{ removed: kept.name }] : [];
+    if (kept !== undefined) return [];
+    let number = Math.floor(now());
+    while (journal.agenda.failed.has(failedName(number))) number += 1;
+    run.kept = failedOf({ number, reminder: reminder.formerName ?? reminder.name }, reminder.at, reminder.message);
+    return [run.kept];
+  }
+
+  /** The message of the reminder is over. `why`: its error, if it has one. */
+  ended(run: ReminderRun, why?: string): void {
+    const { agenda, isErased } = this.#options.journal;
+    if (run === this.#run) this.#run = undefined;
+    if (why !== undefined && run.kept !== undefined && !isErased && agenda.failed.get(run.kept.name) === run.kept)
+      this.#keepReminder(run.kept, why);
   }
 
   /** Makes the index exact, after it has named the actor. @throws LogError, ClusterError */
@@ -229,7 +344,7 @@ export class Schedule {
   /** The actor is being deleted. A mark that stays is dropped when it is due. */
   forget(): void {
     const { journal, index, key } = this.#options;
-    if (journal.agenda.outbox.size > 0) return;
+    if (journal.agenda.hasSent) return;
     const known = [...new Set([...this.#outdated, ...index.idsOf(key)])];
     if (known.length > 0) journal.waitFor(journal.saved().then(() => index.mark(key, Infinity, known).catch(() => 0)));
   }

@@ -1,0 +1,50 @@
+import { childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
+import { isObject } from './state-picture.ts';
+
+// A packed value is a tree, so an object that two paths lead to is in it twice. Links say which of its objects are one.
+//
+// Objects are numbered depth first, and the inside of a repeated one is skipped. A link is a pair of numbers: the repetition and the
+// first occurrence. Each is stored as the difference to the link before, so that a new object changes few bytes.
+
+/** The links of a serializable value, and each of its objects that can change. Dates and frozen objects get no links. */
+export function survey(value: unknown): { readonly links: readonly number[]; readonly objects: Iterable<object> } {
+  const numbers = new Map<object, number>();
+  const links: number[] = [];
+  let count = 0;
+  let lastRepetition = 0;
+  let lastFirst = 0;
+  const visit = (object: object): void => {
+    const number = count++;
+    const sort = sortOf(object);
+    const first = numbers.get(object);
+    if (first === undefined) numbers.set(object, number);
+    else if (sort !== 'date' && sort !== 'ref' && !Object.isFrozen(object)) {
+      links.push(number - lastRepetition, first - lastFirst);
+      lastRepetition = number;
+      lastFirst = first;
+      return;
+    }
+    for (const child of childrenOf(object, sort)) if (isObject(child)) visit(child);
+  };
+  if (isObject(value)) visit(value);
+  return { links, objects: numbers.keys() };
+}
+
+/** Joins the objects of an unpacked value again, in place. */
+export function relink(value: unknown, links: readonly number[]): void {
+  if (links.length === 0) return;
+  const firstOf = new Map<number, number>();
+  for (let at = 0, repetition = 0, first = 0; at < links.length; at += 2)
+    firstOf.set((repetition += links[at] as number), (first += links[at + 1] as number));
+  const objects: object[] = [];
+  const visit = (child: unknown): unknown => {
+    if (!isObject(child)) return child;
+    const first = firstOf.get(objects.push(child) - 1);
+    if (first !== undefined) return objects[first];
+    const entries = entriesOf(child);
+    const joined = entries.map(([key, each]) => [key, visit(each)] as const);
+    if (joined.some(([, each], at) => !Object.is(each, entries[at]?.[1]))) refill(child, joined);
+    return child;
+  };
+  visit(value);
+}

@@ -1,0 +1,98 @@
+/** What the objects in the state of an actor are, and what they contain. */
+import { EventEmitter } from 'node:events';
+import { isObjectRef } from '@muster/store';
+import { isObject } from './state-picture.ts';
+
+/**
+ * `instance`: of a class whose data is in public fields. `opaque`: of any other class. `live`: listeners, timers and connections, which are
+ * not meant to last.
+ */
+export type Sort = 'record' | 'list' | 'map' | 'set' | 'date' | 'bytes' | 'ref' | 'instance' | 'opaque' | 'live';
+
+/** In the text of a class: it is built in, or has private fields, also after a compiler has rewritten them. */
+const hiddenFields = /\[native code]|#[\w$]|[pP]rivate|\.get\(this\)/;
+const builtIn: Readonly<Record<string, Sort>> = { Array: 'list', Map: 'map', Set: 'set', Date: 'date' };
+const sorts: WeakMap<object, Sort> = new WeakMap();
+
+export function sortOf(object: object): Sort {
+  const prototype = Object.getPrototypeOf(object) as object | null;
+  if (prototype === Object.prototype || prototype === null) return 'record';
+  if (prototype === Array.prototype) return 'list';
+  const known = sorts.get(prototype);
+  if (known !== undefined) return known;
+  const sort = sortOfInstance(object, prototype);
+  sorts.set(prototype, sort);
+  return sort;
+}
+
+function sortOfInstance(object: object, prototype: object): Sort {
+  if (ArrayBuffer.isView(object) || object instanceof ArrayBuffer) return 'bytes';
+  if (isObjectRef(object)) return 'ref';
+  const live = [EventEmitter, EventTarget, Promise, AbortController];
+  if (live.some((type) => object instanceof type) || 'unref' in prototype) return 'live';
+  const classes = classesOf(prototype);
+  // Built-in classes are known by their names, since they may be those of another realm.
+  if (classes.length === 0) return 'record';
+  const [own, ...inherited] = classes.map(String);
+  const name = /^function (\w+)\(\) \{ \[native code]/.exec(own ?? '')?.[1];
+  if (name !== undefined) return builtIn[name] ?? 'opaque';
+  return [own, ...inherited].some((text) => hiddenFields.test(text ?? '')) ? 'opaque' : 'instance';
+}
+
+/** All but `Object`. */
+function classesOf(prototype: object): unknown[] {
+  const parent = Object.getPrototypeOf(prototype) as object | null;
+  return parent === null ? [] : [prototype.constructor, ...classesOf(parent)];
+}
+
+const none: readonly never[] = [];
+
+/** The values directly in an object, in an order that packing keeps. */
+export function childrenOf(object: object, sort: Sort = sortOf(object)): Iterable<unknown> {
+  if (sort === 'record' || sort === 'instance') return Object.values(object);
+  if (sort === 'list' || sort === 'set') return object as Iterable<unknown>;
+  return sort === 'map' ? (object as Map<unknown, unknown>).values() : none;
+}
+
+/** The same values with their keys. Those of a Set are positions. */
+export function entriesOf(object: object): [key: unknown, value: unknown][] {
+  const sort = sortOf(object);
+  if (sort === 'record' || sort === 'instance') return Object.entries(object);
+  return sort === 'map' ? [...(object as Map<unknown, unknown>)] : [...[...childrenOf(object, sort)].entries()];
+}
+
+/** Replaces all that a record, list, Map or Set contains. */
+export function refill(object: object, entries: readonly (readonly [key: unknown, value: unknown])[]): void {
+  const sort = sortOf(object);
+  if (sort === 'map' || sort === 'set') {
+    (object as Set<unknown>).clear();
+    for (const [key, value] of entries)
+      if (sort === 'map') (object as Map<unknown, unknown>).set(key, value);
+      else (object as Set<unknown>).add(value);
+    return;
+  }
+  const fields = Object.getOwnPropertyDescriptors(object);
+  if (sort === 'list') Reflect.set(object, 'length', 0);
+  else for (const key of Object.keys(object)) Reflect.deleteProperty(object, key);
+  for (const [key, value] of entries) {
+    const name = String(key);
+    const getter = Object.hasOwn(fields, name) && fields[name]?.get !== undefined ? fields[name] : undefined;
+    Reflect.defineProperty(object, name, getter ?? { value, writable: true, enumerable: true, configurable: true });
+  }
+}
+
+export function bytesOf(object: object): Buffer {
+  if (ArrayBuffer.isView(object)) return Buffer.from(object.buffer, object.byteOffset, object.byteLength);
+  return Buffer.from(object as ArrayBuffer);
+}
+
+/** The shortest path to such an object, for an error. Undefined: there is none. */
+export function pathTo(root: unknown, name: string, is: (object: object) => boolean): string | undefined {
+  const paths = new Map<object, string>(isObject(root) ? [[root, name]] : []);
+  for (const [object, path] of paths) {
+    if (is(object)) return path;
+    for (const [key, child] of entriesOf(object))
+      if (isObject(child) && !paths.has(child)) paths.set(child, `${path}.${String(key)}`);
+  }
+  return undefined;
+}
