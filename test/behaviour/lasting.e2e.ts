@@ -4,9 +4,8 @@ import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { lazyServer } from '../harness/postgres-subjects.ts';
-import { errorsOf, Project } from '../harness/project.ts';
+import { Project } from '../harness/project.ts';
 import { root } from '../harness/root.ts';
-import { until } from '../harness/wait.ts';
 
 const slow = { timeout: 120_000 };
 const linesOf = (text: string): string[] => text.split('\n').filter(Boolean);

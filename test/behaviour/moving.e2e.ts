@@ -1,8 +1,7 @@
 // What a service meets when it moves from `Cluster.start` to nodes. test/long/whole-way.long.ts goes the whole way.
-import { lacksPostgres, newDatabase, sql, startPostgres } from '@muster/rigs/postgres';
-import type { TestServer } from '@muster/rigs/servers';
+import { lacksPostgres, startPostgres } from '@muster/rigs/postgres';
 import { Cluster } from 'muster';
-import { copyFileSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { muster } from '../harness/command.ts';
