@@ -142,7 +142,7 @@ describe('muster dev', () => {
     expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
     expect(processesWith(lab.mark).map(({ command }) => command)).toEqual([]);
     expect(readdirSync(lab.temporary)).toEqual([]);
-    expect(readdirSync(join(project.dir, '.muster')).toSorted()).toEqual(['.gitignore', 'secret']);
+    expect(readdirSync(join(project.dir, '.muster')).toSorted()).toEqual(['.gitignore', 'dev', 'secret']);
   });
 
   it('waits for a module that cannot be loaded at first, but not at its end for one that is being loaded', async () => {

@@ -80,7 +80,7 @@ describe('Cluster.local in a service', () => {
   });
 
   it('restarts a killed node with its queue, and tells the logger and commands what goes wrong', async () => {
-    const { cluster, folder, logged } = await embed(withQueue);
+    const { cluster, folder, logged } = await embed(withQueue, { temporary: false });
     const queue = cluster.queue('work');
     await queue.pause();
     const { id } = await queue.add('fail', undefined);
