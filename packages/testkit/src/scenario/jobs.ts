@@ -33,21 +33,24 @@ function waits({ args }: ScriptCall): Step[] {
   return [{ do: 'wait', ms: Number(args) }];
 }
 
-/** The jobs of a simulated node, good and bad ones. Streams yield `[reference, number]`, and functions return their reference. */
+/**
+ * The jobs of a simulated node, good and bad ones. Streams yield `[reference, number]`, and functions return their reference. Some are
+ * idempotent, so that faults meet both jobs that are repeated and jobs that are not.
+ */
 export const simJobs: Readonly<Record<string, Script>> = {
   answer: { steps: ({ ref }) => [{ do: 'end', value: ref }] },
   /** Only sometimes in the jobs module, see the fault `reload`. */
   seasonal: { steps: ({ ref }) => [{ do: 'end', value: ref }] },
-  work: { steps: (call) => [...waits(call), { do: 'end', value: call.ref }] },
+  work: { idempotent: true, steps: (call) => [...waits(call), { do: 'end', value: call.ref }] },
   narrow: { lane: 'narrow', steps: (call) => [...waits(call), { do: 'end', value: call.ref }] },
   hang: { steps: [{ do: 'hang' }] },
   deaf: { steps: [{ do: 'hang' }], stops: Infinity },
   slowToStop: { steps: [{ do: 'hang' }], stops: 200 },
   throws: { steps: (call) => [...waits(call), { do: 'fail', message: 'it throws' }] },
   /** Ends its process. Its lane only has jobs that tolerate this. */
-  dies: { lane: 'brittle', steps: (call) => [...waits(call), { do: 'die' }] },
+  dies: { idempotent: true, lane: 'brittle', steps: (call) => [...waits(call), { do: 'die' }] },
   brittle: { lane: 'brittle', steps: (call) => [...waits(call), { do: 'end', value: call.ref }] },
-  rows: { stream: true, steps: rowsOf },
+  rows: { stream: true, idempotent: true, steps: rowsOf },
   rowsAlone: { stream: true, isolation: 'exclusive', lane: 'wide', steps: rowsOf },
   narrowRows: { stream: true, lane: 'narrow', steps: rowsOf },
   /** Work that it has started fails later, while other streams run. */
