@@ -90,16 +90,16 @@ describe('an actor', () => {
     },
   );
 
-  it('that blocks dies with its message when that is killed, and begins anew', async () => {
-    const actor = cluster.actor('counter', 'blocks');
+  it('that blocks dies with its message when that is out of time, and begins anew', async () => {
+    const actor = cluster.actor('hasty', 'blocks');
     const stop = new AbortController();
-    const { pid } = await who('blocks');
+    const { pid } = (await actor.call('who')) as Who;
     const file = join(lab.dir, 'blocks');
     const spinning = failureOf(actor.call('blocks', file, { signal: stop.signal }));
     await until('it blocks', () => existsSync(file));
     stop.abort();
     expect(await spinning).toMatchObject({ code: 'cancelled' });
-    expect((await who('blocks')).pid).not.toBe(pid);
+    expect(((await actor.call('who')) as Who).pid).not.toBe(pid);
     expect(isAlive(pid)).toBe(false);
   });
 

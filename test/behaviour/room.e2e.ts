@@ -9,7 +9,7 @@ const actors = `
     hang: () => (writeFileSync('hangs', ''), whenThere('never')),
   };
   const kind = (options) => actor({ init: () => ({ items: [] }), handlers, ...options });
-  export const cart = kind();
+  export const cart = kind({ finishMs: 100 });
   export const alone = kind({ isolation: 'exclusive' });
   export const limited = kind({ limits: { cpu: 100 } });
   export const small = kind({ limits: { memory: 2 ** 30 } });
@@ -70,6 +70,86 @@ describe('On a node that is full of actors', { timeout: 120_000 }, () => {
       { options: { executors: 1 } },
     );
     expect(output.trim()).toBe('true true');
+  });
+});
+
+describe('A handler that is out of time in a shared process', { timeout: 120_000 }, () => {
+  const jobs = `
+    import { once } from 'node:events';
+    import { watch } from 'node:fs';
+    import { setTimeout as pause } from 'node:timers/promises';
+    import { actor } from 'muster/jobs';
+    const handlers = {
+      add: async (state) => ({ count: (state.count += 1), pid: process.pid }),
+      waitsForEver: () => (writeFileSync('begun', ''), new Promise(() => {})),
+      sleeps: async () => (writeFileSync('begun', ''), await pause(600_000)),
+      async polls() { for (writeFileSync('begun', ''); ; ) await new Promise((resolve) => setTimeout(resolve, 10)); },
+      async listens() {
+        const watcher = watch('input');
+        writeFileSync('begun', '');
+        await once(watcher, 'change');
+        watcher.close();
+        writeFileSync('effect', '');
+      },
+    };
+    const kind = { isolation: 'shared', finishMs: 100, init: () => ({ count: 0 }), handlers };
+    export const plain = actor(kind);
+    export const movable = actor({ ...kind, snapshot: (state) => state, restore: (_, state) => state });`;
+  const leave = `
+    const { existsSync: exists, rmSync: remove } = await import('node:fs');
+    writeFileSync('input', '');
+    async function leave(actor, handler) {
+      const caller = new AbortController();
+      actor[handler](undefined, { signal: caller.signal }).catch(() => {});
+      await whenThere('begun');
+      remove('begun');
+      caller.abort();
+    }`;
+  const options = { executors: 1, temporary: true };
+
+  it.each(['waitsForEver', 'sleeps', 'polls'])('costs only its own actor the state if it %s', async (handler) => {
+    const { output, errors } = await new Project(jobs).run(
+      `${leave}
+      const [stuck, neighbour] = ['stuck', 'neighbour'].map((key) => cluster.actors.plain(key));
+      const before = [await stuck.add(), await neighbour.add()];
+      await leave(stuck, '${handler}');
+      console.log(before[0].pid === before[1].pid, (await stuck.add(undefined, { timeout: 60_000 })).count, (await neighbour.add()).count);
+      await cluster.close();`,
+      { options },
+    );
+    expect(output.trim(), errors).toBe('true 1 2');
+  });
+
+  it('keeps its actor from restarting while it can still be woken', async () => {
+    const { output, errors } = await new Project(jobs).run(
+      `${leave}
+      const [stuck, neighbour] = ['stuck', 'neighbour'].map((key) => cluster.actors.plain(key));
+      await Promise.all([stuck.add(), neighbour.add()]);
+      const { down } = cluster.actor('plain', 'stuck').monitor();
+      await leave(stuck, 'listens');
+      await down;
+      const early = await stuck.add(undefined, { timeout: 1_000 }).catch(({ code }) => code);
+      writeFileSync('input', 'now');
+      console.log(early, (await stuck.add()).count, exists('effect'), (await neighbour.add()).count);
+      await cluster.close();`,
+      { options },
+    );
+    expect(output.trim(), errors).toBe('deadline 1 true 2');
+  });
+
+  it('ends with that process once the other actors have moved out', async () => {
+    const { output, errors } = await new Project(jobs).run(
+      `${leave}
+      const [stuck, neighbour] = ['stuck', 'neighbour'].map((key) => cluster.actors.movable(key));
+      const [{ pid }] = await Promise.all([stuck.add(), neighbour.add()]);
+      await leave(stuck, 'listens');
+      await stuck.add();
+      const after = await neighbour.add();
+      console.log(exists('/proc/' + pid), after.count);
+      await cluster.close();`,
+      { options },
+    );
+    expect(output.trim(), errors).toBe('false 2');
   });
 });
 

@@ -114,20 +114,18 @@ it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
   },
 );
 
-it('Nodes with peers deliver reminders and messages without a service, and report a call that nobody awaited', async () => {
+it('Nodes with peers deliver reminders and messages without a service, which first delivers a call that nobody awaited', async () => {
   const nodes = await Promise.all((await peerArgs(2)).map((args, n) => lab.node(`peer${n}`, { jobs, args })));
   const cluster = await lab.cluster(
     nodes.map(({ address }) => address),
     { reminders: false },
   );
   const [courier, file] = [cluster.actor('courier', 'one'), join(lab.dir, 'delivered')];
-  await courier.call('forget');
+  await courier.call('forget', `${file}-unawaited`);
   await courier.call('remind', { ms: 0, note: file });
   await cluster.close();
   await until('the message has arrived', () => existsSync(file), 60_000);
-  expect(nodes.map(({ errors }) => errors).join('')).toMatch(
-    /courier\.forget.* without awaiting its call of .*courier\.all/,
-  );
+  expect(existsSync(`${file}-unawaited`)).toBe(true);
   for (const node of nodes) node.signal('SIGKILL');
 }, 90_000);
 

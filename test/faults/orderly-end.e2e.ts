@@ -154,7 +154,7 @@ describe('A process that is killed for a job that does not stop', slow, () => {
     }
     export const waitShared = job({ isolation: 'shared', run: wait });
     const handlers = { wait: (_, args) => wait(args) };
-    export const room = actor({ init: () => ({}), handlers });
+    export const room = actor({ init: () => ({}), handlers, finishMs: 100 });
     export const limited = actor({ init: () => ({}), handlers, limits: { wall: 3_000 } });`;
   const options = { executors: 1, constants: { killGrace: 2_500, kill: 60_000 } };
   const cancel = (name: string, args: unknown = {}): string => `

@@ -160,7 +160,7 @@ describe('A service on Cluster.start', slow, () => {
       ).flatMap(pidsIn);
       const other = project.start("await whenThere('end');", { options });
       await until('the other copy runs the job', async () => pidsIn(await project.read('queued')).length === 2, 90_000);
-      expect([durable, queued, plain, call].map((pid) => isAlive(pid ?? 0))).toEqual([false, false, true, true]);
+      expect([durable, queued, plain, call].map((pid) => isAlive(pid ?? 0))).toEqual([false, false, false, true]);
       project.write('go');
       project.write('wake');
       await blocked.ended;

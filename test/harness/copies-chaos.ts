@@ -69,7 +69,8 @@ async function pooledDatabase(): Promise<{ url: string; switchOver?: () => Promi
   return { url: pooler.url, switchOver };
 }
 
-/** Three copies of a service change accounts, set reminders and listen while faults hit them. Resolves with the promises that were broken. */
+/** Three copies of a service change accounts, set reminders and listen while faults hit them. Some callers leave, and some handlers and reminders
+ * throw. Resolves with the promises that were broken. */
 export async function brokenByCopies({ actors, faults, changes, hasFlows = false }: Scenario): Promise<string[]> {
   const { url, switchOver } = faults.includes('switchover')
     ? await pooledDatabase()
@@ -217,7 +218,9 @@ function brokenIn(notes: () => string[][], accounts: ReadonlyMap<string, Account
   for (const [key, { changes, reminded: used }] of accounts)
     if (new Set(changes).size < changes.length || new Set(used).size < used.length)
       broken.add(`${key} has an event twice`);
-  for (const is of ['heard', 'reminds', 'runs'])
+  for (const is of ['heard', 'reminds', 'runs', 'refused'])
     if (!notes().some(([each]) => each === is)) broken.add(`nothing ${is}`);
+  if (!notes().some(([is, , , , how]) => is === 'acked' && how === 'left'))
+    broken.add('no handler has outlived its caller');
   return [...broken];
 }

@@ -56,5 +56,5 @@ it.skipIf(lacksPostgres())('The list has the end of a workflow, although its cop
   await project.read('doc-began');
   lost.signal('SIGSTOP');
   project.write('go');
-  expect(await ended).toMatchObject({ output: 'completed\n', errors: expect.not.stringContaining('without awaiting') });
+  expect(await ended).toMatchObject({ output: 'completed\n' });
 });

@@ -58,3 +58,4 @@ export { asBuffer, orUndefined, survivesJson } from './values.ts';
 export { isDoneWithin, untilAborted, within } from './wait.ts';
 export { messageOf, warn } from './warn.ts';
 export { serviceEnvironment } from './service-environment.ts';
+export { reportInterruption, watchingInterruption } from './interruption.ts';

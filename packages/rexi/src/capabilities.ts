@@ -48,7 +48,7 @@ export const capabilities: Readonly<
   'actor-lives':
     'Deletes, lists and wakes durable actors: `$delete`, `$list`, `$read`, `$wake`. It also knows `$vacate` (section 4.5).',
   'actor-messages':
-    'Delivers or receives the durable messages of actors, and lets requests of handlers with `finishMs` outlive their caller (section 4.5).',
+    'Delivers or receives the durable messages of actors, and lets requests of handlers outlive their caller (section 4.5).',
   'due-waits': 'Holds back its answer to `actors-due` until an actor is due: `waitMs` (section 4.5).',
   'early-acks': 'Acks everything that it has read of a stream when no more of it has arrived (section 6, rule 4).',
   'node-age': 'Reads for how long a node has been running when it accepts a session: `age` in `session-accepted`.',

@@ -62,6 +62,10 @@ const remembered = 1_000;
 /** How often a message is sent again to an actor that another service is ending, and the pause before that in ms. */
 const [maxRefusals, refusalMs] = [100, 100];
 
+/** The codes with which a caller leaves, and how long its handler may then go on by default, in ms. */
+const leaving: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);
+const leftMs = 30_000;
+
 /** States in which a node can hand over an actor. */
 const linked: ReadonlySet<string> = new Set(['up', 'suspect', 'draining']);
 
@@ -73,6 +77,7 @@ export class ClusterActors {
   /** Where actors live, for one version of the nodes. */
   readonly #placed: Map<string, { readonly home: string; readonly until: number }> = new Map();
   #version = -1;
+  #leftAt = -Infinity;
   /** Actors that are moving. Messages to the new node wait until the old node has stopped the actor. */
   readonly #moves: Map<string, Promise<void>> = new Map();
   /** The open orders to leave a node. */
@@ -150,8 +155,9 @@ export class ClusterActors {
         const job = `${kind}.${handler}`;
         checkRequest('actor call', job, options);
         const [target, { idempotencyKey }] = [this.#followingTarget(name), options];
-        if (idempotencyKey === undefined) return value(job, args, options, target);
-        return value(job, args, options, withKey(target, name, { idempotencyKey }, this.#options.codec()));
+        const keyed =
+          idempotencyKey === undefined ? target : withKey(target, name, { idempotencyKey }, this.#options.codec());
+        return value(job, args, options, keyed).catch(this.#failed);
       },
       stream: (handler, args, options = {}) => {
         const job = `${kind}.${handler}`;
@@ -168,6 +174,20 @@ export class ClusterActors {
     this.#names.set(handle, name);
     return handle;
   }
+
+  /** Whether a caller has left so lately that its handler may still run. */
+  get wasLeft(): boolean {
+    return this.#now < this.#leftAt + leftMs;
+  }
+
+  get #now(): number {
+    return (this.#options.clock ?? systemClock).now();
+  }
+
+  readonly #failed = (error: ClusterError): never => {
+    if (leaving.has(error.code)) this.#leftAt = this.#now;
+    throw error;
+  };
 
   /** The keys of the durable actors of a kind. @throws ClusterError `bad_options` */
   keys(kind: string, options: Pick<ActorCallOptions, 'signal' | 'timeout'>): AsyncIterable<string> {

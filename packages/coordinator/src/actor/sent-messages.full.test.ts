@@ -221,25 +221,22 @@ describe('After its caller has left, a handler with finishMs', () => {
     expect(await items('ada')).toEqual([[1, 2]]);
   });
 
-  it.each(['its time is nearly over', 'the service closes'])(
-    'loses its calls when %s, and does not crash',
-    async (when) => {
-      const { scene, act, steps, cluster } = await senders('a shared store', { finishMs: 10_000, sends: false });
-      const ends: string[] = [];
-      steps['hang'] = ({ signal }) =>
-        pause(600_000, { clock: scene.world.clock, signal }).finally(() => ends.push('bob'));
-      await act(
-        (ctx) =>
-          bob(ctx)
-            .call('run', 'hang')
-            .catch(() => ends.push('ada')),
-        { timeout: 200 },
-      );
-      await scene.pass(1_000);
-      expect(ends).toEqual([]);
-      if (when === 'the service closes') await scene.outcome(cluster().close());
-      await scene.pass(when === 'the service closes' ? 100 : 8_500);
-      expect(ends.toSorted()).toEqual(['ada', 'bob']);
-    },
-  );
+  it.each(['its time is over', 'the service closes'])('loses its calls when %s, and does not crash', async (when) => {
+    const { scene, act, steps, cluster } = await senders('a shared store', { finishMs: 10_000, sends: false });
+    const ends: string[] = [];
+    steps['hang'] = ({ signal }) =>
+      pause(600_000, { clock: scene.world.clock, signal }).finally(() => ends.push('bob'));
+    await act(
+      (ctx) =>
+        bob(ctx)
+          .call('run', 'hang')
+          .catch(() => ends.push('ada')),
+      { timeout: 200 },
+    );
+    await scene.pass(1_000);
+    expect(ends).toEqual([]);
+    if (when === 'the service closes') await scene.outcome(cluster().close());
+    await scene.pass(when === 'the service closes' ? 100 : 9_200);
+    expect(ends.toSorted()).toEqual(['ada', 'bob']);
+  });
 });

@@ -1,3 +1,4 @@
+import { watchingInterruption } from '@muster/base';
 import type { HandlerContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
@@ -173,6 +174,23 @@ describe('A subscription', () => {
     await scene.pass(5_000);
     expect(all).toEqual([['ended'], [expect.stringMatching(/^cancelled/)], ['ended'], [1, 'ended']]);
     expect([scene.world.jobs, await scene.stored('room/')]).toEqual([[], {}]);
+  });
+
+  it('counts as interrupted by a shutdown, and not by the deletion of its actor', async () => {
+    const { scene, cluster, connect, subscribe, heard } = await started(durable);
+    const other = await connect();
+    const interrupted: string[] = [];
+    for (const [name, of] of Object.entries({ deleted: cluster, 'shut down': other })) {
+      const subscription = await subscribe({}, of);
+      watchingInterruption(
+        () => heard(subscription),
+        () => interrupted.push(name),
+      );
+    }
+    await scene.outcome(other.shutdown());
+    await scene.outcome(cluster.actor('room', 'lobby').delete());
+    await scene.pass(5_000);
+    expect(interrupted).toEqual(['shut down']);
   });
 
   it('refuses what is wrong at once', async () => {

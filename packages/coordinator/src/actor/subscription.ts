@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/base';
-import { anything, backoffDelay, checkOptions, ClusterError, onAbort, pause } from '@muster/base';
+import { anything, backoffDelay, checkOptions, ClusterError, onAbort, pause, reportInterruption } from '@muster/base';
 import type { RowSource, SubscriptionPlace, SubscriptionRow, ValueCodec } from '@muster/rexi';
 import { RowReader, subscribeHandler } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
@@ -9,7 +9,7 @@ interface SubscriptionHost {
   readonly actorAt: (node: string | undefined) => PlainActor;
   readonly clock: Clock;
   readonly codec: ValueCodec;
-  /** Ends it without an error. */
+  /** Ends it without an error, as an interruption. */
   readonly leaving: AbortSignal;
 }
 
@@ -74,6 +74,7 @@ class Subscription implements RowSource<Published<unknown>> {
 
   async pull(): Promise<readonly Published<unknown>[] | undefined> {
     await this.#readUntil(() => this.#unread.length > 0);
+    if (this.#options.leaving.aborted) reportInterruption();
     return this.#ended.signal.aborted ? undefined : this.#unread.splice(0);
   }
 

@@ -21,7 +21,7 @@ import { groups } from '../operations/groups.ts';
 import { mapItems } from '../operations/map.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
-import { shutdown } from './shutdown.ts';
+import { finishMessages, shutdown } from './shutdown.ts';
 import { followSessions } from './http2-sessions.ts';
 
 /** What the methods of a cluster do with its coordinator. */
@@ -38,6 +38,7 @@ export interface Operations {
   readonly reduce: typeof reduce;
   readonly scatter: typeof scatter;
   readonly shutdown: typeof shutdown;
+  readonly finishMessages: typeof finishMessages;
   readonly stream: typeof stream;
   readonly whenUp: typeof whenUp;
 }
@@ -55,6 +56,7 @@ const operations: Operations = {
   reduce,
   scatter,
   shutdown,
+  finishMessages,
   stream,
   whenUp,
 };

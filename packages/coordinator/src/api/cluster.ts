@@ -494,15 +494,24 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
 
   /**
    * Kills what is left, with confirmation, and lets everything go. Reminders that this handle is delivering first get 10 s to end,
-   * and running background jobs of its own nodes get 5 s. The rows that its jobs have claimed go back untried, within 5 s. May be called twice.
+   * and running background jobs of its own nodes get 5 s. So do messages to actors that nobody awaits, and handlers that have made requests.
+   * The rows that its jobs have claimed go back untried, within 5 s. May be called twice.
    */
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     this.#coordinator.willClose();
-    const [coordinator, reminders] = [this.#coordinator, this.#wakeUps.stop()];
-    const first = reminders === undefined ? this.#children.close() : reminders.then(() => this.#children.close());
+    const coordinator = this.#coordinator;
+    const waits = [this.#wakeUps.stop(), this.#finishMessages()].filter((wait) => wait !== undefined);
+    const first = waits.length === 0 ? this.#children.close() : Promise.all(waits).then(() => this.#children.close());
     const later = async (): Promise<void> => first?.then(() => coordinator.close());
     return (this.#closing = first === undefined ? coordinator.close() : coordinator.keepAlive(later));
+  }
+
+  /** A shutdown has given them their time. */
+  #finishMessages(): Promise<void> | undefined {
+    if (this.#shutdown !== undefined) return undefined;
+    const isOpen = (): boolean => this.#children.hasOpenMessages;
+    return this.#operations.finishMessages(this.#coordinator, isOpen, this.#actors.wasLeft);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

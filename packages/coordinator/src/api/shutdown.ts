@@ -1,4 +1,4 @@
-import { anInteger, checkOptions, isDoneWithin, pause, type Clock, type Rules } from '@muster/base';
+import { anInteger, checkOptions, isDoneWithin, pause, within, type Clock, type Rules } from '@muster/base';
 import { Server } from 'node:net';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { cutConnections, drainServer, withSiblings } from './drain-server.ts';
@@ -23,6 +23,8 @@ const rules: Rules<ShutdownOptions> = {
 };
 
 const lookMs = 25;
+/** How long `close` waits for messages to actors, in ms. */
+const closeMs = 5_000;
 /** After this share of the timeout, background jobs no longer wait for requests, since a WebSocket may never end. */
 const requestShare = 3 / 4;
 
@@ -58,11 +60,39 @@ export function shutdown(
     .finally(() => servers.forEach(cutConnections));
 }
 
-/** Only the nodes know whether work goes on after a reply, as with `ctx.waitUntil`. */
-async function hasLateWork({ incarnation, nodeRequests }: Coordinator): Promise<boolean> {
+/**
+ * Gives messages to actors a little time before a close: those for which `isOpen` holds, and those whose callers have left, if any has.
+ * Undefined: there are none.
+ */
+export function finishMessages(
+  coordinator: Coordinator,
+  isOpen: () => boolean,
+  wasLeft: boolean,
+): Promise<void> | undefined {
+  if (!wasLeft && !isOpen()) return undefined;
+  const { clock } = coordinator.seams;
+  const until = clock.now() + closeMs;
+  const goesOn = async (): Promise<boolean> => isOpen() || (wasLeft && hasLateWork(coordinator, isMessage));
+  const finish = async (): Promise<void> => {
+    while (clock.now() < until && (await goesOn())) await pause(lookMs, { clock });
+  };
+  return within(finish(), { ms: closeMs, clock });
+}
+
+function isMessage({ job }: { readonly job: string }): boolean {
+  return job.includes('.');
+}
+
+/** Only the nodes know whether work goes on without a caller: that of `ctx.waitUntil`, or a handler whose caller has left. */
+async function hasLateWork(
+  { incarnation, nodeRequests }: Coordinator,
+  counts: (work: { readonly job: string }) => boolean = () => true,
+): Promise<boolean> {
   const nodes = incarnation?.nodes.filter((node) => node.takesMessages) ?? [];
   const lists = await Promise.all(nodes.map((node) => nodeRequests.ask(node, 'jobs').catch(() => [])));
-  return (lists.flat() as { readonly late?: true }[]).some(({ late }) => late === true);
+  return (lists.flat() as { readonly job: string; readonly late?: true }[]).some(
+    (work) => work.late === true && counts(work),
+  );
 }
 
 /** It looks twice, since a caller that was just answered may make its next request. */

@@ -17,6 +17,7 @@ import { breakCycles, waitsFor } from './cycles.ts';
 import { Kin } from './kin.ts';
 import type { IsLeaving, Parent } from './parents.ts';
 import { nameOf, Parents } from './parents.ts';
+import { Unawaited } from './unawaited.ts';
 
 export interface ChildrenOptions {
   /** The cluster handle that started the jobs. It runs their requests. */
@@ -50,7 +51,7 @@ const nothing = new Uint8Array(0);
 
 /**
  * Runs requests that jobs make. They are requests of the same coordinator, with its references, guardian and sessions.
- * So they end with the coordinator, a job needs no secret, and they end when the job does.
+ * So they end with the coordinator, a job needs no secret, and they end when the job does, except for messages that it has not awaited.
  */
 export class Children {
   readonly #options: ChildrenOptions;
@@ -59,6 +60,7 @@ export class Children {
   readonly #gathered: ValueCodec;
   readonly #marking: ValueCodec;
   readonly #parents: Parents;
+  readonly #unawaited: Unawaited;
   /** The `atClose` messages of running jobs, by their ids. */
   readonly #lastMessages: Map<Parent, Map<number, () => Promise<unknown>>> = new Map();
   #isClosing = false;
@@ -67,9 +69,15 @@ export class Children {
   constructor(options: ChildrenOptions) {
     this.#options = options;
     this.#parents = new Parents(options.isLeaving, options.clock);
+    this.#unawaited = new Unawaited(options.clock);
     this.#single = new ValueCodec({ refs: errorHook(options.refs) });
     this.#gathered = gatheredCodec(options.refs);
     this.#marking = gatheredCodec(passingSole(options.refs));
+  }
+
+  /** Whether a close would cut off a handler between its requests, or drop a message that nobody awaits. */
+  get hasOpenMessages(): boolean {
+    return this.#parents.areFinishing || !this.#unawaited.isEmpty;
   }
 
   /** Handles a message of a job. @throws ProtocolError for an invalid message */
@@ -123,7 +131,8 @@ export class Children {
     const request = parent.requests.get(ask.request);
     if (ask.do === 'news') return request?.news() ?? { head: { is: 'news', notices: [], over: true } };
     if (ask.do === 'more' && request !== undefined) return this.#wait(parent, ask.request, request, request.more());
-    request?.cancel('The job cancelled the request.');
+    if (ask.do === 'detach' && request?.over === false) this.#unawaited.add(request);
+    else request?.cancel('The job cancelled the request.');
     parent.requests.delete(ask.request);
     parent.pieces.drop(ask.request);
     return { head: { is: 'left' } };
@@ -161,6 +170,7 @@ export class Children {
       : undefined;
     const answered = await answer;
     check?.cancel();
+    this.#unawaited.answered(request, answered);
     request.wait = undefined;
     if (request.over) parent.requests.delete(id);
     return answered;

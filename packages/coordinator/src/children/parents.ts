@@ -43,6 +43,8 @@ export class Parents {
   readonly #latest: Map<string, Parent> = new Map();
   readonly #isLeaving: IsLeaving;
   readonly #clock: Clock;
+  /** Handlers of actors that run to their end. */
+  readonly #finishing: Set<Parent> = new Set();
   #holders = 0;
 
   constructor(isLeaving: IsLeaving, clock: Clock) {
@@ -52,6 +54,10 @@ export class Parents {
 
   get holdActors(): boolean {
     return this.#holders > 0;
+  }
+
+  get areFinishing(): boolean {
+    return [...this.#finishing].some(({ node }) => node.session.isOpen);
   }
 
   find(node: ClusterNode, counter: number): Parent | undefined {
@@ -89,6 +95,8 @@ export class Parents {
   finish(node: ClusterNode, counter: number, ms: number): void {
     const parent = this.of(node, counter);
     parent.finishMs = ms;
+    if (ms > 0) this.#finishing.add(parent);
+    else this.#finishing.delete(parent);
     if (ms === 0 && parent.finishing !== undefined) this.#ended(parent);
   }
 
@@ -112,6 +120,7 @@ export class Parents {
     const { node, counter, holds, requests } = parent;
     const { byCounter, byActor } = this.#at(node);
     parent.finishing?.cancel();
+    this.#finishing.delete(parent);
     byCounter.delete(counter);
     if (holds !== undefined) this.#holders -= 1;
     if (holds !== undefined && this.holderOf(node, holds) === parent) byActor.delete(nameOf(holds));

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/base';
-import { within } from '@muster/base';
+import { watchingInterruption, within } from '@muster/base';
 import type { Format } from './format.ts';
 import type { Rows } from './rows.ts';
 import { Reading } from './rows.ts';
@@ -17,6 +17,7 @@ export class Body<Row> {
   #rows = 0;
   #next: Promise<readonly Row[] | undefined> | undefined;
   #over = false;
+  #interrupted: string | undefined;
 
   constructor(rows: Rows<Row>, format: Format<Row>, clock: Clock) {
     this.#reading = new Reading(rows);
@@ -32,7 +33,7 @@ export class Body<Row> {
       if (batch === 'idle') return this.#format.idle?.text;
       if (batch === undefined) {
         this.#over = true;
-        return this.#format.end(this.#rows);
+        return this.#interrupted ?? this.#format.end(this.#rows);
       }
       this.#batch = batch;
       this.#at = 0;
@@ -63,10 +64,16 @@ export class Body<Row> {
   /** The next batch, or that there was none for long. */
   async #news(): Promise<readonly Row[] | undefined | 'idle'> {
     const { idle } = this.#format;
-    this.#next ??= this.#reading.next();
+    this.#next ??= this.#read();
     if (idle === undefined) return this.#taken(await this.#next);
     const news = await within(this.#next, { ms: idle.ms, clock: this.#clock }, () => 'idle' as const);
     return news === 'idle' ? news : this.#taken(news);
+  }
+
+  #read(): Promise<readonly Row[] | undefined> {
+    const { interrupted } = this.#format;
+    const read = (): Promise<readonly Row[] | undefined> => this.#reading.next();
+    return interrupted === undefined ? read() : watchingInterruption(read, () => (this.#interrupted = interrupted));
   }
 
   #taken(batch: readonly Row[] | undefined): readonly Row[] | undefined {

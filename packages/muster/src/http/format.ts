@@ -6,6 +6,8 @@ export interface Format<Row> {
   readonly row: (row: Row) => string;
   /** After the last row. */
   readonly end: (rows: number) => string;
+  /** In place of `end` if the rows end only because the service does. Default: `end`. */
+  readonly interrupted?: string;
   /** Sent if reading fails. Undefined: the body is cut off, which clients notice. */
   readonly failure?: (error: unknown) => string;
   /** Sent after so many milliseconds without a row. */
@@ -39,7 +41,7 @@ export function ndjson<Row>({ stringify = json }: NdjsonOptions<Row>): Format<Ro
 
 /**
  * Server-sent events: one for each row, then `end` with the number of rows, or `failed` with `code` and `retryable`. The rest of an error is for
- * logs, not for clients.
+ * logs, not for clients. After an interruption comes neither, so that a browser reconnects.
  */
 export function sse<Row>({ stringify = json, event, id, heartbeat = 15_000 }: SseOptions<Row>): Format<Row> {
   const name = event === undefined ? '' : `event: ${oneLine('event', event)}\n`;
@@ -52,6 +54,7 @@ export function sse<Row>({ stringify = json, event, id, heartbeat = 15_000 }: Ss
     },
     row: (row) => `${name}${id === undefined ? '' : `id: ${oneLine('id', id(row))}\n`}${data(stringify(row))}`,
     end: (rows) => `event: end\n${data(JSON.stringify({ rows }))}`,
+    interrupted: ':\n\n',
     failure: (error) => {
       const { code, retryable } = error instanceof ClusterError ? error : { code: 'failed', retryable: false };
       return `event: failed\n${data(JSON.stringify({ code, retryable }))}`;

@@ -1,3 +1,4 @@
+import { reportInterruption } from '@muster/base';
 import { once } from 'node:events';
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
@@ -288,4 +289,15 @@ describe('Rows as server-sent events', () => {
     const lines = answered(new Counted({ most: 1 }), (to, rows) => sendSse(to, rows, { stringify: () => 'a\nb' }));
     expect((await lines).body).toContain('data: a\ndata: b\n\n');
   });
+});
+
+it('Server-sent events have no `end` if a shutdown interrupts their source, also behind a generator', async () => {
+  async function* source(): AsyncGenerator<number> {
+    yield 1;
+    reportInterruption();
+  }
+  async function* doubled(): AsyncIterable<number> {
+    for await (const row of source()) yield 2 * row;
+  }
+  expect(await (await sseResponse(doubled())).text()).toBe('data: 2\n\n:\n\n');
 });

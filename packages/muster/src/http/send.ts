@@ -33,7 +33,7 @@ export function sendNdjson<Row>(to: HttpResponse, rows: Rows<Row>, options: Ndjs
 }
 
 /**
- * Sends rows as server-sent events, for the `EventSource` of browsers. After the last row comes an event `end`. If the request fails after the first
+ * Sends rows as server-sent events, for the `EventSource` of browsers. After the last row comes an event `end`, except after a subscription that a shutdown has ended. If the request fails after the first
  * row, an event `failed` is sent and the error is thrown.
  * @example
  * app.get('/events', (req, res) => sendSse(res, cluster.jobs.search.scatter({ text: req.query.q }), { event: 'hit' }));

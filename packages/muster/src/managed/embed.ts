@@ -96,7 +96,6 @@ class EmbeddedNode {
   /** From the service's handle to the node. */
   #link: Link | undefined;
   #forgetSignals: (() => void) | undefined;
-  #hasOtherCopies = false;
   #runsQueues = true;
   #folder: Folder | undefined;
 
@@ -178,7 +177,7 @@ class EmbeddedNode {
       lease: constants.lease,
       warn: (line) => this.#warn(line),
       hasCopies: database !== undefined,
-      sharesAllActors: () => this.#hasOtherCopies && plainActors === 'shared',
+      sharesAllActors: plainActors === 'shared',
       service: {
         variables,
         hasPreloads: hasPreloads([...execArgv, ...wordsOf(variables['NODE_OPTIONS'])]),
@@ -254,7 +253,6 @@ class EmbeddedNode {
       map: this.#map,
       copy: database && `${hostname()}:${process.pid}`,
     };
-    const met = (hasOthers: boolean): void => void (this.#hasOtherCopies = hasOthers);
     const left = (): void => this.lifecycle.copyLeft();
     // The node only reports that number, since its pool runs already.
     return this.#nodes.start(
@@ -271,7 +269,7 @@ class EmbeddedNode {
         savesAtClose: true,
         polling: false,
         seams: { transport: seams.transport },
-        ...(database !== undefined && { copies: { work, plainActors, met, left } }),
+        ...(database !== undefined && { copies: { work, plainActors, left } }),
         ...(!this.#runsQueues && { copies: { work: false } }),
         embedding: { executors, metrics, startRunner: () => new InsideRunner(inside) },
       },

@@ -89,6 +89,8 @@ export type ChildAsk =
   | { readonly do: 'fetch'; readonly request: number; readonly answer: number }
   /** From the agent: the job's requests go on for at most `ms` after its cast. 0: it has ended. Not answered; needs `actor-messages`. */
   | { readonly do: 'finish'; readonly request: 0; readonly ms: number }
+  /** The job ends, and this message to an actor goes on. A coordinator of 0.6 takes it for `leave`. */
+  | { readonly do: 'detach'; readonly request: number }
   /** Cancels the request and kills its jobs. */
   | { readonly do: 'leave'; readonly request: number };
 

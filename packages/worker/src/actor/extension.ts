@@ -160,8 +160,7 @@ export class ActorExtension implements Extension, LazyActors {
       nextTask: () => jobs.admission.nextTask(),
       // Actors only hand back the jobs that `Messages` gave them.
       answer: (job, down) => this.messages.answer(job as Job, down),
-      fail: (job, { code, detail = '', text: message }) =>
-        void ((job as Job).isOver || jobs.termination.end(job as Job, { code, detail, message })),
+      fail: (job, { code, detail = '', text: message }) => this.messages.fail(job as Job, { code, detail, message }),
       note: (event, facts) => {
         port.note(event, facts);
         const kind = String(facts['actor']).split('/', 1).join();

@@ -1,4 +1,5 @@
 import { ValueCodec } from '@muster/rexi';
+import { flushTime } from '../contract/flush-time.ts';
 import { abandonIfWaiting, type Executor, type Failure, type JobEntry } from '../contract/executor.ts';
 import { JobEvents } from '../node/jobs/job-events.ts';
 import type { Job, JobHost, Reason } from '../node/jobs/job.ts';
@@ -9,10 +10,23 @@ import type { Actors } from './agent/actors.ts';
 import type { Turn } from './agent/life/message.ts';
 import { hasSnapshots, requestsMs } from './define/actor-rules.ts';
 
-/** The part of `finishMs` in which requests go on. In the rest, a handler that waits for one can end without a crash. */
-const askingShare = 0.9;
 const codec = new ValueCodec();
 const nothing = new Uint8Array(0);
+
+// What a message that has begun gets when it is told to end:
+//
+//   its caller has left                   its finish time, with its requests. Then its actor is halted, or it is abandoned if concurrent
+//   its service has ended or is closing   the grace period of any job, unless its kind sets `finishMs` or the node is lenient
+//   a drain, before a last snapshot       the rest of the drain
+//   anything else                         the grace period of any job
+
+/** A message that has left the job table, and keeps its turn in the actor. */
+interface Detached {
+  /** When its time is over. */
+  until: number;
+  /** While it still asks, a kill does not drop its output. This ends that. */
+  readonly releaseOutput: (() => void) | undefined;
+}
 
 /** The actors of a node, whose code may not be loaded yet. */
 export interface LazyActors {
@@ -24,16 +38,15 @@ export interface LazyActors {
 
 /** Messages to actors as jobs. One waits for its turn instead of a slot and an executor, and may go on without its caller. */
 export class Messages implements JobHost {
-  /** The node is about to close, and to keep the state of its actors. So messages without `finishMs` get `stopMs`, unless their state is in a log. */
+  /** The node is about to close, and to keep the state of its actors. So messages without `finishMs` get `stopMs`. */
   isLenient = false;
   /** When the drain of the node is over. */
   drainEnd: number | undefined;
   readonly #jobs: Jobs;
   readonly #actors: LazyActors;
-  /** Messages that have left the job table, and keep their turn in the actor. Those that still ask keep their output. */
-  readonly #detached: Map<Job, (() => void) | undefined> = new Map();
-  /** For messages whose actor can be given up without its process. */
-  readonly #giveUps: WeakMap<Job, () => void> = new WeakMap();
+  readonly #detached: WeakMap<Job, Detached> = new WeakMap();
+  /** For messages whose actor can be stopped without its process. */
+  readonly #turns: WeakMap<Job, Turn> = new WeakMap();
 
   constructor(jobs: Jobs, actors: LazyActors) {
     this.#jobs = jobs;
@@ -63,7 +76,7 @@ export class Messages implements JobHost {
 
   #run(job: Job, turn: Turn): void {
     const events = turn.hold?.(new JobEvents(this.#jobs, job)) ?? new MessageEvents(this.#jobs, job, turn);
-    if (turn.giveUp !== undefined) this.#giveUps.set(job, turn.giveUp);
+    if ((turn.giveUp ?? turn.halt) !== undefined) this.#turns.set(job, turn);
     // The part's value was only needed to find the actor.
     const changes = { actor: turn.actor, shard: turn.address ?? nothing, args: turn.args ?? job.task.args };
     this.#jobs.run(job, turn.executor, events, changes);
@@ -86,68 +99,119 @@ export class Messages implements JobHost {
     return actor?.order === 'move' || actor?.order === 'vacate';
   }
 
-  end(job: Job, executor: Executor, reason: Reason | undefined): boolean {
-    const mayDetach = this.#mayDetach(job, reason);
-    if (mayDetach) this.#detach(job, executor, reason);
-    else this.#cancelRequests(job);
-    return mayDetach;
+  follow(job: Job, reason: Reason | undefined, surely: boolean): void {
+    if (this.#finishMs(job, reason, surely) !== undefined) this.#actors.loaded?.follow(job);
+  }
+
+  end(job: Job, executor: Executor, reason: Reason | undefined, surely: boolean): boolean {
+    const finishMs = this.#finishMs(job, reason, surely);
+    const ms = finishMs ?? (this.#drainMs(job, reason) || this.#extendedMs(job, reason));
+    if (ms === undefined) {
+      this.#cancelRequests(job);
+      return false;
+    }
+    this.#detach(job, executor, ms, finishMs !== undefined);
+    executor.abort(job.task.id, reason?.code ?? 'cancelled');
+    return true;
+  }
+
+  /** The actor cannot go on with this message. One that is detached then gets no more time than any other. */
+  fail(job: Job, reason: Reason): void {
+    if (!job.isOver) return this.#jobs.termination.end(job, reason);
+    if (!this.#detached.has(job)) return;
+    this.#shorten(job, this.#drainMs(job, reason) || lingerTime);
+    job.executor?.abort(job.task.id, reason.code);
   }
 
   /** A cancel may have come just before the node heard that it is to be lenient. */
   kill(job: Job, why: string): void {
     const ms = this.#lenientMs(job);
+    const giveUp = this.#turns.get(job)?.giveUp;
     if (ms !== undefined) job.wait = this.#jobs.clock.after(ms, () => this.#giveUp(job, why));
-    else if (why === lingered && !mayWait(job) && this.#giveUps.has(job)) this.#giveUps.get(job)?.();
+    else if (why === lingered && !mayWait(job) && giveUp !== undefined) giveUp();
     else this.#giveUp(job, why);
   }
 
   killsProcess(job: Job, why: string): boolean {
-    return this.#lenientMs(job) === undefined && !mayWait(job) && !(why === lingered && this.#giveUps.has(job));
+    const givesUp = why === lingered && this.#turns.get(job)?.giveUp !== undefined;
+    return this.#lenientMs(job) === undefined && !mayWait(job) && !givesUp;
   }
 
   finished(job: Job, isAgain: boolean): void {
-    if (isAgain) this.#stopAsking(job);
-    if (isAgain ? this.#detached.delete(job) : !this.#detached.has(job)) this.#actors.loaded?.leave(job);
+    if (this.#detached.has(job) !== isAgain) return;
+    if (isAgain) {
+      this.#stopAsking(job);
+      this.#detached.delete(job);
+      this.#jobs.table.detached.delete(job);
+      for (const listener of job.exitListeners.splice(0)) listener();
+    }
+    this.#actors.loaded?.leave(job);
   }
 
   sessionEnded(session: Session): void {
-    for (const job of this.#detached.keys()) if (job.session === session) this.#stopAsking(job);
+    for (const job of this.#jobs.table.detached) {
+      if (job.session !== session || job.stillAsks === undefined) continue;
+      this.#shorten(job, job.entry.actor?.rules.finishMs ?? this.#lenientMs(job) ?? 0);
+    }
   }
 
   /** The node ends, so detached messages have no more time than other jobs. */
   hurry(): void {
-    for (const job of this.#detached.keys()) this.#killAfter(job, 0);
+    for (const job of this.#jobs.table.detached) this.#shorten(job, 0);
   }
 
-  /** Whether the job may go on after it was ended for this reason. */
-  #mayDetach(job: Job, reason: Reason | undefined): boolean {
-    if (this.#drainMs(job, reason) > 0) return true;
-    if (this.#finishMs(job) === undefined) return false;
-    if (reason === undefined || this.#jobs.table.sessions.get(job.session)?.ended !== undefined) return true;
-    return reason.code === 'deadline' || reason.code === 'timeout' || reason.detail === 'guardian';
+  /** The time in which a message and its requests go on, because only its caller has left. */
+  #finishMs(job: Job, reason: Reason | undefined, surely: boolean): number | undefined {
+    const isSet = job.entry.actor?.rules.finishMs !== undefined;
+    return hasLeft(reason) && !this.#isOrphan(job, reason) && (isSet || !surely) ? requestsMs(job.entry) : undefined;
   }
 
-  /** The message has `finishMs` to end. It leaves the table at once, so that neither a service that closes nor its next session waits for it. */
-  #detach(job: Job, executor: Executor, reason: Reason | undefined): void {
-    const { clock, limiter, table, termination } = this.#jobs;
+  /** The time of a message that gets more than a grace period, but no more answers. */
+  #extendedMs(job: Job, reason: Reason | undefined): number | undefined {
+    if (!hasLeft(reason) && !this.#isOrphan(job, reason)) return undefined;
+    return job.entry.actor?.rules.finishMs ?? this.#lenientMs(job);
+  }
+
+  /** Whether the service of its caller has ended. */
+  #isOrphan({ session }: Job, reason: Reason | undefined): boolean {
+    return reason?.detail === 'guardian' || this.#jobs.table.sessions.get(session)?.ended !== undefined;
+  }
+
+  /** The message leaves the table at once, so that neither a service that closes nor its next session waits for it. */
+  #detach(job: Job, executor: Executor, ms: number, asks: boolean): void {
+    const { clock, constants, limiter, table, termination } = this.#jobs;
     const { began = 0, limits } = job;
-    const isServed = table.sessions.get(job.session)?.ended === undefined && reason?.detail !== 'drain';
-    const ms = isServed ? this.requestsMs(job) : undefined;
-    this.#detached.set(job, ms === undefined ? undefined : termination.keepOutput(job));
-    if (ms === undefined) this.#cancelRequests(job);
-    else job.stillAsks = clock.after(askingShare * ms, () => this.#stopAsking(job));
+    this.#detached.set(job, { until: Infinity, releaseOutput: asks ? termination.keepOutput(job) : undefined });
+    table.detached.add(job);
+    if (asks) job.stillAsks = clock.after(ms, () => this.#outOfTime(job));
+    else this.#cancelRequests(job);
     termination.finish(job);
     limiter.sample(job, executor);
     const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
-    this.#killAfter(job, Math.min(this.#drainMs(job, reason) || (this.#finishMs(job) ?? 0), wallLeft));
-    executor.abort(job.task.id, reason?.code ?? 'cancelled');
+    this.#killAfter(job, Math.min(asks ? ms + 2 * constants.killGrace : ms, wallLeft));
+  }
+
+  /** Its requests fail first, so that a handler which only waits for one ends without a crash. */
+  #outOfTime(job: Job): void {
+    const { clock, constants } = this.#jobs;
+    // Only a process whose event loop runs can go on without one of its actors.
+    const halt = job.isAborting ? this.#turns.get(job)?.halt : undefined;
+    this.#stopAsking(job);
+    if (halt === undefined) return this.#killAfter(job, 0);
+    job.wait?.cancel();
+    job.wait = clock.after(constants.killGrace, halt);
+  }
+
+  #shorten(job: Job, ms: number): void {
+    this.#stopAsking(job);
+    this.#killAfter(job, ms);
   }
 
   #stopAsking(job: Job): void {
     if (job.stillAsks === undefined) return;
     job.stillAsks.cancel();
     job.stillAsks = undefined;
-    this.#detached.get(job)?.();
+    this.#detached.get(job)?.releaseOutput?.();
     this.#cancelRequests(job);
     this.#jobs.parents.over(job);
     this.#jobs.port.release(job.task.id);
@@ -158,11 +222,20 @@ export class Messages implements JobHost {
     if (requestsMs(entry) !== undefined) this.#jobs.port.cancelRequests?.(task.id);
   }
 
-  /** Kills the job's executor after `ms`, but not before a grace period is over. */
+  /** Kills the executor of a detached job within `ms`, but not before a grace period, in which it exports its spans. */
   #killAfter(job: Job, ms: number): void {
     const { clock, constants } = this.#jobs;
+    const { killGrace } = constants;
+    const detached = this.#detached.get(job);
+    const until = clock.now() + Math.max(ms, killGrace);
+    if (detached === undefined || until >= detached.until) return;
+    detached.until = until;
+    const flushMs = flushTime(killGrace);
     job.wait?.cancel();
-    job.wait = clock.after(Math.max(ms, constants.killGrace), () => this.#giveUp(job, 'patience'));
+    job.wait = clock.after(until - flushMs - clock.now(), () => {
+      if (job.executor?.awaitsExit === true) job.executor.flush?.(mayWait(job) ? undefined : flushMs);
+      job.wait = clock.after(flushMs, () => this.#giveUp(job, lingered));
+    });
   }
 
   /**
@@ -191,9 +264,10 @@ export class Messages implements JobHost {
     job.wait = clock.after(constants.killGrace, () => this.#killAfterSnapshots(job, why, isSaving));
   }
 
-  /** The time that a message gets because the node is lenient. */
-  #lenientMs({ entry: { actor } }: Job): number | undefined {
-    return this.isLenient && actor?.rules.durable === false ? actor.rules.stopMs : undefined;
+  /** The time that a message gets because the node is lenient. A stream of a durable actor has nothing to lose. */
+  #lenientMs({ entry }: Job): number | undefined {
+    const rules = this.isLenient ? entry.actor?.rules : undefined;
+    return rules?.durable === false || requestsMs(entry) !== undefined ? rules?.stopMs : undefined;
   }
 
   /** A message that was ended early to leave time for a last snapshot has the rest of the drain, since its kill would lose that snapshot. */
@@ -201,10 +275,11 @@ export class Messages implements JobHost {
     const isForSnapshot = reason?.detail === 'drain' && actor !== undefined && hasSnapshots(actor.rules);
     return isForSnapshot ? Math.max(0, (this.drainEnd ?? 0) - this.#jobs.clock.now()) : 0;
   }
+}
 
-  #finishMs(job: Job): number | undefined {
-    return job.entry.actor?.rules.finishMs ?? this.#lenientMs(job);
-  }
+/** Whether a job is told to end only because its caller waits no longer. */
+function hasLeft(reason: Reason | undefined): boolean {
+  return reason === undefined || reason.code === 'deadline' || reason.code === 'timeout';
 }
 
 function mayWait({ entry, outcome }: Job): boolean {

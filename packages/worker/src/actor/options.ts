@@ -19,8 +19,6 @@ export interface StorageOptions {
   readonly copies?: {
     readonly work?: boolean | undefined;
     readonly plainActors?: 'shared' | 'separate' | undefined;
-    /** Hears whether there is another copy. */
-    readonly met?: (hasOthers: boolean) => void;
     /** Hears that a node of any copy has ended. */
     readonly left?: () => void;
   };

@@ -30,7 +30,7 @@ export interface ActorRules {
   readonly traps: boolean;
   /** Whether its state is in a log. */
   readonly durable: boolean;
-  /** Absent: a handler whose caller has left ends like any job. */
+  /** Absent: the default, which unlike a given time ends with the caller's service. */
   readonly finishMs?: number;
   /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
   readonly isOwn?: boolean;

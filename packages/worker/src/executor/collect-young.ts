@@ -1,13 +1,20 @@
 /* oxlint-disable no-restricted-globals -- this shell looks after the memory of its process */
 
-type Collect = (options: { readonly type: 'minor' }) => void;
+type Collect = (options?: { readonly type: 'minor' }) => void;
 
 let collect: Collect | undefined;
 
 /** Frees the young garbage of this process, and with it the arguments of earlier jobs. */
 export function collectYoung(): void {
-  collect ??= collectorOfNewContext() ?? borrowCollector() ?? (() => undefined);
-  collect({ type: 'minor' });
+  collector()({ type: 'minor' });
+}
+
+export function collectAll(): void {
+  collector()();
+}
+
+function collector(): Collect {
+  return (collect ??= collectorOfNewContext() ?? borrowCollector() ?? (() => undefined));
 }
 
 function collectorOfNewContext(): Collect | undefined {

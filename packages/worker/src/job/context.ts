@@ -48,6 +48,7 @@ export interface ContextTypes {
 export interface JobContext<Jobs = any, Types extends ContextTypes = ContextTypes> {
   /**
    * Aborted, with the reason, when the job is killed or cancelled. A job that does not end within 250 ms is killed with its process.
+   * The handler of an actor whose caller has left has `finishMs`.
    * @example
    * const page = await fetch(url, { signal: ctx.signal });
    */

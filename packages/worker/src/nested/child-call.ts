@@ -150,6 +150,14 @@ export class ChildCall {
     return this.#await(this.#send('ask', { do: 'more', request: this.#number }));
   }
 
+  /** The payload that asks the coordinator to wait for this request in place of the job. */
+  get detachment(): Uint8Array {
+    return joinAsk({
+      head: this.#port.codec.pack({ do: 'detach', request: this.#number } satisfies ChildAsk),
+      body: empty,
+    });
+  }
+
   /** Cancels the request. May be called twice. */
   cancel(): void {
     if (this.#over) return;

@@ -42,7 +42,7 @@ type Fold = (result: unknown, row: unknown) => unknown;
 export class JobCluster implements Caller {
   readonly jobs: unknown;
   /** The open calls of actors, but for those with a signal, whose caller reckons with their end. */
-  readonly #openMessages: Set<ChildTarget> = new Set();
+  readonly #openMessages: Set<ChildCall> = new Set();
   readonly #port: ChildPort;
   #actors: unknown;
   #requests = 0;
@@ -154,12 +154,9 @@ export class JobCluster implements Caller {
     };
   }
 
-  /** Jobs that are added to it are no children: they outlive this one. */
-  /** The warning for a job that returns now, if it has not awaited a call of an actor. */
-  aboutDropped(job: string): string | undefined {
-    const [dropped] = this.#openMessages;
-    if (dropped === undefined) return undefined;
-    return `"${job}" has returned without awaiting its call of "${dropped.actor?.kind}.${dropped.job}", which is cancelled and may never arrive. Await it, or use ctx.send between durable actors.`;
+  /** The job ends now. Returns the requests that let its open calls of actors go on without it. */
+  detachMessages(): Uint8Array[] {
+    return Array.from(this.#openMessages, (call) => call.detachment);
   }
 
   protected carrier(): Carrier | undefined {
@@ -180,11 +177,11 @@ export class JobCluster implements Caller {
 
   async #valueOf(wanted: ChildTarget, args: unknown, options: Options): Promise<unknown> {
     const call = this.#begin(wanted, options);
-    if (wanted.actor !== undefined && options['signal'] === undefined) this.#openMessages.add(wanted);
+    if (wanted.actor !== undefined && options['signal'] === undefined) this.#openMessages.add(call);
     try {
       return this.#port.codec.unpack((await call.begin(args, options)).body);
     } finally {
-      this.#openMessages.delete(wanted);
+      this.#openMessages.delete(call);
     }
   }
 

@@ -22,8 +22,8 @@ export interface ServicePoolOptions extends Omit<PoolOptions, 'service'> {
   readonly warn: (line: string) => void;
   /** Whether other copies of the service may take over its queued jobs and durable actors. */
   readonly hasCopies: boolean;
-  /** Whether they may take over its other actors too. A copy that is alone keeps those while it is blocked. */
-  readonly sharesAllActors: () => boolean;
+  /** Whether they may take over its other actors too. A second copy may start while this one is blocked. */
+  readonly sharesAllActors: boolean;
 }
 
 export interface ServicePool extends Pick<Embedding, 'executors' | 'metrics'> {
@@ -47,10 +47,7 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
     if (known?.of !== executors.jobs) known = { of: executors.jobs, names: actorTasks(executors.jobs) };
     const isDurable = known.names.get(job);
     return (
-      ofQueue === true ||
-      isQueuedPart(shard) ||
-      isDurable === true ||
-      (isDurable === false && options.sharesAllActors())
+      ofQueue === true || isQueuedPart(shard) || isDurable === true || (isDurable === false && options.sharesAllActors)
     );
   };
   let locked: (dir: string) => void = () => undefined;

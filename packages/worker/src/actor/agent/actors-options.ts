@@ -27,6 +27,8 @@ export interface ActorsOptions {
   readonly claim?: (kind: string, ms: number) => Promise<void>;
   /** Whether this node, and no other copy of the service, wakes the actor. Absent: it wakes all. */
   readonly runsHere?: (kind: string, key: string) => boolean;
+  /** Whether another copy of the service may have taken the plain actors of this kind. Absent: none can. */
+  readonly lacksLease?: (kind: string) => boolean;
   /** Whether nodes that its coordinators do not know may start the same actors. */
   readonly isContested?: boolean;
   /** Returns an unused task number of the agent. */

@@ -171,6 +171,9 @@ export class Actors implements HandOver {
   }
 
   /** The message has ended or was cancelled. */
+  /** Gives a message its turn if it may have begun in another copy of the service. */
+  follow(_job: JobView): void {}
+
   leave(job: JobView): void {
     this.#entering.delete(job);
     this.#of.get(job)?.leave(job);

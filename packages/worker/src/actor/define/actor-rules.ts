@@ -1,5 +1,6 @@
 import { anything, badOptions, checkOptions } from '@muster/base';
 import { type ActorRules, checks, type Overflow, wrongRule } from '../../contract/actor-table.ts';
+import type { JobEntry } from '../../contract/executor.ts';
 import type { Isolation } from '../../contract/isolation.ts';
 import { type JobLimits, limitsProcess } from '../../contract/limits.ts';
 import type { RestartPolicy } from '../../supervisor/spec.ts';
@@ -57,9 +58,9 @@ export interface ActorManner {
   /** Timeout for `terminate` in ms. Default: 5000. */
   readonly stopMs?: number;
   /**
-   * Time in ms for a handler to finish after its caller has left, even if the caller's service has ended. Its signal is aborted at
-   * once, and the actor crashes only after this time. While that service lives, the requests of a handler that returns one
-   * value go on for nine tenths of it; give `ctx.signal` to those that should not. Default: the time that any job has.
+   * Time in ms for a handler to finish after its caller has left. Its signal is aborted at once, but its requests and store calls go on; give
+   * `ctx.signal` to those that should not. After this time the actor is stopped, and restarts. If you set it, it also holds for generators,
+   * and when the caller's service has ended. Default: 30,000; a concurrent handler is abandoned after 5000.
    */
   readonly finishMs?: number;
   /** Interval between snapshots in ms, for kinds with `snapshot` and `restore`. Default: 60,000. */
@@ -184,15 +185,13 @@ function nonZero(ms: number): number {
   return ms === 0 ? -1 : ms;
 }
 
-/** How long the requests of a job may outlive its caller, in ms. Undefined: not at all. The reader of a stream leaves on purpose. */
-export function requestsMs({
-  stream,
-  actor,
-}: {
-  readonly stream: boolean;
-  readonly actor?: { readonly rules: ActorRules } | undefined;
-}): number | undefined {
-  return stream || actor?.rules.isOwn === true ? undefined : actor?.rules.finishMs;
+/** A concurrent handler holds up nobody, and often waits on purpose. So it is abandoned sooner. */
+const defaultFinishMs = { occupying: 30_000, concurrent: 5_000 };
+
+/** How long a job and its requests outlive its caller, in ms. Undefined: not at all. The reader of a stream leaves on purpose. */
+export function requestsMs({ stream, actor }: Pick<JobEntry, 'stream' | 'actor'>): number | undefined {
+  if (stream || actor === undefined || actor.rules.isOwn === true || actor.order !== undefined) return undefined;
+  return actor.rules.finishMs ?? defaultFinishMs[actor.concurrent ? 'concurrent' : 'occupying'];
 }
 
 /** Whether the actors of a kind are woken without a caller. */

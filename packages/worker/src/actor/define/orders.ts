@@ -21,6 +21,11 @@ export interface ActorExit extends ActorDown {
 /** The abort reason for an actor in a shared executor that did not end in time. The executor then abandons it. */
 export const overdue = 'overdue';
 
+/** The name of the job that cuts off a handler which is out of time. */
+export function haltOf(kind: string): string {
+  return `${kind}.$halt`;
+}
+
 /** The job name of a kind's `trapExit` between agent and executor. */
 export function trapOf(kind: string): string {
   return `${kind}.$trap`;

@@ -8,8 +8,9 @@ import { StreamTask } from '../../executor/tasks/stream-task.ts';
 import type { RunMessage } from '../../wire/messages.ts';
 import { requestsMs } from '../define/actor-rules.ts';
 import type { Actor, LinkedEnd } from '../define/actor.ts';
-import { trapOf } from '../define/orders.ts';
+import { haltOf, trapOf } from '../define/orders.ts';
 import { ActorTask, type MessageJob } from './actor-task.ts';
+import { haltTask } from './halt.ts';
 import { KeyedTask, type MessageKey } from './keyed-task.ts';
 import { inExtraProcess } from './shared-time.ts';
 
@@ -17,7 +18,7 @@ import { inExtraProcess } from './shared-time.ts';
 export class ActorKind implements TaskKind {
   readonly title: string;
   readonly isOwn: boolean;
-  /** The actor itself, and `trapExit` if it is defined. */
+  /** The actor itself, the halt of a handler, and `trapExit` if it is defined. */
   readonly jobs: Map<string, RunnableJob> = new Map();
   readonly #options: Actor['options'];
 
@@ -29,6 +30,7 @@ export class ActorKind implements TaskKind {
     // The schema belongs to a message.
     const own = { ...first, schema: undefined, kind: this };
     this.jobs.set(kind, own);
+    this.jobs.set(haltOf(kind), { ...own, name: haltOf(kind), stream: false });
     const { trapExit } = options;
     if (trapExit === undefined) return;
     // It is a message without a sender.
@@ -48,7 +50,11 @@ export class ActorKind implements TaskKind {
   }
 
   start(order: RunOptions, tasks: Tasks): Failure | undefined {
-    if (order.message.actor !== undefined) return startMessage(order, tasks.residents.get(order.message.actor), tasks);
+    const { job, message } = order;
+    if (message.actor !== undefined) {
+      const start = job.name === haltOf(job.actor?.kind ?? '') ? startHalt : startMessage;
+      return start(order, tasks.residents.get(message.actor), tasks);
+    }
     const actor = new ActorTask(order, this.#options);
     if (order.message.shard.length > 0) inExtraProcess.add(actor);
     tasks.add(actor);
@@ -56,6 +62,14 @@ export class ActorKind implements TaskKind {
     actor.begin(); // It reports `taken` itself after its `init`.
     return undefined;
   }
+}
+
+function startHalt(order: RunOptions, actor: unknown, tasks: Tasks): Failure | undefined {
+  if (!(actor instanceof ActorTask)) return failure('executor_lost', 'The actor ended before its handler was cut off.');
+  const task = haltTask(order, actor.occupant);
+  tasks.add(task);
+  tasks.begin(task);
+  return undefined;
 }
 
 function startMessage(

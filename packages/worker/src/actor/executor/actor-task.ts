@@ -150,6 +150,11 @@ export class ActorTask extends RunningTask implements HostedActor {
     return guard === undefined ? this.#state : guard.view;
   }
 
+  /** The message or timer that occupies it. */
+  get occupant(): object | undefined {
+    return this.#gate.inside;
+  }
+
   /** The handler as a job with the state already bound. */
   bound(job: LoadedJob): LoadedJob {
     const known = this.#bound.get(job.name);

@@ -79,12 +79,12 @@ export function watchMuting(isSleep: boolean, ms = 0): ((due: Due) => boolean) |
   let isItsOwn: boolean | undefined;
   return (due) =>
     owner.mutes?.(ms, due.timer) === true &&
-    (isItsOwn ??= isOwn(framesOf(place), handler, isSleep)) &&
+    (isItsOwn ??= isOwnTimer(framesOf(place), handler, isSleep)) &&
     (owner.host as { readonly mutedTimers: MutedTimers }).mutedTimers.hold(owner, due);
 }
 
 /** A timer is a client's if a package or a method has started it, unless it is a sleep that the handler awaits. */
-function isOwn(frames: readonly string[], handler: string, isSleep: boolean): boolean {
+export function isOwnTimer(frames: readonly string[], handler: string, isSleep: boolean): boolean {
   const names = frames.flatMap((frame) => /at (.+?) \(/.exec(frame)?.[1] ?? []);
   const at = names.findIndex((name) => name.split(/[ .\]]/).includes(handler));
   if (isSleep && (at === 0 || at === 1 || names[at]?.startsWith('async ') === true)) return true;

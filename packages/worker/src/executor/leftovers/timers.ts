@@ -4,6 +4,7 @@ import promised from 'node:timers/promises';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
+import { HandlerTimers } from './handler-timers.ts';
 import { watchMuting } from './muted-timers.ts';
 
 /** A timer of Node. Its types do not contain this field. */
@@ -15,6 +16,11 @@ const timeoutGrace = 2_000;
 /** Resolves when a sleep that is due may end. */
 function unmuted(holds: ReturnType<typeof watchMuting>): Promise<void> | undefined {
   return holds && new Promise((resume) => (holds({ resume }) ? undefined : resume()));
+}
+
+/** The `resolve` of a promise is a nameless built-in function. */
+function isResolve(callback: unknown): boolean {
+  return typeof callback === 'function' && callback.name === '' && String(callback).endsWith('[native code] }');
 }
 
 const startsTimers = 'starts timers';
@@ -51,8 +57,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
     const [callback, ms] = given;
     const holder = follower.holder();
     if (holder === undefined || typeof callback !== 'function') return given;
-    // The `resolve` of a promise is a nameless built-in function.
-    const holds = watchMuting(callback.name === '' && String(callback).endsWith('[native code] }'), Number(ms) || 0);
+    const holds = watchMuting(isResolve(callback), Number(ms) || 0);
     given[0] = function announce(this: Timer, ...args: unknown[]): unknown {
       if (holds?.({ timer: this, resume: () => void this.refresh() }) === true) return undefined;
       fires(holder);
@@ -78,11 +83,12 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
     );
     const holder = follower.holder();
     const holds = watchMuting(true, ms);
-    return sleep(ms, value, options).finally(() => {
+    const slept = sleep(ms, value, options).finally(() => {
       isOpen = false;
       if (holder !== undefined) fires(holder);
       return unmuted(holds);
     });
+    return HandlerTimers.current?.sleep(slept) ?? slept;
   };
   promised.setInterval = async function* setInterval(ms, value, options) {
     let isOpen = true;
@@ -96,7 +102,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
     try {
       for await (const tick of ticks(ms, value, options)) {
         isOpen = false;
-        await unmuted(holds);
+        await (unmuted(holds) ?? HandlerTimers.current?.sleep(Promise.resolve()));
         isOpen = true;
         yield tick;
       }
@@ -110,15 +116,29 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
   followRefresh(follower);
 
   const { setTimeout, setInterval, setImmediate } = timers;
+  const starting =
+    (start: typeof setTimeout | typeof setInterval, repeats: boolean) =>
+    (...given: Parameters<typeof setTimeout>): Timer => {
+      const isSleep = isResolve(given[0]);
+      const timer = start(...announced(given));
+      dropWithHandler(timer, isSleep);
+      return followed(timer, repeats, given[1]);
+    };
   const own = {
-    setTimeout: (...given: Parameters<typeof setTimeout>) => followed(setTimeout(...announced(given)), false, given[1]),
-    setInterval: (...given: Parameters<typeof setInterval>) =>
-      followed(setInterval(...announced(given)), true, given[1]),
+    setTimeout: starting(setTimeout, false),
+    setInterval: starting(setInterval, true),
     setImmediate: (...given: Parameters<typeof setImmediate>) => (immediate(), setImmediate(...given)),
   };
   for (const name of ['setTimeout', 'setInterval', 'setImmediate'] as const) Object.assign(own[name], timers[name]);
   Object.assign(timers, own);
   Object.assign(globalThis, own);
+}
+
+function dropWithHandler(timer: Timer, isSleep: boolean): void {
+  HandlerTimers.current?.add(isSleep, {
+    isOpen: () => timer._destroyed !== true,
+    drop: () => timers.clearTimeout(timer),
+  });
 }
 
 /**

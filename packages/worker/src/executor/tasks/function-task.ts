@@ -1,19 +1,37 @@
 import { valueExpected } from '@muster/rexi';
 import { checkValue } from '../../job/rows.ts';
+import { HandlerTimers } from '../leftovers/handler-timers.ts';
 import { thrown } from './failure.ts';
 import { RunningTask } from './running-task.ts';
 
 /** A job that returns one value. */
 export class FunctionTask extends RunningTask {
+  #run: Promise<void> | undefined;
+  #timers: HandlerTimers | undefined;
+
   begin(): void {
     const { host, job } = this;
     host.inside(this, () => {
       try {
-        Promise.resolve(job.run(this.args, this.context)).then(this.#done, this.#threw);
+        this.#run = Promise.resolve(job.run(this.args, this.context)).then(this.#done, this.#threw);
       } catch (error) {
         this.#threw(error);
       }
     });
+  }
+
+  /** Drops the timers of its code, and returns the promise of that code, which nothing here keeps alive any more. */
+  cutOff(): WeakRef<Promise<void>> | undefined {
+    const run = this.#run && new WeakRef(this.#run);
+    this.#run = undefined;
+    this.timers?.drop();
+    return run;
+  }
+
+  get timers(): HandlerTimers | undefined {
+    const { actor, name } = this.job;
+    if (this.resident === undefined || actor?.concurrent !== false || actor.rules.isOwn === true) return undefined;
+    return (this.#timers ??= new HandlerTimers(name.slice(actor.kind.length + 1)));
   }
 
   /** A function only gets the signal. It ends when its promise settles. */

@@ -61,16 +61,15 @@ export class TaskCluster {
     return this.#open.size > 0;
   }
 
-  /** No caller hears of these. Muster's own jobs leave calls open on purpose. */
-  #reportDropped(): void {
-    const { host, job, hasFailed, context } = this.#task;
-    const text = this.cluster.aboutDropped(job.name);
-    if (text === undefined || hasFailed || job.kind?.isOwn || 'onUncaught' in context) return;
-    host.send({ type: 'warning', text, once: text });
+  /** Muster's own jobs leave calls open on purpose. */
+  #detachMessages(): void {
+    const task = this.#task;
+    if (task.isCutOff === true || task.job.kind?.isOwn === true || 'onUncaught' in task.context) return;
+    for (const ask of this.cluster.detachMessages()) task.host.ask(task, 'ask-aside', ask).catch(() => undefined);
   }
 
   close(): void {
-    this.#reportDropped();
+    this.#detachMessages();
     // Late work would otherwise wait for them until its time is up.
     if (this.#task.hasLatePromises && !this.#task.isOver) for (const reject of this.#open) reject(ended(this.#task));
     for (const escort of this.#escorts) escort.close();
@@ -79,7 +78,8 @@ export class TaskCluster {
 }
 
 function ended({ job, context }: HostedTask): ClusterError {
-  const text = 'The job has ended, and its open requests were cancelled. Await all requests before the job returns.';
+  const text =
+    'The job has ended, so it gets no more answers, and its child jobs were cancelled. Await them before the job returns.';
   return new ClusterError('closed', text, { job: job.name, ref: context.ref });
 }
 

@@ -94,14 +94,14 @@ describe.each(ends)('The process of a message is', (when, end) => {
 });
 
 describe('A handler that may finish', () => {
-  const hanging = (wall?: number, timeLeft?: number) => new Bench(Infinity, { finishMs: 30_000 }, wall).busy(timeLeft);
+  const hanging = (wall?: number) => new Bench(Infinity, { finishMs: 30_000 }, wall).busy();
 
-  it('is killed when finishMs have passed since its timeout, and the next message runs', async () => {
-    const b = await hanging(undefined, 100);
+  it('has 30 s from its timeout, and then the next message runs in a new process', async () => {
+    const b = await new Bench(Infinity, { isolation: 'exclusive' }).busy(100);
     await b.ask('quick', 101, 'k', other);
     await b.clock.pass(30_099);
     expect([b.ends(1), b.isKilled]).toEqual([['exit deadline'], false]);
-    await b.clock.pass(100);
+    await b.clock.pass(300);
     expect([b.isKilled, b.ends(101)]).toEqual([true, ['reply done']]);
   });
 

@@ -6,7 +6,6 @@ import type { Notice } from '../../wire/notice.ts';
 import { checkNotice } from '../../wire/notice.ts';
 import { jobOver, packRefusal } from '../../wire/refusal.ts';
 import type { Report } from '../../wire/report.ts';
-import { isAsk } from './asks.ts';
 import type { Job, JobState } from './job.ts';
 import type { Streams, StreamsContext } from './streams.ts';
 
@@ -114,8 +113,7 @@ export class JobEvents implements ExecutorEvents {
   request(_task: number, request: number, operation: string, payload: Uint8Array): void {
     const { executor } = this.#job;
     // A dying job could create objects that nobody would release.
-    if (!this.#isAlive() && !(this.#job.stillAsks && isAsk(operation)))
-      return executor?.answer(request, false, jobOver);
+    if (!this.#isAlive() && this.#job.stillAsks === undefined) return executor?.answer(request, false, jobOver);
     this.#jobs.port.operate(this.#job, operation, payload).then(
       (answer) => executor?.answer(request, true, answer),
       (error: unknown) => executor?.answer(request, false, packRefusal(error)),

@@ -16,6 +16,8 @@ export interface SessionJobs {
 /** The jobs of a node that have not ended, by session and by executor. */
 export class JobTable {
   readonly sessions: Map<Session, SessionJobs> = new Map();
+  /** Hosted jobs that have left their sessions' tables, and go on without their callers. */
+  readonly detached: Set<Job> = new Set();
   /** By task id. */
   readonly #executors: WeakMap<Executor, SerialMap<Job>> = new WeakMap();
   readonly #idle: (() => void)[] = [];
@@ -54,6 +56,11 @@ export class JobTable {
   of(incarnation: string): Job[] {
     const own = [...this.sessions].filter(([session]) => session.incarnation === incarnation);
     return own.flatMap(([, { jobs }]) => [...jobs.values()]);
+  }
+
+  /** Its detached jobs that still need it for their requests. */
+  finishing(incarnation: string): Job[] {
+    return [...this.detached].filter(({ session, stillAsks }) => stillAsks && session.incarnation === incarnation);
   }
 
   /** Number of tombstones of all sessions. */

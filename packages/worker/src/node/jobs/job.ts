@@ -79,8 +79,10 @@ export interface JobHost {
   requestsMs(job: Job): number | undefined;
   /** Whether the end of a drain leaves it alone. */
   outlastsDrain(job: Job): boolean;
-  /** It is told to end. True: the host sees to that. False: it is stopped like any job. */
-  end(job: Job, executor: Executor, reason: Reason | undefined): boolean;
+  /** It is about to be told to end, and has no executor here. The host gives it one if it may have begun elsewhere, and is to go on. */
+  follow(job: Job, reason: Reason | undefined, surely: boolean): void;
+  /** It is told to end. `surely`: somebody waits for that. True: the host sees to it. False: it is stopped like any job. */
+  end(job: Job, executor: Executor, reason: Reason | undefined, surely: boolean): boolean;
   /** It has not ended in time. Kills its executor, now or after more patience. */
   kill(job: Job, why: string): void;
   /** Whether `kill` would take the executor at once. */
@@ -135,7 +137,7 @@ export interface Job extends JobView {
   isAnswered: boolean;
   /** Its executor has confirmed the request to end. */
   isAborting: boolean;
-  /** Only for a job with a host: its caller has left, and its requests go on until this timer. */
+  /** Only for a job with a host: its caller has left, and its requests and store calls go on until this timer. */
   stillAsks: Timer | undefined;
   state: JobState;
   /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */

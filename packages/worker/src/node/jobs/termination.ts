@@ -172,6 +172,7 @@ export class Termination {
     const recalled = this.#recalled.get(job);
     if (recalled !== undefined) return void (recalled.grace = Math.min(recalled.grace, grace));
     if (job.state === 'dying') return this.#stopping.askAgain(job, grace, surely);
+    if (job.executor === undefined) job.kind.host?.follow(job, reason, surely);
     if (reason !== undefined && !job.isAnswered) jobs.exits.send(job.session, job.counter, reason);
     const cause = reason ?? job.story?.overdue ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
     if (job.isAnswered) this.#lateWorkLost(job, reason);
@@ -191,7 +192,7 @@ export class Termination {
     if (job.executor === undefined) return void this.#recalled.set(job, { reason, grace });
     jobs.backpressure.read(job);
     if (job.hasReturned) return this.returned(job);
-    if (job.kind.host?.end(job, job.executor, reason) === true) return;
+    if (job.kind.host?.end(job, job.executor, reason, surely) === true) return;
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
     this.#stopping.ask(job, job.executor, options, begun);
@@ -248,7 +249,7 @@ export class Termination {
     const { admission, port, table } = this.#jobs;
     const own = table.open(session);
     const reason = by && ({ code: 'killed', detail: by, message: `The ${by} killed the job.` } as const);
-    const dying: Promise<void>[] = [];
+    const dying = confirm === 0 || by !== undefined ? [] : this.#detached(session, counters).map(gone);
     for (const counter of new Set(counters)) {
       const job = own.jobs.get(counter);
       if (job !== undefined) {
@@ -261,6 +262,10 @@ export class Termination {
     const ended = Promise.all(dying);
     if (confirm === 0 || this.#jobs.executors.whenClean === undefined) return ended;
     return ended.then(() => this.#leftovers(session, counters));
+  }
+
+  #detached(session: Session, counters: readonly number[]): Job[] {
+    return [...this.#jobs.table.detached].filter((job) => job.session === session && counters.includes(job.counter));
   }
 
   /** Resolves when these jobs, which have ended, have nothing left in a process of their own. */
@@ -365,7 +370,7 @@ export class Termination {
     this.#stopping.over(job);
     if (job.stillAsks === undefined) port.release(job.task.id);
     if (port.followsJobs()) port.note('gone', { ref: job.task.ref });
-    for (const listener of job.exitListeners) listener();
+    for (const listener of job.exitListeners.splice(0)) listener();
     this.#closeIfDone(job.session);
   }
 

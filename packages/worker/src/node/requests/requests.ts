@@ -28,14 +28,16 @@ const answers: Readonly<Partial<Record<OperationName, RequestHandler>>> = {
   ping: () => 'pong',
   stats,
   jobs: ({ agent }, { incarnation }) =>
-    agent.jobs.table.of(incarnation).map(({ task, entry, state, sent, since, isAnswered }) => ({
-      ref: task.ref,
-      job: entry.name,
-      state,
-      rows: sent.rows,
-      since,
-      ...(isAnswered && { late: true }),
-    })),
+    [...agent.jobs.table.of(incarnation), ...agent.jobs.table.finishing(incarnation)].map(
+      ({ task, entry, state, sent, since, isAnswered, isOver }) => ({
+        ref: task.ref,
+        job: entry.name,
+        state,
+        rows: sent.rows,
+        since,
+        ...((isAnswered || isOver) && { late: true }),
+      }),
+    ),
   errors: ({ agent }, { incarnation }) =>
     agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
   circuit,

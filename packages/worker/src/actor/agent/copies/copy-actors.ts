@@ -87,6 +87,7 @@ export class CopyActors extends Actors {
           ? job.done(down instanceof Uint8Array ? down : codec.pack(down))
           : options.answer(job, down),
       claim: (kind, ms) => this.#take(kind, ms),
+      lacksLease: (kind) => this.#shared?.hosting.lacksLease(kind) === true,
       runsHere: (kind, key) => (this.#shared?.hosting.placeOf({ kind, key }) ?? 'here') === 'here',
     });
     this.#options = options;
@@ -153,7 +154,9 @@ export class CopyActors extends Actors {
     const { hosting, router } = this.#shared ?? {};
     const isShared = entry.actor && routedOrders.has(entry.actor.order) && hosting?.shares(entry.actor.rules);
     if (isShared && !this.#isClosing && router !== undefined)
-      return router.isNeeded ? router.enter(job, told) : router.enterAlone(job, told);
+      return router.isNeeded || hosting?.lacksLease(entry.actor?.kind ?? '') === true
+        ? router.enter(job, told)
+        : router.enterAlone(job, told);
     const ms = entry.actor?.order === undefined && !this.#isClosing ? entry.actor?.rules.claimMs : undefined;
     if (ms === undefined || readAddress(task.shard, entry.name).key !== queueKey) return super.enter(job, told);
     const claim = this.#claimOf(queueOf(job), ms);
@@ -176,6 +179,10 @@ export class CopyActors extends Actors {
     if (job.entry.name !== `${queue}.${workHandler}`) return stranger ? runner.over.then(route) : route();
     runner.heard.abort(null);
     route();
+  }
+
+  override follow(job: JobView): void {
+    this.#shared?.router.follow(job);
   }
 
   override leave(job: JobView): void {

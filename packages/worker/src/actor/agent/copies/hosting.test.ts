@@ -36,6 +36,7 @@ function world() {
       self: { version: 1, address, copy: address, node: 'n', ms: 7_000, pid: 1 },
       leaseMs: 5_000,
       works: true,
+      plainActors: 'shared',
       executors: { jobs },
       logs: { store: async () => ({ open: () => logOf(address) }) },
       residents: { live: new Map(), inUse: () => new Set() },
@@ -84,6 +85,18 @@ describe('A copy of a service', () => {
     expect(b.places()).toEqual(new Set('b'));
     await b.hosting.membership.leave();
     expect(events.filter((event) => event.startsWith('b'))).toEqual([]);
+  });
+
+  it('lets no message into a plain actor without its lease, even if it knows of no other copy', async () => {
+    const { cut, pass, start } = world();
+    const { hosting } = await start('a');
+    const place = (): unknown => hosting.placeOf({ kind: 'memo', key: 'k' });
+    cut.add('a');
+    await pass(5_000);
+    expect(place()).toEqual({ waitsFor: 'database' });
+    cut.clear();
+    await pass(2_000);
+    expect(place()).toBe('here');
   });
 
   it('gives up its messages when it learns that it was struck off, and joins again', async () => {

@@ -19,7 +19,6 @@ export interface HostingOptions
   readonly works: boolean;
   /** Undefined: each copy has its own, which nobody has chosen. */
   readonly plainActors: 'shared' | 'separate' | undefined;
-  readonly met: ((hasOthers: boolean) => void) | undefined;
   /** A node has left the roll, or was struck off. */
   readonly left: (() => void) | undefined;
   /** A message may have another place now. */
@@ -77,6 +76,12 @@ export class Hosting {
     return this.membership.isAlone && this.#options.works && !this.#isClosing;
   }
 
+  /** Whether plain actors of this kind must stand still. Unlike a log, nothing else would show that a new copy has taken them. */
+  lacksLease(kind: string): boolean {
+    const rules = this.#kinds.get(kind);
+    return rules?.durable === false && !this.membership.isHeld && this.shares(rules);
+  }
+
   /** Whether there are other nodes, so that a pin says something. */
   get hasSiblings(): boolean {
     return this.membership.roll.members.size > 1;
@@ -91,7 +96,7 @@ export class Hosting {
   /** `joins`: the message is for the run that there is, even if that is to end. */
   placeOf(actor: Placed, joins: boolean = false): Place {
     const [{ membership }, { self, residents }] = [this, this.#options];
-    if (this.isAlone) return 'here';
+    if (this.isAlone) return this.lacksLease(actor.kind) ? { waitsFor: 'database' } : 'here';
     const name = `${actor.kind}/${actor.key}`;
     if (this.#hasNoHome(name)) return this.#placeOfFirstUse(name);
     if (!membership.isHeld) return { waitsFor: 'database' };
@@ -131,8 +136,9 @@ export class Hosting {
     return {
       read: () => snapshot.read(),
       write: async (bytes) => {
+        if (membership.isAlone && !membership.isHeld) await membership.announce();
         if (membership.term !== term) return;
-        if (membership.isAlone || membership.isHeld) return snapshot.write(bytes);
+        if (membership.isHeld) return snapshot.write(bytes);
         throw new ClusterError('unavailable', 'This copy of the service cannot reach the database.');
       },
     };
@@ -191,8 +197,6 @@ export class Hosting {
 
   #changed(hasMoved: boolean): void {
     if (hasMoved) this.#findStrays();
-    const hasOthers = this.membership.hasJoined && !this.membership.isAlone;
-    this.#options.met?.(hasOthers);
     const { size } = this.membership.roll.members;
     if (size < this.#memberCount) this.#options.left?.();
     this.#memberCount = size;
@@ -248,13 +252,19 @@ export class Hosting {
     this.#look = clock.after(leaving > 0 ? leavingMs : 10 * leavingMs, () => this.#shed());
   }
 
-  /** A plain actor that is idle has only its memory, and the others may be cut off too. So it stays until they have struck this node off. */
+  /**
+   * A plain actor that is idle has only its memory, and the others may be cut off too. So it stays until they have struck this node off.
+   * A copy that is alone leaves its durable actors to their logs.
+   */
   #lapsed(isStruckOff: boolean): void {
     const { residents, note } = this.#options;
-    const actors = this.#shared().flatMap((name) => residents.live.get(name) ?? []);
+    const names = this.#shared().filter(
+      (name) => !this.membership.isAlone || this.#kinds.get(kindOf(name))?.durable === false,
+    );
+    const actors = names.flatMap((name) => residents.live.get(name) ?? []);
     if (actors.length > 0) note(isStruckOff ? 'copy-struck-off' : 'copy-lapsed', { actors: actors.length });
     for (const actor of actors) {
-      if (isStruckOff || this.#kinds.get(actor.info.kind)?.durable === true) void actor.end('moved');
+      if (isStruckOff || actor.isActive || this.#kinds.get(actor.info.kind)?.durable === true) void actor.end('moved');
       actor.halt('its copy of the service was cut off from the database, or blocked');
     }
     if (isStruckOff) this.#options.struckOff();

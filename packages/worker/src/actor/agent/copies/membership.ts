@@ -40,7 +40,7 @@ export class Membership {
   term = 0;
   /** Whether it has ever been on the roll. */
   hasJoined = false;
-  /** Whether it has joined, and knows of no other copy. Then its actors need no lease. */
+  /** Whether it has joined, and knows of no other copy. */
   isAlone = false;
   readonly #options: MembershipOptions;
   readonly #log: ClaimLog<RollEntry>;
@@ -155,7 +155,7 @@ export class Membership {
     }
     this.#renewedAt = sentAt;
     this.#lapse?.cancel();
-    this.#lapse = clock.after(Math.max(0, sentAt + leaseMs - clock.now()), () => this.isAlone || lapsed(false));
+    this.#lapse = clock.after(Math.max(0, sentAt + leaseMs - clock.now()), () => lapsed(false));
     changed(false);
   }
 

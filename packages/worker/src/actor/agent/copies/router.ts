@@ -98,7 +98,8 @@ export class Router {
   /** For a message that does not need the router. It still keeps its place if a new copy takes the actor before its turn. */
   enterAlone(job: JobView, told: MessageListener): void {
     const { enter, hosting } = this.#options;
-    const tripOf = (): Trip | undefined => (hosting.membership.isAlone ? undefined : this.#tripOf(job, told));
+    const tripOf = (): Trip | undefined =>
+      hosting.membership.isAlone && hosting.membership.isHeld ? undefined : this.#tripOf(job, told);
     enter(job, this.#following(told, tripOf));
   }
 
@@ -122,6 +123,12 @@ export class Router {
   get isNeeded(): boolean {
     const { hosting } = this.#options;
     return !hosting.isAlone || hosting.hasSiblings || this.#lines.size > 0;
+  }
+
+  /** The caller leaves. Another node may have begun its message without a word, and needs this one for the handler's requests. */
+  follow(job: JobView): void {
+    const trip = this.#trips.get(job.task.id);
+    if (trip?.at !== undefined) this.#event(trip, 'taken', []);
   }
 
   leave(job: JobView): void {

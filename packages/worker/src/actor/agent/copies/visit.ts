@@ -2,6 +2,7 @@ import type { Clock, ClusterError, Timer } from '@muster/rexi';
 import type { Executor, ExecutorEvents, JobEntry, Task, Totals } from '../../../contract/executor.ts';
 import type { JobView, SessionView } from '../../../contract/views.ts';
 import { jobOver } from '../../../wire/refusal.ts';
+import { requestsMs } from '../../define/actor-rules.ts';
 import type { MessageListener, Turn } from '../life/message.ts';
 
 /** What the caller's node is told: an event of the executor without its task, the `done` of an order, or `refused`. */
@@ -19,6 +20,10 @@ interface VisitOptions extends Pick<JobView, 'session' | 'entry' | 'task'> {
 
 /** How long a handler may ignore that it was aborted, in ms, unless its kind allows more. */
 const patienceMs = 5_000;
+/** The caller's node fails the requests of a handler that is out of time. They need so many ms to get here. */
+const lastAnswersMs = 1_000;
+/** The reasons of an abort for which a handler has its finish time. */
+const ofCaller: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);
 const empty = new Uint8Array(0);
 
 /** A message from another copy, at the node of its actor. Like any other, it passes the mailbox, and its answer waits for the log. */
@@ -37,7 +42,8 @@ export class Visit implements JobView, MessageListener {
   /** Its executor has confirmed the abort, so its event loop runs. */
   #isAborting = false;
   #patience: Timer | undefined;
-  #giveUp: Turn['giveUp'];
+  #patientUntil = Infinity;
+  #turn: Turn | undefined;
 
   constructor(options: VisitOptions) {
     this.#options = options;
@@ -46,16 +52,18 @@ export class Visit implements JobView, MessageListener {
     this.task = options.task;
   }
 
-  readonly turn = ({ executor, actor, address = empty, args = this.task.args, hold, failed, giveUp }: Turn): void => {
+  readonly turn = (turn: Turn): void => {
     if (this.#isOver) return;
-    this.#giveUp = giveUp;
+    const { executor, actor, address = empty, args = this.task.args, hold, failed } = turn;
+    this.#turn = turn;
     const events = this.#eventsOf((this.#executor = executor), hold ? undefined : failed);
     executor.run({ ...this.task, actor, args, shard: address }, hold?.(events) ?? events);
   };
 
   readonly refuse = ({ code, text, detail }: Refused): void => {
     this.#tell('refused', { code, text, detail });
-    this.cancel();
+    this.#stopListening();
+    this.#abort('cancelled', false);
   };
 
   /** An order has its answer. */
@@ -66,23 +74,44 @@ export class Visit implements JobView, MessageListener {
   /** The caller hears no more. `lost`: why, unless it has asked for that. */
   cancel(lost?: string): void {
     this.lost ??= lost;
-    this.#isHeard = false;
-    this.#dropRequests();
+    this.#stopListening();
     // The owner of a run must know that the jobs of such a caller may go on.
-    this.abort(lost !== undefined && this.entry.actor?.rules.isOwn === true ? 'down' : 'cancelled');
+    this.#abort(
+      lost !== undefined && this.entry.actor?.rules.isOwn === true ? 'down' : 'cancelled',
+      lost === undefined,
+    );
   }
 
-  /** The handler keeps its turn until it has ended, so that the next one does not run beside it. */
   abort(reason: string): void {
-    const [executor, { rules, concurrent = false } = {}] = [this.#executor, this.entry.actor];
-    if (this.#isOver || this.#patience !== undefined) return;
-    if (executor !== undefined && !this.hasReturned) executor.abort(this.task.id, reason);
+    this.#abort(reason, ofCaller.has(reason));
+  }
+
+  #stopListening(): void {
+    this.#isHeard = false;
+    this.#dropRequests();
+  }
+
+  /** The handler keeps its turn until it has ended, so that the next one does not run beside it. `hasLeft`: only its caller has. */
+  #abort(reason: string, hasLeft: boolean): void {
+    const { clock } = this.#options;
+    const executor = this.#executor;
+    const rules = this.entry.actor?.rules;
+    if (this.#isOver) return;
+    if (this.#patience === undefined && !this.hasReturned) executor?.abort(this.task.id, reason);
     if (executor === undefined || this.hasReturned || rules?.claimMs !== undefined) return this.#end('stopped');
-    this.#patience = this.#options.clock.after(Math.max(patienceMs, rules?.finishMs ?? 0), () => {
-      if (concurrent && this.#isAborting) this.#end('stopped');
-      else if (this.#giveUp !== undefined && this.#isAborting) this.#giveUp();
-      else void executor.kill(`patience of ${this.task.ref}`, this.task.id);
-    });
+    const finishMs = hasLeft ? requestsMs(this.entry) : undefined;
+    const ms = finishMs === undefined ? Math.max(patienceMs, rules?.finishMs ?? 0) : finishMs + lastAnswersMs;
+    if (clock.now() + ms >= this.#patientUntil) return;
+    this.#patientUntil = clock.now() + ms;
+    this.#patience?.cancel();
+    this.#patience = clock.after(ms, () => this.#giveUp(executor, finishMs !== undefined));
+  }
+
+  #giveUp(executor: Executor, mayHalt: boolean): void {
+    const stopActor = (mayHalt ? this.#turn?.halt : undefined) ?? this.#turn?.giveUp;
+    if (this.entry.actor?.concurrent === true && this.#isAborting) this.#end('stopped');
+    else if (stopActor !== undefined && this.#isAborting) stopActor();
+    else void executor.kill(`patience of ${this.task.ref}`, this.task.id);
   }
 
   start(window: Totals): void {

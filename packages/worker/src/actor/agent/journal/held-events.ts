@@ -49,6 +49,8 @@ export class HeldEvents implements ExecutorEvents {
   /** They are saved with its next events. */
   #sent: Outgoing[] | undefined;
   #hasAsked = false;
+  /** Its requests that wait for the log. Nobody may forget the message before them, since its handler need not await them. */
+  #heldRequests = 0;
   /** Whether any of its events is durable, or it has acted outside the actor. Then it must not be repeated. */
   hasEffects = false;
 
@@ -103,9 +105,14 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   stopped(task: number): void {
-    this.#options.life?.ended();
-    this.#isGone = true;
-    this.#options.events.stopped(task);
+    const { events, journal, life } = this.#options;
+    life?.ended();
+    const stop = (): void => {
+      this.#isGone = true;
+      events.stopped(task);
+    };
+    if (this.#heldRequests > 0) journal.whenSaved(() => this.#isGone || stop());
+    else stop();
   }
 
   aborting(task: number): void {
@@ -125,15 +132,19 @@ export class HeldEvents implements ExecutorEvents {
     if (operation === 'repeats') return void (this.#isRepetition = true);
     if (operation === 'saved') return this.#confirm(request);
     const leaves = operation === 'ask';
+    const isForCluster = leaves || operation === 'ask-aside';
     // The bytes belong to the socket's buffer.
     const kept = journal.isSaved && !leaves ? payload : Buffer.from(payload);
     const send = (): void => {
+      if (isForCluster) this.#heldRequests -= 1;
       if (this.#isGone || journal.isLost) return executor.answer(request, false, jobOver);
       this.hasEffects ||= leaves;
       this.#say((events) => events.request(task, request, operation, kept));
     };
+    if (!leaves && journal.isSaved && !journal.isLost)
+      return this.#options.events.request(task, request, operation, payload);
+    if (isForCluster) this.#heldRequests += 1;
     if (leaves) journal.whenOwned(send);
-    else if (journal.isSaved && !journal.isLost) this.#options.events.request(task, request, operation, payload);
     else journal.whenSaved(send);
   }
 
@@ -168,7 +179,7 @@ export class HeldEvents implements ExecutorEvents {
   /** If the log is slower than the callers, they wait in the mailbox. */
   #handlerEnded(): void {
     const { journal, events, handlerEnded } = this.#options;
-    if (!journal.isSaved) events.returned?.();
+    if (!journal.isSaved && this.#heldRequests === 0) events.returned?.();
     if (journal.isBehind) journal.whenSaved(handlerEnded);
     else handlerEnded();
   }

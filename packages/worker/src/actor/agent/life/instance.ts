@@ -9,7 +9,7 @@ import { forceEnd } from '../../../supervisor/child.ts';
 import type { ActorEnd } from '../../define/actor.ts';
 import { Crash } from '../../../contract/crash.ts';
 import type { ActorExit } from '../../define/orders.ts';
-import { overdue, trapOf } from '../../define/orders.ts';
+import { haltOf, overdue, trapOf } from '../../define/orders.ts';
 import type { Room } from '../room.ts';
 import { maxPackingMs, ProcessTime } from './process-time.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
@@ -73,13 +73,14 @@ const noObjects = packRefusal(
 export class Instance implements OwnRunning {
   readonly executor: Executor;
   readonly task: number;
+  /** Whether other actors may be in its process. */
+  readonly isShared: boolean;
   /** Rejects when it has crashed, and resolves when it was stopped. */
   readonly ended: Promise<void>;
   usesTimers = false;
   /** Whether its subscriptions were told to end. */
   isDraining = false;
   readonly #options: InstanceOptions;
-  readonly #isShared: boolean;
   readonly #time: ProcessTime;
   /** The jobs of the module with which it has started. */
   readonly #jobs: Executors['jobs'];
@@ -100,6 +101,8 @@ export class Instance implements OwnRunning {
   #isHurried = false;
   #why: ActorEnd = 'closing';
   #crash: ClusterError | undefined;
+  /** It has ended, and only waits until its halted handler can have no further effect. */
+  #isSpent = false;
   /** Limits the time of its own work. */
   #wall: Timer | undefined;
 
@@ -122,7 +125,7 @@ export class Instance implements OwnRunning {
   private constructor(options: InstanceOptions, { executor, isShared }: Home) {
     const { executors, task } = options;
     this.#options = options;
-    this.#isShared = isShared;
+    this.isShared = isShared;
     this.executor = executor;
     this.task = task;
     this.#jobs = executors.jobs;
@@ -131,8 +134,11 @@ export class Instance implements OwnRunning {
     this.ended = new Promise((resolve, reject) => {
       this.#over = (error) => {
         if (this.#isOver) return;
+        this.#isSpent = this.#time.halted.has(this);
+        if (!this.#isSpent) this.#time.residents.delete(this);
+        if (this.#time.hasOnlyHalted) void executor.kill('only halted handlers are left');
+        if (this.#isSpent) return;
         this.#isOver = true;
-        this.#time.residents.delete(this);
         this.#time.savers.delete(this);
         this.#wall?.cancel();
         this.#checkLimit?.cancel();
@@ -162,7 +168,7 @@ export class Instance implements OwnRunning {
 
   /** Whether it shares its process only because the node is full. */
   get isInExtraProcess(): boolean {
-    return this.#isShared && this.#options.rules.isolation === 'exclusive';
+    return this.isShared && this.#options.rules.isolation === 'exclusive';
   }
 
   /** Whether its last snapshot is still to come, if it takes any. */
@@ -195,7 +201,25 @@ export class Instance implements OwnRunning {
     if (this.#isOver || this.#crash !== undefined) return;
     this.#crash = new ClusterError('job_failed', cause);
     this.#ask('crashed');
-    this.#options.clock.after(this.#options.rules.stopMs, () => this.#forceEnd('it did not end after its crash'));
+    this.#options.clock.after(
+      this.#options.rules.stopMs,
+      () => this.#isSpent || this.#forceEnd('it did not end after its crash'),
+    );
+  }
+
+  /** Cuts off its running handler, before a `crash`. It does not end while that handler could have an effect; see executor/halt.ts. */
+  halt(id: number, cause: string): void {
+    const { name, kind } = this.#options;
+    const kill = (): void => void this.executor.kill(cause);
+    if (this.#isOver || this.isAlone) return kill();
+    const gone = (): void => {
+      this.#time.halted.delete(this);
+      if (this.#isSpent) this.#over();
+    };
+    this.#time.halted.add(this);
+    const task: Task = { id, job: haltOf(kind), ref: name, args: empty, shard: empty, actor: this.task };
+    const failed = (): void => void this.executor.kill(cause).then(gone);
+    this.executor.run(task, { ...this.#events(), taken: ignored, reply: gone, exited: gone, stopped: failed, failed });
   }
 
   /** No message is running or will start. The actor finishes its own work, and secures its state. */
@@ -340,7 +364,7 @@ export class Instance implements OwnRunning {
     if (this.#isOver) return;
     const { clock, rules } = this.#options;
     if (this.#postpone(() => this.#forceEnd(why))) return;
-    if (!this.#isShared) return this.#kill(why);
+    if (!this.isShared) return this.#kill(why);
     if (this.#askedAt !== undefined) {
       this.executor.abort(this.task, overdue);
       clock.after(rules.stopMs, () => this.#kill(why));

@@ -167,6 +167,12 @@ export class LiveActor {
     return this.#yields(this.#running().filter(({ entry }) => !isSubscription(entry)));
   }
 
+  /** Whether it has messages or timers, other than endless streams. */
+  get isActive(): boolean {
+    const hasWork = this.#core.waiting > 0 || this.#running().some((job) => !mayBeEndless(job));
+    return hasWork || this.#instance?.usesTimers !== false;
+  }
+
   /** Whether it was told to end here. */
   get isLeaving(): boolean {
     return this.#isLeaving;
@@ -465,7 +471,14 @@ export class LiveActor {
     const crash = (): void => this.#crash(instance, `"${message.job.entry.name}" went on after its caller had left`);
     const giveUp = instance.isInExtraProcess ? crash : undefined;
     const { executor, task: actor } = instance;
-    this.#persistence.deliver(message, { executor, actor, failed, giveUp }, handlerEnded);
+    const halt = instance.isShared && !message.concurrent ? () => this.#halt(instance, message) : undefined;
+    this.#persistence.deliver(message, { executor, actor, failed, giveUp, halt }, handlerEnded);
+  }
+
+  #halt(instance: Instance, { job }: Message): void {
+    const cause = `"${job.entry.name}" ran out of time after its caller had left`;
+    instance.halt(this.#options.nextTask(), cause);
+    this.#crash(instance, cause);
   }
 
   /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */
@@ -500,6 +513,8 @@ export class LiveActor {
     this.#perform(this.#core.crashed(cause));
     if (!isNews) return;
     this.#lastCrash = cause;
+    // Its next run may belong in another copy of the service.
+    if (this.#options.lacksLease?.(this.#options.kind) === true) this.#options.clock.soon(() => void this.end('moved'));
     this.#options.note('actor-crashed', { actor: this.name, cause, ...(this.#isUnheard && { unheard: true }) });
     // A linked actor acts on this, so it waits for the log like any other output.
     const tell = this.#watchers.take(true);

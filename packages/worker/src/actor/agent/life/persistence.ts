@@ -147,7 +147,7 @@ export class Persistence {
     const isContested = this.#options.isContested === true && this.#rules.isOwn !== true;
     const hold = (events: ExecutorEvents): ExecutorEvents =>
       (message.held = new HeldEvents({ events, journal, life: effects, executor, failed, handlerEnded, isContested }));
-    message.turn({ executor, actor, failed, hold, args: due?.args });
+    message.turn({ executor, actor, failed, halt: turn.halt, hold, args: due?.args });
   }
 
   /** What one message may do to its durable actor. A reminder is used up with the first events of its handler, or when that returns. */

@@ -14,6 +14,8 @@ export class ProcessTime {
   readonly residents: Set<object> = new Set();
   /** Those that end for a reload, a move or the end of the node, and have not sent their last snapshot yet. */
   readonly savers: Set<object> = new Set();
+  /** Those that were stopped for a handler which may still have effects. */
+  readonly halted: Set<object> = new Set();
   /** A shared process keeps the time of its actors' ends and trials itself. It has announced that it may be silent until then. */
   watchedUntil = 0;
   #packsUntil = 0;
@@ -24,6 +26,11 @@ export class ProcessTime {
     const time = times.get(executor) ?? new ProcessTime();
     times.set(executor, time);
     return time;
+  }
+
+  /** Whether a kill would end such handlers, and cost no other actor its state. */
+  get hasOnlyHalted(): boolean {
+    return this.halted.size > 0 && this.halted.size === this.residents.size;
   }
 
   /** Packing blocks all actors of a process, so none of them is late before this. */

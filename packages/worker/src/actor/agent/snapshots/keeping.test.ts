@@ -31,7 +31,12 @@ it('of snapshots that come faster than they can be kept the newest alone waits, 
     await settle();
   }
   expect(written).toEqual(['1', '4']);
-  expect(new ValueCodec().unpack(await args)).toEqual({ key: 'k', checks: true, snapshot: Buffer.from('4') });
+  expect(new ValueCodec().unpack(await args)).toEqual({
+    key: 'k',
+    checks: true,
+    timers: true,
+    snapshot: Buffer.from('4'),
+  });
 });
 
 it('the last snapshot of a life is tried again while the store cannot be reached, and is what the next life here begins with', async () => {
@@ -61,6 +66,7 @@ it('the last snapshot of a life is tried again while the store cannot be reached
   expect(new ValueCodec().unpack(await keeping.args(true))).toEqual({
     key: 'k',
     checks: true,
+    timers: true,
     snapshot: Buffer.from('new'),
   });
   expect([isSettled, written, lost]).toEqual([false, [], ['snapshot-lost', 'snapshot-lost']]);

@@ -68,12 +68,12 @@ export class SnapshotWriter {
    */
   async args(keeps: boolean, beginsAnew?: () => Promise<void>): Promise<Uint8Array> {
     const { key } = this.#options;
-    if (!keeps) return codec.pack({ key });
+    if (!keeps) return codec.pack({ key, timers: true });
     const snapshot = await this.#newest().catch((cause: unknown) => {
       throw new ClusterError('unavailable', `its snapshot cannot be read: ${messageOf(cause)}`, { cause });
     });
     if (snapshot === undefined) await beginsAnew?.();
-    return codec.pack({ key, snapshot, checks: true });
+    return codec.pack({ key, snapshot, checks: true, timers: true });
   }
 
   /** @throws errors of the store */
