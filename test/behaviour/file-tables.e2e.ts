@@ -206,7 +206,7 @@ describe('tables of files', () => {
     expect(new Set(rows.plan?.queries[0]?.shards.map(({ node }) => node))).toEqual(new Set(['a']));
   });
 
-  it.each(['a', 'b'])("reads a shard's dates in the format that a shard on node %s proves", async (node) => {
+  it.each(['a', 'b'])("reads a shard's dates and numbers in the format that a shard on node %s proves", async (node) => {
     const sharded = await lab.cluster(addresses, { shards: shardsOn('a', node) });
     const days = () => rowsOf(sharded, 'SELECT list(day ORDER BY day) AS days FROM days', 'ownFiles');
     write('days/0.csv', 'day\n03/11/2025\n');
@@ -214,21 +214,33 @@ describe('tables of files', () => {
     expect(await days()).toEqual([{ days: ['2025-03-13', '2025-11-03'] }]);
     write('days/1.csv', 'day\n03/13/2025\n');
     expect(await days()).toEqual([{ days: ['2025-03-11', '2025-03-13'] }]);
+    write('days/1.csv', 'day\n03/12/2025\n');
+    await expect(days()).rejects.toThrow(/column "day".*dateformat/);
+    write('days/0.csv', 'day;n\n;1.200\n');
+    write('days/1.csv', 'day;n\n;9,5\n');
+    expect(await rowsOf(sharded, 'SELECT max(n) AS n FROM days', 'ownFiles')).toEqual([{ n: 1200 }]);
   });
 
-  it('says how a table was read when a column is text, and the options that it advises help', async () => {
-    await expect(rowsOf(cluster, 'SELECT sum(price) FROM prices')).rejects.toMatchObject({
+  it('shows a column of numbers with a word in it, but computes with it only with the option that it advises', async () => {
+    expect(await rowsOf(cluster, 'SELECT price FROM prices')).toEqual([{ price: '1,5' }, { price: 'N/A' }]);
+    await expect(rowsOf(cluster, 'SELECT max(price) FROM prices')).rejects.toMatchObject({
       code: 'bad_options',
-      message: expect.stringMatching(
-        /sum\(VARCHAR\).*"prices" was read as CSV with delim = ';'.*price VARCHAR.*decimal_separator: ',', nullstr: \['', 'N\/A'\]/s,
-      ),
+      message: expect.stringMatching(/column "price" of "prices".*"N\/A" in .*prices\.csv.*nullstr: \['', "N\/A"\]/),
     });
+    await expect(rowsOf(cluster, 'SELECT sum(item) FROM prices')).rejects.toThrow(/read as CSV with delim = ';'/);
     expect(await rowsOf(cluster, 'SELECT sum(price) AS sum FROM advised')).toEqual([{ sum: 1.5 }]);
   });
 
   it('says so when the files have no rows to show their types', async () => {
     write('titled.csv', 'day\n');
     await expect(rowsOf(cluster, 'SELECT year(day) FROM titled')).rejects.toThrow(/no values yet.*columns:/);
+  });
+
+  it('reports a last line that it has left out in its plan', async () => {
+    write('titled.csv', 'item,price\nlamp,1\nde');
+    const rows = query(cluster, sql`SELECT count(*) AS n FROM titled`, { explain: true });
+    expect(await rows.toArray()).toEqual([{ n: 1n }]);
+    expect(String(rows.plan)).toContain(`left out: the last line of ${join(folder, 'titled.csv')}: de`);
   });
 
   it('says which option skips a title when a column is missing', async () => {

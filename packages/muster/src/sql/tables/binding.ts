@@ -7,6 +7,8 @@ import { Binder } from './binder.ts';
 import { readsClock } from './clock.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
+import { doubtsOf, withCommonTypes } from './file-columns.ts';
+import { checkDoubts, type Output } from './file-doubts.ts';
 import { unorderedCalls } from './functions.ts';
 import { check } from './guard.ts';
 import type { Bound, Description, LastRequest, TableFacts, Typed } from './messages.ts';
@@ -57,12 +59,17 @@ export async function bind(asked: Asked, described: readonly Description[], sess
   const { declaration, request, parsed, ctx } = asked;
   const binder = new Binder(session, [declaration.settings, described[0]?.settings], parsed.tree, request.values);
   const tables = new Map<string, Table>();
+  const doubts = new Map<string, readonly Output[]>();
   for (const [at, name] of parsed.tables.entries()) {
-    const facts = described.map(({ shard, tables: all }) => [shard, all[at] as TableFacts] as const);
+    const own = described.map(({ shard, tables: all }) => [shard, all[at] as TableFacts] as const);
+    const facts = withCommonTypes(name, own, declaration.files.get(name)?.options);
     const table = await unified(session, name, declaration.tables.get(name), facts);
     binder.declare(name, table.columns);
     tables.set(name, table);
+    doubts.set(name, doubtsOf(table, facts));
   }
+  if ([...doubts.values()].flat().some(({ doubt }) => doubt))
+    checkDoubts(check(parsed.tree, [...declaration.tables.keys()]), doubts, request.values);
   const exact = await withInstants(request, session, binder);
   if (exact)
     return bind(

@@ -5,6 +5,8 @@ export type Paths = string | readonly string[];
 
 export interface FileSource {
   readonly path: Paths | ((replica: Replica) => Paths);
+  /** Undefined: the names of the files tell. */
+  readonly format?: 'csv' | 'json' | 'parquet' | undefined;
   /** For DuckDB's reader. */
   readonly options: Readonly<Record<string, unknown>>;
 }

@@ -20,7 +20,8 @@ export interface TablesOptions {
    * The tables that are Parquet, CSV or JSON files. A path may have wildcards, and begins at the working directory of jobs. All nodes must see
    * the same files there, and Muster shares them out; if all tables are like this, it needs no shard map. A function returns the files of one
    * replica, from `dataDir` on. A table that is named only here is sharded by no column.
-   * `{ path, options }` gives options to DuckDB's `read_csv`, `read_json` or `read_parquet`, such as `{ decimal_separator: ',' }`.
+   * `{ path, options }` gives options to DuckDB's `read_csv`, `read_json` or `read_parquet`, such as `{ dateformat: '%m/%d/%Y' }`.
+   * `{ path, format }` says that the files are `'csv'`, `'json'` or `'parquet'`, whatever their names are.
    */
   readonly files?: Readonly<Record<string, FileSource['path'] | (Pick<FileSource, 'path'> & Partial<FileSource>)>>;
   /** How many bytes of Parquet one node may receive for a step of a statement. Default 1 GiB. */
@@ -34,8 +35,9 @@ export interface TablesOptions {
 const isPath = (path: unknown): boolean => typeof path === 'function' || [path].flat().every(aText.holds);
 const isSource = (source: unknown): boolean => {
   if (isPath(source) || !isObject(source)) return isPath(source);
-  const { path, options = {}, ...others } = source as Partial<FileSource>;
-  return isPath(path) && anObject.holds(options) && Object.keys(others).length === 0;
+  const { path, format = 'csv', options = {}, ...others } = source as Partial<FileSource>;
+  const isFormat = ['csv', 'json', 'parquet'].includes(format);
+  return isPath(path) && isFormat && anObject.holds(options) && Object.keys(others).length === 0;
 };
 const eachValue = (holds: (value: unknown) => boolean) => (value: unknown) =>
   isObject(value) && !Array.isArray(value) && Object.values(value).every(holds);
@@ -51,7 +53,7 @@ const rules: Rules<TablesOptions> = {
   whole: { holds: (value) => Array.isArray(value) && value.every(aText.holds), is: 'a list of names' },
   files: {
     holds: eachValue(isSource),
-    is: "an object like { events: 'events/*.parquet', sales: { path: 'sales', options: { delim: ';' } } }",
+    is: "an object like { events: 'events/*.parquet', sales: { path: 'sales', format: 'csv', options: { delim: ';' } } }",
   },
   maxBytes: anInteger(1),
   maxDiskBytes: anInteger(0),
@@ -69,7 +71,7 @@ export function declareTables(options: TablesOptions): Job<unknown, AsyncGenerat
   const files = new Map<string, FileSource>();
   for (const [name, given] of Object.entries(options.files ?? {})) {
     const source = typeof given === 'object' && 'path' in given ? given : { path: given };
-    files.set(name, { path: source.path, options: checkedOptions(source.options ?? {}) });
+    files.set(name, { ...source, options: checkedOptions(source.options ?? {}) });
   }
   const listed = [...Object.keys(sharded), ...whole];
   const names = [...listed, ...[...files.keys()].filter((name) => !listed.includes(name))];

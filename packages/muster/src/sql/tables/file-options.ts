@@ -6,6 +6,12 @@ export type FileKind = 'csv' | 'json' | 'parquet';
 
 export type ReaderOptions = Readonly<Record<string, unknown>>;
 
+/** How a file is written, and its columns. */
+export interface Shape {
+  readonly dialect: ReaderOptions;
+  readonly columns: readonly { readonly name: string; readonly type: string }[];
+}
+
 /** The others name files, tables or keys, or are DuckDB's internals. */
 const allowed =
   `all_varchar allow_quoted_nulls auto_detect auto_type_candidates binary_as_string buffer_size can_have_nan columns
@@ -37,9 +43,32 @@ export function checkedOptions(options: ReaderOptions): ReaderOptions {
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
-export function kindOf(path: string): FileKind {
-  if (/\.[ct]sv(\.gz|\.zst)?$/i.test(path)) return 'csv';
-  return /\.(jsonl?|ndjson)(\.gz|\.zst)?$/i.test(path) ? 'json' : 'parquet';
+/** A rotation adds a number or a date, as in sales.csv.1 or sales.csv-2025-03-01.gz. */
+const ending = /\.(csv|tsv|txt|jsonl?|ndjson|parquet)([._-]\d[\dT._-]*)?(\.gz|\.zst)?$/i;
+
+/** Undefined: its name does not tell. */
+export function kindOf(path: string): FileKind | undefined {
+  const extension = ending.exec(path)?.[1]?.toLowerCase();
+  if (extension === undefined || extension === 'parquet') return extension;
+  return extension.includes('json') ? 'json' : 'csv';
+}
+
+export const without = (options: ReaderOptions, names: RegExp): ReaderOptions =>
+  Object.fromEntries(Object.entries(options).filter(([name]) => !names.test(name)));
+
+/** They have decided the columns. */
+const ofColumns = /^(names|normalize_names|all_varchar|auto_type_candidates|union_by_name|types)$/;
+
+/** The options with which DuckDB reads a file of this shape without another look. With no columns, it finds them itself. */
+export function optionsOf(
+  { dialect, columns }: Shape,
+  given: ReaderOptions,
+): ReaderOptions {
+  return {
+    ...dialect,
+    ...without(given, ofColumns),
+    ...(columns.length > 0 && { auto_detect: false, columns: new Map(columns.map(({ name, type }) => [name, type])) }),
+  };
 }
 
 /** DuckDB takes each path for a pattern. */

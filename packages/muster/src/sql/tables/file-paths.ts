@@ -1,28 +1,20 @@
 // Finds the files that the paths of a table name on this node.
-import { readdirSync, statSync } from 'node:fs';
-import { dirname, join, relative, resolve, sep } from 'node:path';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { badOptions, ClusterError, LruCache } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { replicaOf } from '../connections.ts';
 import type { FileSource } from './declaration.ts';
 import type { Session } from './engine.ts';
-import { escaped, kindOf } from './file-options.ts';
-
-export interface LocalFile {
-  /** The same on all nodes, wherever they have mounted the files. */
-  readonly name: string;
-  readonly path: string;
-  readonly ino: number;
-  readonly size: number;
-  readonly mtimeMs: number;
-  readonly ctimeMs: number;
-}
+import { type LocalFile, textAt } from './file-ends.ts';
+import { isOfLog, logFolders, sortOut } from './file-folders.ts';
+import { escaped, type FileKind, kindOf } from './file-options.ts';
 
 const matches = new LruCache<string, readonly string[]>(2 ** 22);
 
 export async function findFiles(
   table: string,
-  { path: given }: FileSource,
+  { path: given, format }: FileSource,
   ctx: JobContext,
   session: Session,
 ): Promise<LocalFile[]> {
@@ -34,7 +26,7 @@ export async function findFiles(
         `The table "${table}" names the URL ${each.replace(/(?<=\/\/)[^/]*@|\?.*=.*/g, '')}; mount or copy its files, and give their path.`,
       );
     const pattern = resolve(isOwn ? ctx.dataDir : '.', each);
-    const { root, paths } = await expand(pattern, session);
+    const { root, paths, kind, candidates } = await expand(table, pattern, format, session);
     // A replica that lacks its files must not pass for an empty one.
     if (paths.length === 0)
       throw new ClusterError(
@@ -45,25 +37,76 @@ export async function findFiles(
       const stats = statSync(path, { throwIfNoEntry: false });
       if (stats === undefined) continue;
       const name = `${at} ${relative(root, path).replaceAll(sep, '/')}`;
-      files.set(path, { name, path, ino: stats.ino, size: stats.size, mtimeMs: stats.mtimeMs, ctimeMs: stats.ctimeMs });
+      const { ino, size, mtimeMs, ctimeMs } = stats;
+      const isCandidate = candidates?.has(path) ?? false;
+      files.set(path, {
+        name,
+        path,
+        kind: kind ?? kindOf(path) ?? 'parquet',
+        isCandidate,
+        ino,
+        size,
+        mtimeMs,
+        ctimeMs,
+      });
     }
   }
-  const kinds = new Set([...files.keys()].map(kindOf));
+  const kinds = new Map([...files.values()].map(({ kind, path }) => [kind, path]));
   if (kinds.size > 1)
-    throw badOptions(`The table "${table}" has ${[...kinds].join(' and ')} files; give it a path for one kind.`);
+    throw badOptions(
+      `The table "${table}" has ${[...kinds.keys()].join(' and ')} files, such as ${[...kinds.values()].join(' and ')}; give it a path for one kind.`,
+    );
   return [...files.values()];
 }
 
-async function expand(path: string, session: Session): Promise<{ root: string; paths: readonly string[] }> {
+interface Expanded {
+  readonly root: string;
+  readonly paths: readonly string[];
+  /** Undefined: the name of each file tells. */
+  readonly kind: FileKind | undefined;
+  readonly candidates?: ReadonlySet<string>;
+}
+
+async function expand(table: string, path: string, format: FileKind | undefined, session: Session): Promise<Expanded> {
   const stats = statSync(path, { throwIfNoEntry: false });
-  if (stats?.isDirectory() === false) return { root: dirname(path), paths: [path] };
+  if (stats?.isDirectory() === false) return { root: dirname(path), paths: [path], kind: format };
   const root = stats ? path : dirname(path.replace(/[*?[].*/s, '*'));
   const all = await glob(root, stats ? join(escaped(path), '**') : path, session);
+  const log = all.find(isOfLog) ?? logAbove(root);
+  if (log !== undefined)
+    throw badOptions(
+      `The table "${table}" is in a folder that a table format manages with the log ${log}, so some of its files may be outdated. Export its rows, or list its current files.`,
+    );
   const visible = all.filter((file) => !isHidden(file, path));
-  if (stats === undefined) return { root, paths: visible };
-  // Beside other files, JSON is what their writer has noted about them.
-  const tabular = visible.filter((file) => kindOf(file) === 'csv' || /\.parquet$/i.test(file));
-  return { root, paths: tabular.length > 0 ? tabular : visible.filter((file) => kindOf(file) === 'json') };
+  if (stats === undefined) return { root, paths: visible, kind: format };
+  const { kind, members, candidates, refusal } = sortOut(visible, format);
+  if (refusal !== undefined) throw badOptions(`The table "${table}" ${refusal}.`);
+  const kept = new Set([...members, ...candidates]);
+  const paths = visible.filter((file) => kept.has(file));
+  return {
+    root,
+    paths,
+    kind: kind ?? paths.map(kindIn).find((each) => each !== 'csv') ?? 'csv',
+    candidates: new Set(candidates),
+  };
+}
+
+/** A pattern may match only the data files, and a path may name a partition. */
+function logAbove(folder: string): string | undefined {
+  const logs = logFolders.map((name) => join(folder, name)).filter(existsSync);
+  const log = logs.find(
+    (path) =>
+      plainNamesIn(path)
+        ?.split('/')
+        .some((name) => isOfLog(join(path, name))) ?? isOfLog(path + sep),
+  );
+  return log ?? (/=|^data$/.test(basename(folder)) ? logAbove(dirname(folder)) : undefined);
+}
+
+/** For a file whose name does not tell. */
+export function kindIn(path: string): FileKind {
+  const start = textAt(path, 0, 64);
+  return start.startsWith('PAR1') ? 'parquet' : /^(\xEF\xBB\xBF)?\s*(\[\s*)?\{/.test(start) ? 'json' : 'csv';
 }
 
 /** In a folder of plain files, their names decide what matches. To read those is far cheaper than to ask DuckDB. */

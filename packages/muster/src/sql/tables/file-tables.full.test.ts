@@ -1,4 +1,14 @@
-import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -51,19 +61,29 @@ async function parquet(query: string, options = ''): Promise<Buffer> {
 
 interface Situation {
   readonly path?: string;
+  readonly format?: 'csv' | 'json' | 'parquet';
   readonly options?: ReaderOptions;
+  readonly dataDir?: string;
   readonly shares?: number;
   /** Runs between the listing and the shares. */
   readonly meanwhile?: () => void;
 }
 
-function tablesOf({ path = pathOf(''), options = {} }: Situation, known?: KnownFiles[]): FileTables {
+function tablesOf(
+  { path = pathOf(''), format, options = {}, dataDir = 'data' }: Situation,
+  known?: KnownFiles[],
+): FileTables {
   const declaration = {
-    id: JSON.stringify([path, options]),
+    id: JSON.stringify([path, format, options, dataDir]),
     tables: new Map([['t', null]]),
-    files: new Map([['t', { path, options: checkedOptions(options) }]]),
+    files: new Map([['t', { path, format, options: checkedOptions(options) }]]),
   };
-  return new FileTables(declaration as unknown as Declaration, { tmpDir: root } as JobContext, session, known);
+  return new FileTables(
+    declaration as unknown as Declaration,
+    { tmpDir: root, dataDir: join(root, dataDir) } as JobContext,
+    session,
+    known,
+  );
 }
 
 async function queriesOf(situation: Situation = {}): Promise<string[]> {
@@ -139,7 +159,6 @@ describe('files that are being written', () => {
       parquet: await parquet('SELECT 1 AS n'),
       'csv.gz': gzipSync('n\n1\n'),
       json: Buffer.from('[{"n":1}         ]'),
-      jsonl: Buffer.from('{"n":1         }\n'),
     };
     for (const [kind, whole] of Object.entries(kinds)) {
       const path = pathOf(`*.${kind}`);
@@ -148,6 +167,27 @@ describe('files that are being written', () => {
       age(`b.${kind}`, 60);
       await expect(read({ path }), kind).rejects.toThrow(`b.${kind}`);
     }
+  });
+
+  it.each([
+    ['a.csv', 'k,n,day\na,1,2025-03-01\nb,2', 'b,2'],
+    ['a.csv', 'k,n,day\na,1,2025-03-01\nb,2,2025-0', 'b,2,2025-0'],
+    ['a.csv', 'k,n,day\na,1,2025-03-01\n"b', '"b'],
+    ['a.jsonl', '{"k":"a","n":1,"day":"2025-03-01"}\n{"k":', '{"k":'],
+  ])('leaves out only the last line of an old %s if it does not fit, and says so: %j', async (name, text, line) => {
+    write({ [name]: text });
+    expect(await read()).toEqual(['a 1 2025-03-01']);
+    expect((await tablesOf({}).list('t')).leftOut).toEqual([`the last line of ${pathOf(name)}: ${line}`]);
+  });
+
+  it.each([
+    ['a.csv', 'k,n\na,1\n', 'b,2\n"c'],
+    ['a.jsonl', '{"k":"a","n":1}\n', '{"k":"b","n":2}\n{"k'],
+  ])('reads the listed rows of a growing %s without a copy', async (name, text, more) => {
+    write({ [name]: text }, 0);
+    const query = (await queriesOf()).join();
+    appendFileSync(pathOf(name), more);
+    expect([await linesOf(query), readdirSync(root)]).toEqual([['a 1'], ['t']]);
   });
 
   it('notices that a file which had rested has grown, and then provides its listed rows', async () => {
@@ -246,6 +286,22 @@ describe('dates', () => {
     expect(await read()).toEqual(['2025-03-13', '2025-03-14', '2025-03-15']);
   });
 
+  it.each([
+    ['a.csv', 'd,n\n03/01/2025,1\n04/01/2025,2\n', '%m/%d/%Y'],
+    ['a.csv', 'd,n\n03/01/25,1\n04/01/25,2\n', '%m/%d/%y'],
+    ['a.csv', 'd,n\n03/01/2025 10:00,1\n04/01/2025 11:00,2\n', '%m/%d/%Y'],
+    ['a.jsonl', '{"d":"03-01-2025","n":1}\n{"d":"04-01-2025","n":2}\n', '%m-%d-%Y'],
+  ])(
+    'fails only for the column whose dates fit two formats, until one is given: %s %j',
+    async (name, text, dateformat) => {
+      write({ [name]: text });
+      await expect(read()).rejects.toThrow(/column "d".*03.01.*dateformat/);
+      expect(await linesOf(`SELECT sum(n) FROM (${(await queriesOf()).join()})`)).toEqual(['3']);
+      const query = (await queriesOf({ options: { dateformat } })).join();
+      expect(await linesOf(`SELECT month(d) FROM (${query})`)).toEqual(['3', '4']);
+    },
+  );
+
   it("takes a proof from beyond DuckDB's sample", async () => {
     write({ 'a.csv': `d\n${'03/11/2025\n'.repeat(30_000)}03/13/2025\n` });
     expect(new Set(await read())).toEqual(new Set(['2025-03-11', '2025-03-13']));
@@ -259,16 +315,32 @@ describe('a large file that grows', () => {
 
   it('is not sniffed again, and its new rows may prove the format of its dates', async () => {
     write({ 'a.csv': rows('03/11/2025') }, 0);
-    expect(await days()).toEqual(['2025-11-03']);
+    await expect(days()).rejects.toThrow('dateformat');
     const run = vi.spyOn(session, 'run');
     appendFileSync(pathOf('a.csv'), '03/13/2025,x\n');
     age('a.csv', 0);
     expect(await days()).toEqual(['2025-03-11', '2025-03-13']);
-    expect(run.mock.calls.filter(([text]) => text.includes('sniff_csv'))).toEqual([]);
+    const asked = run.mock.calls.map(([text]) => text).filter((text) => !text.startsWith('SELECT DISTINCT'));
+    expect(asked.filter((text) => text.includes('sniff_csv') || text.includes('a.csv'))).toEqual([]);
+  });
+
+  it('counts the line that does not fit from the beginning of the file', async () => {
+    write({ 'a.csv': `${rows('2025-03-11')}2025-03-11,x,y\n` }, 0);
+    await expect(days()).rejects.toThrow(`${pathOf('a.csv')} does not fit the table "t" as CSV: line 85002 is`);
+  });
+
+  it('is not read again by another process of the node', async () => {
+    write({ 'a.csv': rows('2025-03-11') });
+    const list = await tablesOf({}).list('t');
+    // This process remembers nothing for another directory.
+    renameSync(join(root, 'data'), join(root, 'moved'));
+    const run = vi.spyOn(session, 'run');
+    expect(await tablesOf({ dataDir: 'moved' }).list('t')).toEqual(list);
+    expect(run).not.toHaveBeenCalled();
   });
 
   it('is sniffed again if it was written anew', async () => {
-    write({ 'a.csv': rows('03/11/2025') }, 0);
+    write({ 'a.csv': rows('13/11/2025') }, 0);
     await days();
     write({ 'a.csv': `${rows('2025-03-11')}2025-03-13,x\n` }, 0);
     expect(await days()).toEqual(['2025-03-11', '2025-03-13']);
@@ -297,7 +369,7 @@ describe('kinds of files', () => {
     '{"json":{"x":1}}',
     '{"id":1,"Id":5}',
     '1',
-    '{"a":"13-03-2025","b":"2025-03-13","o":{"t":"03-13-2025 01:00:00 PM"}}',
+    '{"a":"13-03-2025","b":"2025-03-13","o":{"t":"2025-03-13 13:00:00"}}',
     '{"n":1}\n{"n":',
   ])('reads %j as DuckDB does', async (line) => {
     write({ 'a.jsonl': `${line}\n` });
@@ -314,16 +386,15 @@ describe('kinds of files', () => {
   });
 
   it.each([
-    'a;b\n1,5;"x;""y""z"\n',
+    'a;b\nv,w;"x;""y""z"\n',
     "a,b\n'x',1\n'y,z',2\n",
     'a,b\n"x\\"y",1\n',
-    'a,b\n# note\n1,2\n3,4\n',
-    'Sales, 2024\nitem;price\nlamp;1,5\ndesk;2\n',
+    '# note\n# more\na,b\n1,2\n3,4\n',
+    'Sales, 2024\nitem;price\nlamp;a,b\ndesk;c\n',
     'a\tb\n"x" y\t1\n5"\t2\n',
     'a\tb\nc\td\ne\t"f\n',
     'a,b\n "x",1\n"y" ,2\n',
     'a|b\r\n1|2\r\n',
-    'a;b\n1;2;3\n4\n',
   ])('finds the dialect of %j that DuckDB finds', async (text) => {
     write({ 'a.csv': text });
     expect(await read()).toEqual(await linesOf(`FROM read_csv('${pathOf('a.csv')}')`));
@@ -335,10 +406,15 @@ describe('kinds of files', () => {
     expect(rows.slice(-2)).toEqual([`2 x ${pathOf('y=1/a.jsonl')} 1`, `3 y ${pathOf('y=2/b.jsonl')} 2`]);
   });
 
-  it("counts a folder's JSON only if it has nothing else, and takes unknown extensions for Parquet", async () => {
-    write({ 'a.csv': 'n\n1\n', 'about.json': '{"n":2}', 'b.data': await parquet('SELECT 3 AS n') });
-    expect(await read()).toEqual(['1']);
+  it('takes a file with an unknown extension for Parquet, unless the table states its format', async () => {
+    write({
+      'a.csv': 'n\n1\n',
+      'about.json': '{"n":2}',
+      'b.data': await parquet('SELECT 3 AS n'),
+      'c.log': '{"n":4}\n',
+    });
     expect(await read({ path: pathOf('*.data') })).toEqual(['3']);
+    expect(await read({ path: pathOf('*.log'), format: 'json' })).toEqual(['4']);
     await expect(read({ path: pathOf('a*') })).rejects.toThrow('has csv and json files');
   });
 
@@ -357,6 +433,158 @@ describe('kinds of files', () => {
 
   it('refuses a URL by name, without its secrets', async () => {
     await expect(read({ path: 's3://me:secret@bucket/*.csv?key=secret' })).rejects.toThrow('URL s3://bucket/*.csv;');
+  });
+});
+
+describe('a file that does not fit', () => {
+  const clean = 'city,n\nOslo,1\nBern,2\n';
+
+  it.each([
+    ['a comma too many', 'city,n\nRom,1\nParis, TX,2\nGraz,3\n', /line 3 is Paris, TX,2/, { ignore_errors: true }],
+    ['a comma too many at its end', 'city,n\nRom,1\nParis, TX,2\n', /line 3 is Paris/, { ignore_errors: true }],
+    ['a short line', 'city,n\nRom,1\nParis\nGraz,3\n', /line 3 is Paris/, { null_padding: true }],
+    ['a second header', 'city,n\nRom,1\ncity,n,m\nGraz,3,4\n', /line 3 is city/, { ignore_errors: true }],
+    ['a comment', 'city,n\nRom,1\n# note\nGraz,3\n', /line 3 is # note/, { comment: '#' }],
+    ['two kinds of line ends', 'city,n\r\nRom,1\nGraz,3\r\n', /line ends/, { strict_mode: false }],
+    ['Latin-1', Buffer.from('city,n\nKöln,1\n', 'latin1'), /line 2/, { encoding: 'latin-1' }],
+    ['no header', 'Rom,1\nGraz,3\n', /shares no column/, { union_by_name: true }],
+    ['a title', 'Sales,\ncity,n\nRom,1\n', /without a name/, { skip: 1 }],
+    ['a total', 'city,n\nRom,1\nGraz,3\nTotal,4\n', /labelled as a total/, { types: { city: 'VARCHAR' } }],
+  ])('fails for %s with its name, the cause and an option that helps', async (what, text, cause, options) => {
+    write({ 'a.csv': clean, 'b.csv': text });
+    if (what === 'no header') write({ 'c.csv': clean });
+    const { message } = await read().then(
+      () => new Error('It was read.'),
+      (error: Error) => error,
+    );
+    expect(message).toMatch(cause);
+    expect(message).toContain(pathOf('b.csv'));
+    expect(message).toContain(Object.keys(options).join());
+    expect(await read({ path: pathOf('b.csv'), options })).not.toEqual([]);
+  });
+
+  it.each([
+    ['city,n,\nRom,3,\n'],
+    ['n, city\n3, Rom\n'],
+    ['city,n\nRom,3\n  '],
+    ['city,n\nRom,3\n,\n,\n'],
+    ['Sales\ncity;n\nRom;3\n'],
+    ['\uFEFF"N","City"\r\n"3","Rom"\r\n\r\n'],
+  ])('is not mistaken for %j', async (text) => {
+    write({ 'a.csv': clean, 'b.csv': text });
+    expect(await read()).toEqual(['Oslo 1', 'Bern 2', 'Rom 3']);
+  });
+});
+
+describe('the type of a column', () => {
+  const last = async (): Promise<string | undefined> => (await linesOf((await queriesOf()).join())).at(-1);
+
+  it.each([
+    ['10', '19.49', '19.49'],
+    ['10', '007', '007'],
+    ['10', '"1,234.5"', '1234.5'],
+    ['10', '12345678901234567890123', '12345678901234567890123'],
+    ['', '5', '5'],
+    ['2025-03-01', '2025-03-01 10:00', '2025-03-01 10:00:00'],
+    ['x', '"a,b"', 'a,b'],
+  ])('of CSV holds for %s in 30,000 rows, and then %s', async (usual, odd, value) => {
+    write({ 'a.csv': `k,v\n${`a,${usual}\n`.repeat(30_000)}b,${odd}\n` });
+    expect(await last()).toBe(`b ${value}`);
+  });
+
+  it.each([
+    ['{"v":10}', '{"v":19.49}', '19.49'],
+    ['{"v":null}', '{"v":"hot"}', 'hot'],
+    ['{"v":1}', '{"v":1,"w":2}', '1 2'],
+    ['{"v":{"a":1}}', '{"v":{"a":1.5,"b":2}}', "{'a': 1.5, 'b': 2}"],
+  ])('of JSON holds for %s in 30,000 rows, and then %s', async (usual, odd, value) => {
+    write({ 'a.jsonl': `${`${usual}\n`.repeat(30_000)}${odd}\n` });
+    expect(await last()).toBe(value);
+  });
+
+  it('is found for each of 250 fields of JSON', async () => {
+    const numbers = Array.from({ length: 250 }, (_, at) => at);
+    write({ 'a.jsonl': `${JSON.stringify(Object.fromEntries(numbers.map((at) => [`f${at}`, at])))}\n` });
+    expect(await last()).toBe(numbers.join(' '));
+  });
+
+  it.each([
+    ['19,90|1.249,5|-3', '19.9|1249.5|-3'],
+    ['1\u00a0234,5|1,2E+03', '1234.5|1200'],
+    ["1,234.5|1'000|(7.25)|3-|−4|１２．５", '1234.5|1000|-7.25|-3|-4|12.5'],
+    ['$1,200.50|-$4|($2.25)', '1200.5|-4|-2.25'],
+    ['12,50 €|1.200 €', '12.5|1200'],
+    [' 12 |7', '12|7'],
+    ['01234|80331', '01234|80331'],
+    ['+4915112345678|12', '+4915112345678|12'],
+    ['1.2.10|1.2.9', '1.2.10|1.2.9'],
+    ['31.01.2024|1.2.2024|2024-03-01', '2024-01-31|2024-02-01|2024-03-01'],
+    ['01/01/2024|02/02/2024', '2024-01-01|2024-02-02'],
+    ['2024/01/31| 2024-02-01 ', '2024-01-31|2024-02-01'],
+    ['1/31/24|2/1/24', '2024-01-31|2024-02-01'],
+    ['31 Jan 2024|1-FEB-2024|3 March 2024', '2024-01-31|2024-02-01|2024-03-03'],
+    ['Jan 31, 2024 1:05 PM|May 1, 2024', '2024-01-31 13:05:00|2024-05-01 00:00:00'],
+    ['31/01/2024 08:15:00.25', '2024-01-31 08:15:00.25'],
+    ['1:05 PM|9:30 am|14:00', '13:05:00|09:30:00|14:00:00'],
+  ])('reads the cells %s as %s', async (cells, values) => {
+    write({ 'a.csv': `k;v\n${cells.replaceAll(/[^|]+\|?/g, (cell) => `k;${cell.replace('|', '')}\n`)}` });
+    expect((await read()).map((row) => row.slice(2)).join('|')).toBe(values);
+  });
+
+  it('has a comma for thousands if another column of its file has a decimal point', async () => {
+    write({ 'a.csv': 'n,v\n"1,200",1.5\n' });
+    expect(await read()).toEqual(['1200 1.5']);
+  });
+
+  it('is a date for ISO beside a file in the given dateformat', async () => {
+    write({ 'a.csv': 'k,d\na,2025-03-01\n', 'b.csv': 'k,d\nb,03/02/2025\n' });
+    expect(await read({ options: { dateformat: '%m/%d/%Y' } })).toEqual(['a 2025-03-01', 'b 2025-03-02']);
+  });
+
+  it('is a number for decimal commas beside a file with decimal points', async () => {
+    write({ 'a.csv': 'k,v\na,1.125\n', 'b.csv': 'k;v\nb;1,5\n', 'c.csv': 'k;v\nc;1.200\n' });
+    expect(await read()).toEqual(['a 1.125', 'b 1.5', 'c 1200']);
+  });
+});
+
+describe('a folder', () => {
+  it('is read with its rotations and its text files, and without what holds no table', async () => {
+    write({
+      'a.csv': 'k,n\na,1\n',
+      'a.csv-2025-03-01': 'k,n\nb,2\n',
+      'a.csv.2.gz': gzipSync('k,n\nc,3\n'),
+      'b.txt': 'k\tn\nd\t4\n',
+      'about.json': '{"n":2}',
+      'notes.txt': 'Sales, by day.\nAsk Ann.\n',
+      README: 'k,n\n',
+    });
+    expect(await read()).toEqual(['a 1', 'b 2', 'c 3', 'd 4']);
+  });
+
+  it('does not skip a text file whose header is below a title', async () => {
+    write({ 'a.csv': 'k,n\na,1\n', 'b.txt': 'Sales,\nk,n\nb,2\n' });
+    await expect(read()).rejects.toThrow(/b\.txt.*skip: 1/);
+  });
+
+  it('may have only text files', async () => {
+    write({ 'a.txt': 'k\tn\na\t1\n', 'notes.txt': 'Ask Ann.\n' });
+    expect(await read()).toEqual(['a 1']);
+  });
+
+  it.each(['b.jsonl', 'b.json', 'b.log'])('is refused for %s beside CSV, unless it states its format', async (name) => {
+    write({ 'a.csv': 'n\n1\n', [name]: '{"n":2}\n{"n":3}\n' });
+    await expect(read()).rejects.toThrow(`${pathOf(name)} beside csv files`);
+    expect([await read({ format: 'csv' }), await read({ format: 'json' })]).toEqual([['1'], ['2', '3']]);
+  });
+
+  it.each([
+    ['_delta_log/0.json', ''],
+    ['_delta_log/0.json', 'data/*.parquet'],
+    ['metadata/v1.metadata.json', 'data'],
+    ['.hoodie/hoodie.properties', '**/*.parquet'],
+  ])('is refused if it has the log %s, as %j', async (log, path) => {
+    write({ [log]: '{}', 'data/a.parquet': await parquet('SELECT 1 AS n') });
+    await expect(read({ path: pathOf(path) })).rejects.toThrow('some of its files may be outdated');
   });
 });
 
@@ -428,12 +656,12 @@ describe('shares', () => {
   });
 
   it('asks DuckDB nothing about files that it has seen, and sniffs only one that has changed', async () => {
-    write({ 'a.csv': 'n\n1\n', 'b.csv': 'n\n2\n' });
+    write({ 'a.csv': 'k,n\na,1\n', 'b.csv': 'k,n\nb,2\n' });
     await queriesOf();
     const run = vi.spyOn(session, 'run');
     await queriesOf({ shares: 3 });
     expect(run).not.toHaveBeenCalled();
-    appendFileSync(pathOf('b.csv'), '3\n');
+    appendFileSync(pathOf('b.csv'), 'c,3\n');
     await queriesOf({ shares: 3 });
     expect(run.mock.calls.filter(([text]) => text.includes('sniff_csv'))).toHaveLength(1);
   });

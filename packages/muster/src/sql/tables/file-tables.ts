@@ -8,12 +8,14 @@ import { clone } from '../files.ts';
 import type { Declaration, FileSource } from './declaration.ts';
 import type { Session } from './engine.ts';
 import { readingOf, withReaderAdvice } from './file-advice.ts';
-import { finishedLength, hasLines, isBeingWritten, newestOf, textAt, writingTime } from './file-ends.ts';
-import { provenBy } from './file-layouts.ts';
+import { merged } from './file-cells.ts';
+import { isBeingWritten, isUnfinished, isUnpacked, type LocalFile, newestOf, textAt, writingTime } from './file-ends.ts';
 import { type Piece, queryOf, rangeOf } from './file-list.ts';
-import { findFiles, type LocalFile } from './file-paths.ts';
-import { listOf } from './file-types.ts';
-import { type Description, type FileList, type KnownFiles, type Read, Stale } from './messages.ts';
+import { placeOf } from './file-memory.ts';
+import { printed } from './file-options.ts';
+import { findFiles } from './file-paths.ts';
+import { parquetList, textList } from './file-types.ts';
+import { type Description, type FileList, type KnownFiles, type ListedFile, type Read, Stale } from './messages.ts';
 import { type Found, inspect, type Tables } from './storage.ts';
 import { folded } from './tree.ts';
 
@@ -24,6 +26,9 @@ const samples = new LruCache<string, Found>(2 ** 24);
 /** How much of a table is copied to keep it from changing. That costs far less than to send its rows. */
 const snapshotBytes = 2 ** 28;
 
+/** So many of the files that were just written are expected to grow. Each needs a reader of its own. */
+const maxGrowing = 16;
+
 interface Seen {
   readonly list: FileList;
   readonly version?: string;
@@ -33,17 +38,23 @@ interface Seen {
 export const isShared = ({ files }: Declaration, table: string): boolean =>
   files.has(table) && typeof files.get(table)?.path !== 'function';
 
-/** Adds the formats of days that the own files of any shard have proven. */
+/** Adds what the own files of all shards have shown. One shard's dates may prove the format of another one's. */
 export function withProofs(
   known: readonly KnownFiles[],
   tables: readonly string[],
   shards: readonly Description[],
 ): KnownFiles[] {
-  return tables.map((table, at) => ({
-    ...known.find((each) => each.table === table),
-    table,
-    proven: [...new Set(shards.flatMap((shard) => shard.tables[at]?.reading?.proven ?? []))],
-  }));
+  return tables.map((table, at) => {
+    const own = known.find((each) => each.table === table);
+    const all = own?.list ? [] : shards.flatMap((shard) => shard.tables[at]?.reading?.cells ?? []);
+    return { ...own, table, cells: merged(all, ({ fits, favoursComma }) => [fits, favoursComma]) };
+  });
+}
+
+/** What the shards have not read of their files. Undefined: nothing. */
+export function leftOutBy(shards: readonly Description[]): string[] | undefined {
+  const all = shards.flatMap(({ tables }) => tables.flatMap(({ reading }) => reading?.leftOut ?? []));
+  return all.length > 0 ? [...new Set(all)] : undefined;
 }
 
 export class FileTables implements Tables {
@@ -58,6 +69,8 @@ export class FileTables implements Tables {
   /** By table and name. */
   readonly #local = new Map<string, ReadonlyMap<string, LocalFile>>();
   readonly #inPlace = new Set<LocalFile>();
+  /** They are read in place up to their listed rows, so they may grow. */
+  readonly #bounded = new Set<LocalFile>();
   /** DuckDB opens the only Parquet file of a table before the first row. */
   readonly #opened: Set<LocalFile> = new Set();
   readonly #copies = new Map<LocalFile, string>();
@@ -78,7 +91,7 @@ export class FileTables implements Tables {
         this.#earlier.set(table, list);
   }
 
-  /** From now on it provides copies of the newest files, and of all that have grown. */
+  /** From now on it provides copies of the newest files, and only the listed rows of all that may grow. */
   takeSnapshot(): void {
     this.#takesSnapshot = true;
     this.#inPlace.clear();
@@ -94,7 +107,9 @@ export class FileTables implements Tables {
     const isOwn = !isShared(this.#declaration, table);
     const hasRows = list.files.some(({ length }) => length > 0);
     let found: Found = hasRows ? { columns: list.columns, hasNullKey: true } : { columns: list.columns };
-    if (hasRows && isOwn && key !== undefined) found = await this.#sample(table, key);
+    // Other shards may decide how an ambiguous key is read.
+    const isClear = !list.cells?.some(({ name, fits = [] }) => folded(name) === folded(key ?? '') && fits.length > 1);
+    if (hasRows && isOwn && key !== undefined && isClear) found = await this.#sample(table, key);
     if (this.#known) found = { ...found, reading: readingOf(list, this.#sourceOf(table).options) };
     if (isOwn) return found;
     // Without a list, equal names and sizes show that all shards share out the same files.
@@ -119,20 +134,31 @@ export class FileTables implements Tables {
     if (isShared(this.#declaration, table) && this.#declaration.tables.get(table) !== undefined)
       pieces = this.#known ? rangeOf(list.files, index, count) : pieces.filter((_, at) => at % count === index);
     const snapshot = this.#takesSnapshot ? newestOf(this.filesOf(table), snapshotBytes) : undefined;
+    const written = this.filesOf(table)
+      .filter(isBeingWritten)
+      .sort((a, b) => b.mtimeMs - a.mtimeMs);
+    const growing = new Set(snapshot ? written : written.slice(0, maxGrowing));
     const placed = [];
     for (const piece of pieces.filter(({ file }) => file.length > 0)) {
       const file = this.#local.get(table)?.get(piece.file.name) as LocalFile;
-      const copy = await this.#copyOf(file, piece.file.length, snapshot && (snapshot.has(file) || hasGrown(file)));
+      const { length, rows, cutFrom } = piece.file;
+      const mayGrow =
+        isUnpacked(file) && (file.size !== length || growing.has(file) || Boolean(snapshot && hasGrown(file)));
+      // The list of version 0.6 has no count of rows to stop at.
+      const isBounded = rows !== undefined && (mayGrow || cutFrom !== undefined);
+      const isCopied = mayGrow ? !isBounded : snapshot?.has(file);
+      const copy = isCopied ? await this.#copyOf(file, length) : undefined;
       if (copy === undefined) this.#inPlace.add(file);
+      if (isBounded) this.#bounded.add(file);
       if (list.kind === 'parquet' && list.files.length === 1) this.#opened.add(file);
-      placed.push({ ...piece, path: file.path, copy });
+      placed.push({ ...piece, path: file.path, copy, isBounded });
     }
     // The files of other replicas may have widened a type.
     const wanted = new Map(reads.flatMap((read) => read.columns).map(({ name, type }) => [folded(name), type]));
     const widened = list.columns.map(({ name, type }) => ({ name, type: wanted.get(folded(name)) ?? type }));
     const columns = list.kind === 'parquet' ? list.columns : widened;
-    const proven = [...provenBy(list.layouts), ...(known?.proven ?? [])];
-    return queryOf({ ...list, columns }, placed, this.#sourceOf(table).options, proven);
+    const cells = [...(list.cells ?? []), ...(known?.cells ?? [])];
+    return queryOf(table, { ...list, columns, cells }, placed, this.#sourceOf(table).options);
   }
 
   /** The files that `describe` has found. */
@@ -142,7 +168,7 @@ export class FileTables implements Tables {
 
   /** Whether a file that is read in place is no longer what was listed. That may be the cause of an error. */
   hasChanged(): boolean {
-    return [...this.#inPlace].some(isOutdated);
+    return [...this.#inPlace].some((file) => isOutdated(file) && !(this.#bounded.has(file) && hasGrown(file)));
   }
 
   /** Whether such a file has other content, and has not just grown. DuckDB itself notices one that is gone before its turn. */
@@ -152,7 +178,7 @@ export class FileTables implements Tables {
 
   /** Whether such a file has grown. DuckDB may then have met the beginning of a line. */
   hasGrown(): boolean {
-    return [...this.#inPlace].some((file) => hasGrown(file));
+    return [...this.#inPlace].some((file) => !this.#bounded.has(file) && hasGrown(file));
   }
 
   /** Whether DuckDB will open a file that others can replace before its turn. */
@@ -176,18 +202,21 @@ export class FileTables implements Tables {
   }
 
   async #list(table: string): Promise<FileList> {
-    const local = await this.#find(table);
-    const hasQuotes = this.#sourceOf(table).options['quote'] !== '';
-    const found = await Promise.all(
-      [...local.values()].map(async (file) => ({ file, length: await finishedLength(file, hasQuotes) })),
-    );
-    const version = JSON.stringify([this.#declaration.id, table, found]);
+    const all = [...(await this.#find(table)).values()];
+    const kind = all[0]?.kind ?? 'parquet';
+    // How much of a file is read depends on whether it may still be finished.
+    const open = new Set<LocalFile>();
+    for (const file of all.filter(isBeingWritten)) if (kind !== 'parquet' || (await isUnfinished(file))) open.add(file);
+    const version = JSON.stringify([this.#declaration.id, table, all, [...open].map(({ name }) => name)]);
     let list = lists.get(version);
     if (list === undefined) {
-      const measured = [];
-      for (const { file, length } of found)
-        measured.push({ ...file, length, source: (await this.#copyOf(file, length)) ?? file.path });
-      list = await listOf(this.#session, measured, this.#sourceOf(table).options);
+      const { path, format, options: given } = this.#sourceOf(table);
+      const { tmpDir, dataDir, shard } = this.#ctx;
+      const student = { session: this.#session, kind, given, table, hasFormat: format !== undefined, tmpDir };
+      const identity = [table, typeof path === 'function' ? shard?.id : path, kind, printed(given)];
+      list = await (kind === 'parquet'
+        ? parquetList(student, all, open)
+        : textList(student, all, placeOf(dataDir, identity)));
       lists.set(version, list, version.length + JSON.stringify(list).length);
     }
     this.#seen.set(table, { list, version });
@@ -204,10 +233,8 @@ export class FileTables implements Tables {
     return found;
   }
 
-  /** DuckDB reads a file to its end, so one that is growing is copied up to its listed length. Undefined: it is read in place. */
-  async #copyOf(file: LocalFile, length: number, isWanted = false): Promise<string | undefined> {
-    const mayGrow = hasLines(file.path) && (file.size !== length || isBeingWritten(file));
-    if ((isWanted || mayGrow) && !this.#copies.has(file)) {
+  async #copyOf(file: LocalFile, length: number): Promise<string | undefined> {
+    if (!this.#copies.has(file)) {
       // Folders may be partitions.
       const copy = join(this.#ctx.tmpDir, `copy-${crypto.randomUUID()}`, file.path.replace(/^\w:/, ''));
       await mkdir(dirname(copy), { recursive: true });
@@ -225,7 +252,7 @@ const statOf = ({ path }: LocalFile): Stats | undefined => statSync(path, { thro
 const isOutdated = (file: LocalFile): boolean => statOf(file)?.ctimeMs !== file.ctimeMs;
 
 const hasGrown = (file: LocalFile, now = statOf(file)): boolean =>
-  now?.ino === file.ino && now.size > file.size && hasLines(file.path);
+  now?.ino === file.ino && now.size > file.size && isUnpacked(file);
 
 /** `isOpen`: a file that takes its name does not count. */
 function hasOtherContent(file: LocalFile, isOpen: boolean = false): boolean {
@@ -236,12 +263,13 @@ function hasOtherContent(file: LocalFile, isOpen: boolean = false): boolean {
 
 /** Whether this node has the files of a list. They may have grown since, and others may have arrived. */
 function stillHolds({ files }: FileList, listedAt: number, local: ReadonlyMap<string, LocalFile>): boolean {
-  const lengths = new Map(files.map(({ name, length }) => [name, length]));
-  const fits = ({ name, path, size, ctimeMs }: LocalFile): boolean => {
-    const length = lengths.get(name);
-    if (length === size || length === 0) return true;
+  const listed = new Map<string, ListedFile>(files.map((file) => [file.name, file]));
+  const fits = (file: LocalFile): boolean => {
+    const { name, path, size, ctimeMs, isCandidate } = file;
+    const { length, cutFrom } = listed.get(name) ?? {};
+    if (length === size || cutFrom === size || length === 0 || (length === undefined && isCandidate)) return true;
     if (ctimeMs < listedAt - writingTime) return false;
-    return length === undefined || (hasLines(path) && /[\r\n]/.test(textAt(path, length - 1, length + 1)));
+    return length === undefined || (isUnpacked(file) && /[\r\n]/.test(textAt(path, length - 1, length + 1)));
   };
   return [...local.values()].every(fits) && files.every(({ name, length }) => length === 0 || local.has(name));
 }

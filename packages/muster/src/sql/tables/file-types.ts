@@ -1,109 +1,243 @@
-// Asks DuckDB for the columns, layouts and row groups of a table's files.
-import { writeFileSync } from 'node:fs';
-import { LruCache } from '@muster/base';
+// Makes the list of a table's files, with the columns and types that hold for all their rows.
+import { badOptions } from '@muster/base';
 import type { Session } from './engine.ts';
-import { hasLines, isBeingWritten, textAt } from './file-ends.ts';
-import { isRenamed, keyOf, sniff, type Sniffed, withRows } from './file-layouts.ts';
-import { partitioning, shareBytes, sum } from './file-list.ts';
-import { escaped, kindOf, printed, readerOf, type ReaderOptions } from './file-options.ts';
-import type { LocalFile } from './file-paths.ts';
-import type { FileList, Layout, ListedFile, Typed } from './messages.ts';
+import { strangerError, titleError, totalError } from './file-advice.ts';
+import { byColumn, merged, spelledType, withMark } from './file-cells.ts';
+import { isUnnamed, overlap, strangerAmong } from './file-dialects.ts';
+import { type LocalFile, textAt } from './file-ends.ts';
+import { mixOf } from './file-folders.ts';
+import { addedBy, checkType, markedLayouts, partitioning, shareBytes, sum } from './file-list.ts';
+import { recall, remember } from './file-memory.ts';
+import { escaped, type FileKind, kindOf, readerOf, type ReaderOptions } from './file-options.ts';
+import { kindIn } from './file-paths.ts';
+import { shapesOf, thoroughly } from './file-scan.ts';
+import { type Knowledge, type Student, study } from './file-study.ts';
+import { type Cells, type FileList, isFaultOfStatement, type Layout, type ListedFile, type Typed } from './messages.ts';
+import { noRows } from './schema.ts';
 import { folded } from './tree.ts';
 
-/** `source`: the file, or a copy of its first `length` bytes. */
-export type Measured = LocalFile & { readonly length: number; readonly source: string };
-
-/** `found` is null for a file without rows. `mark`: see `markOf`. */
-type Look = Measured & { readonly found: Sniffed | null; readonly mark?: string | undefined };
-
-/** By path and options. So a file that grows or arrives costs no look at the others. */
-const sniffed = new LruCache<string, Look>(2 ** 25);
-
-/** Beyond so many bytes, further rows hardly ever reach DuckDB's sample. */
-const sampleBytes = 2 ** 24;
-
-export async function listOf(session: Session, all: readonly Measured[], given: ReaderOptions): Promise<FileList> {
-  const kind = kindOf(all[0]?.path ?? '');
-  const files: ListedFile[] = [];
-  const layouts = new Map<string, { at: number; layout: Layout }>();
-  /** Enough files to give the table its columns and types. */
-  const examples = new Map<string, string>();
-  const total = sum(all.map(({ length }) => length));
-  for (const file of all) {
-    const { name, length, source } = file;
-    const found = kind !== 'parquet' && length > 0 && (await sniffOnce(session, file, given));
-    if (found) {
-      const key = JSON.stringify(found.layout);
-      if (!layouts.has(key)) layouts.set(key, { at: layouts.size, layout: found.layout });
-      if (!examples.has(found.signature)) examples.set(found.signature, source);
-      files.push({ name, length, layout: layouts.get(key)?.at });
-    } else if (kind === 'parquet' && !isLeftOut(file)) {
-      examples.set(name, source);
-      const isLarge = length > Math.max(shareBytes, total / 64);
-      files.push({ name, length, groups: isLarge ? await groupsOf(session, source) : undefined });
-    } else files.push({ name, length: 0 });
-  }
-  const hasRows = examples.size > 0;
-  const sources = hasRows
-    ? [...examples.values()]
-    : all.flatMap((file) => (isLeftOut(file) && !hasLines(file.path) ? [] : file.source));
+export async function parquetList(
+  student: Student,
+  all: readonly LocalFile[],
+  unfinished: ReadonlySet<LocalFile>,
+): Promise<FileList> {
+  const { session, given } = student;
+  const others = all.filter(({ isCandidate, path }) => isCandidate && kindIn(path) !== 'parquet');
+  const unread = new Set([...unfinished, ...others]);
+  const read = all.filter((file) => !unread.has(file));
   const partitions = await partitionsOf(session, all, given);
-  const reader = readerOf(kind, sources, { union_by_name: true, ...given, ...partitioning(partitions) });
-  const described = sources.length === 0 ? [] : await session.describe(`FROM ${reader}`);
-  const distinct = [...layouts.values()].map(({ layout }) => layout);
-  const columns = kind === 'json' ? withoutTwins(described, distinct) : described;
+  const paths = read.map(({ path }) => path);
+  const reader = readerOf('parquet', paths, { union_by_name: true, ...given, ...partitioning(partitions) });
+  const columns = read.length === 0 ? [] : await session.describe(`FROM ${reader}`);
+  await admit(
+    student,
+    others,
+    columns.map(({ name }) => name),
+  );
   // A column of that name hides the numbers by which a share finds its row groups.
   const hidesRowNumber = !given['file_row_number'] && columns.some(({ name }) => /^file_row_number$/i.test(name));
+  const total = sum(read.map(({ size }) => size));
+  const files: ListedFile[] = [];
+  for (const file of all) {
+    const length = unread.has(file) ? 0 : file.size;
+    const isSplit = !hidesRowNumber && length > Math.max(shareBytes, total / 64);
+    files.push({ name: file.name, length, groups: isSplit ? await groupsOf(session, file.path) : undefined });
+  }
+  const leftOut = [...unfinished].map(({ path }) => `${path}, which is unfinished`);
+  return { kind: 'parquet', files, layouts: [], columns, partitions, leftOut };
+}
+
+/** Of CSV and JSON. `place`: where the knowledge of its files is kept. */
+export async function textList(student: Student, all: readonly LocalFile[], place: string): Promise<FileList> {
+  const before = await recall(place);
+  const known = new Map<string, Knowledge>();
+  const studyAll = async (files: readonly LocalFile[]): Promise<void> => {
+    for (const file of files) {
+      const knowledge = await study(student, file, before.get(file.path));
+      if (knowledge) known.set(file.path, knowledge);
+    }
+  };
+  const members = new Set(all.filter(({ isCandidate }) => !isCandidate));
+  const admitFurther = async (): Promise<void> => {
+    const names = new Set([...known.values()].flatMap(({ whole }) => whole.cells.map(({ name }) => name)));
+    const others = all.filter((file) => !members.has(file));
+    const admitted = await admit(student, others, [...names], before);
+    for (const file of admitted) members.add(file);
+    await studyAll(admitted);
+  };
+  try {
+    await studyAll([...members]);
+    // If no name tells, the first tables that are found give the columns for the rest.
+    if (known.size === 0) await admitFurther();
+    await admitFurther();
+  } catch (error) {
+    // Once the faulty file is mended, the others are not read again.
+    await remember(place, before, new Map([...before, ...known]));
+    throw error;
+  }
+  await remember(place, before, known);
+  const unread = all.filter(({ path, size }) => size > 0 && !known.has(path));
+  if (members.size === 0 && unread[0])
+    throw badOptions(
+      `The table "${student.table}" has only files such as ${unread[0].path}, in which no table was found. Say what they are: { path, format: 'csv' }.`,
+    );
+  const why = unread.map((file) => `${file.path}, which ${members.has(file) ? 'is unfinished' : 'has other columns'}`);
+  const list = await listOf(student, all, known);
+  return { ...list, leftOut: [...why, ...list.leftOut] };
+}
+
+/** The candidates that have the table's columns. @throws if one of them is in another format */
+async function admit(
+  student: Student,
+  all: readonly LocalFile[],
+  names: readonly string[],
+  known: ReadonlyMap<string, unknown> = new Map(),
+): Promise<LocalFile[]> {
+  const admitted = [];
+  for (const file of all.filter(({ size }) => size > 0)) {
+    const kind = kindOf(file.path) === 'json' ? 'json' : kindIn(file.path);
+    const isOfTable = known.has(file.path) || (await hasColumns({ ...student, kind }, file.path, names, student.kind));
+    if (isOfTable && kind === student.kind) admitted.push(file);
+    else if (isOfTable && !student.hasFormat)
+      throw badOptions(`The table "${student.table}" ${mixOf(file.path, student.kind)}.`);
+  }
+  return admitted;
+}
+
+/** Without `names`, any table counts. So does one without a header, if it has as many columns. */
+async function hasColumns(student: Student, path: string, names: readonly string[], usual: FileKind): Promise<boolean> {
+  const { session, kind } = student;
+  const given = kind === usual ? student.given : {};
+  try {
+    const [shape] = kind === 'csv' ? await shapesOf({ session, kind, given }, path) : [];
+    const reader = readerOf(kind, [path], kind === 'json' ? { ignore_errors: true } : {});
+    const own = (shape?.columns ?? (await session.describe(`FROM ${reader}`))).map(({ name }) => name);
+    if (names.length === 0) return kind === usual && (own.length > 1 || student.hasFormat);
+    // One object describes the other files, and may well have a key such as id.
+    if (kind === 'json' && usual !== 'json' && (await session.value<boolean>(`SELECT count(*) < 2 FROM ${reader}`)))
+      return false;
+    if (overlap(own, names) || (shape?.dialect['header'] === false && own.length === names.length)) return true;
+  } catch (error) {
+    if (!isFaultOfStatement(error)) throw error;
+  }
+  // DuckDB misses a header below a title, or in another encoding. To read the file then names that fault.
+  const lines = textAt(path, 0, 4096)
+    .replaceAll('\0', '')
+    .split(/[\r\n]/);
+  const isHeader = (line: string): boolean =>
+    names.filter((name) => overlap(line.split(/["',;|\t]/), [name])).length > names.length / 2;
+  return kind === 'csv' && lines.some(isHeader);
+}
+
+async function listOf(
+  student: Student,
+  all: readonly LocalFile[],
+  known: ReadonlyMap<string, Knowledge>,
+): Promise<FileList & { readonly leftOut: readonly string[] }> {
+  const { session, kind, given, table } = student;
+  const files: ListedFile[] = [];
+  const layouts = new Map<string, { at: number; layout: Layout }>();
+  const read: { path: string; names: string[]; cells: Cells[] }[] = [];
+  const leftOut: string[] = [];
+  for (const { name, path, size } of all) {
+    const knowledge = known.get(path);
+    if (knowledge?.rest) leftOut.push(`the last line of ${path}: ${Buffer.from(knowledge.rest, 'latin1').toString()}`);
+    if (knowledge === undefined || knowledge.whole.rows === 0) {
+      files.push({ name, length: 0 });
+      continue;
+    }
+    const { shape, length, rows, lastFilled } = knowledge.whole;
+    // A spreadsheet saves the rows below its data that were once used.
+    const used = kind === 'csv' && shape.columns.length > 1 && lastFilled > 0 ? lastFilled : rows;
+    const skipped = 'skip' in given ? 0 : Number(shape.dialect['skip'] ?? 0);
+    if (used < rows) leftOut.push(`${rows - used} rows without values at the end of ${path}`);
+    if (skipped > 0) leftOut.push(`${skipped} lines above the header of ${path}`);
+    const cells = cellsOf(student, path, knowledge);
+    const layout = layoutOf(kind, knowledge, cells);
+    const key = JSON.stringify(layout);
+    if (!layouts.has(key)) layouts.set(key, { at: layouts.size, layout });
+    const isCut = used < rows || knowledge.rest !== undefined;
+    files.push({ name, length, layout: layouts.get(key)?.at, rows: used, cutFrom: isCut ? size : undefined });
+    read.push({ path, names: cells.map((each) => each.name), cells });
+  }
+  const stranger = kind === 'csv' && !given['union_by_name'] ? strangerAmong(read) : undefined;
+  if (stranger) throw strangerError(table, `The file ${stranger.path}`, stranger.names);
+  const cells = merged(
+    read.flatMap((file) => file.cells),
+    ({ fits, favoursComma: comma }) => [fits, comma],
+  );
+  const partitions = await partitionsOf(session, all, given);
+  const own = read.length > 0 ? await columnsOf(student, cells) : await emptyColumnsOf(student, [...known.values()]);
+  const byName = new Map([...own, ...addedBy(given, partitions)].map((column) => [folded(column.name), column]));
+  const distinct = [...layouts.values()].map(({ layout }) => layout);
+  const list = { kind, files, layouts: distinct, columns: [...byName.values()], partitions, cells, leftOut };
+  return { ...list, layouts: markedLayouts(list, given) };
+}
+
+/** @throws if a title or a sum stands where a header or a row is expected */
+function cellsOf({ kind, table, given }: Student, path: string, { whole }: Knowledge): Cells[] {
+  const { shape, cells, firstTotal, lastFilled } = whole;
+  const all = withMark(shape.dialect['delim'], cells).map((each) => ({ ...each, file: path }));
+  if (kind !== 'csv') return all;
+  if (firstTotal === lastFilled && lastFilled > 2) throw totalError(table, path, cells[0]?.name ?? '');
+  const unnamed = all.filter(({ name }, at) => isUnnamed(name, at));
+  const isStated = ['header', 'names', 'columns', 'null_padding'].some((option) => option in given);
+  if (isStated || unnamed.length === all.length) return all;
+  // pandas and R write the numbers of the rows in a first column without a name.
+  const hasTitle = unnamed.some((each) => each.fits && each !== all[0]);
+  if (hasTitle) throw titleError(table, path, shape.columns);
+  return all.filter((each) => each.fits || each.type || !unnamed.includes(each));
+}
+
+function layoutOf(kind: FileKind, { whole }: Knowledge, cells: readonly Cells[]): Layout {
+  if (whole.isOpaque) return { dialect: { union_by_name: true, ...thoroughly }, columns: [], formats: {} };
+  const columns = [...byColumn(whole.cells).values()].map((all) => ({
+    name: (all[0] as Cells).name,
+    type: all.find(({ type }) => type)?.type ?? 'VARCHAR',
+  }));
+  const spelled = cells.filter(({ fits, type }) => fits?.length && type === undefined);
   return {
-    kind,
-    files: hidesRowNumber ? files.map((file) => ({ ...file, groups: undefined })) : files,
-    layouts: distinct,
-    columns: hasRows || given['columns'] ? columns : columns.map(({ name }) => ({ name, type: '"NULL"' })),
-    partitions,
+    dialect: kind === 'json' ? { format: 'auto', records: 'true' } : whole.shape.dialect,
+    columns,
+    formats: {},
+    variants: spelled.map(({ name, fits, favoursComma: comma }) => ({ name, fits, favoursComma: comma })),
   };
 }
 
-/** DuckDB makes userID_1 of one file's userID if another has userId. They are read as one column, as in other kinds of files. */
-function withoutTwins(columns: readonly Typed[], layouts: readonly Layout[]): readonly Typed[] {
-  // Such a file may have both.
-  if (layouts.some((layout) => layout.columns.length === 0)) return columns;
-  const keys = new Set(layouts.flatMap((layout) => layout.columns.map(({ name }) => name)));
-  const twins = columns.filter(({ name }) => !keys.has(name) && isRenamed(name, columns));
-  return columns.flatMap((column) => {
-    const differs = twins.some(({ name, type }) => keyOf(name) === folded(column.name) && type !== column.type);
-    return twins.includes(column) ? [] : { name: column.name, type: differs ? 'JSON' : column.type };
-  });
+async function columnsOf({ session, kind, table, given }: Student, cells: readonly Cells[]): Promise<Typed[]> {
+  const all = byColumn(cells);
+  const types = given['types'] ?? [];
+  const unknown = Array.isArray(types) ? undefined : Object.keys(types).find((name) => !all.has(folded(name)));
+  if (unknown !== undefined)
+    throw badOptions(`The option types names "${unknown}", but "${table}" has ${[...all.keys()].join(', ')}.`);
+  const columns = [];
+  for (const column of all.values()) {
+    const own = new Set([spelledType(column), ...column.map(({ type }) => type)].filter((type) => type !== undefined));
+    columns.push({ name: (column[0] as Cells).name, type: await commonType(session, kind, [...own]) });
+  }
+  for (const { type } of columns) checkType(type);
+  // DuckDB has its own name for a type that the user has written.
+  return 'types' in given ? session.describe(noRows(columns)) : columns;
 }
 
-/** An empty Parquet file that nobody writes is damaged, and DuckDB says so. */
-const isLeftOut = (file: Measured): boolean => file.length === 0 && (file.size > 0 || isBeingWritten(file));
-
-async function sniffOnce(session: Session, file: Measured, given: ReaderOptions): Promise<Sniffed | null> {
-  const { path, source, length } = file;
-  const key = JSON.stringify([path, printed(given)]);
-  const last = sniffed.get(key);
-  if (last?.length === length && last.ctimeMs === file.ctimeMs) return last.found;
-  const isLarge = length > sampleBytes && kindOf(path) === 'csv' && hasLines(path) && !('sample_size' in given);
-  const growth = length - (last?.length ?? 0);
-  let found;
-  // To tell days from months may take all rows, so a large file is not searched again whenever it grows.
-  if (
-    last?.found &&
-    source !== path &&
-    growth > 0 &&
-    growth < sampleBytes &&
-    last.mark === markOf(source, last.length)
-  ) {
-    writeFileSync(`${source}.added`, textAt(source, last.length, length), 'latin1');
-    found = await withRows(session, last.found, `${source}.added`, given);
-  } else found = (await sniff(session, kindOf(path), source, given)) ?? null;
-  const look = { ...file, found, mark: isLarge ? markOf(source, length) : undefined };
-  sniffed.set(key, look, JSON.stringify(look).length);
-  return found;
+/** A union would make text of a number beside a string. JSON keeps them apart. */
+async function commonType(session: Session, kind: FileKind, types: readonly string[]): Promise<string> {
+  if (types.length < 2) return types[0] ?? (kind === 'json' ? '"NULL"' : 'VARCHAR');
+  const text = kind === 'json' ? 'JSON' : 'VARCHAR';
+  if (types.some((type) => /^(VARCHAR|JSON|BOOLEAN)$/.test(type)))
+    return types.every((type) => /^(VARCHAR|UUID)$/.test(type)) ? 'VARCHAR' : text;
+  const union = types.map((type) => noRows([{ name: 'value', type }])).join(' UNION ALL ');
+  const [common] = await session.describe(union).catch(() => []);
+  return common?.type ?? text;
 }
 
-/** Tells a file that has grown from one that was written anew. */
-const markOf = (path: string, length: number): string => textAt(path, 0, 4096) + textAt(path, length - 4096, length);
+/** Files without rows show no types. */
+async function emptyColumnsOf({ session, given }: Student, known: readonly Knowledge[]): Promise<Typed[]> {
+  const stated = Object.entries((given['columns'] ?? {}) as Record<string, string>);
+  if (stated.length > 0) return session.describe(noRows(stated.map(([name, type]) => ({ name, type }))));
+  const names = known.flatMap(({ whole }) => whole.cells.map(({ name }) => name));
+  return (names.length > 0 ? names : ['column0']).map((name) => ({ name, type: '"NULL"' }));
+}
 
 async function groupsOf(session: Session, path: string): Promise<number[]> {
   const groups = await session.rows<{ rows: number }>(
@@ -114,7 +248,7 @@ async function groupsOf(session: Session, path: string): Promise<number[]> {
 }
 
 /** All paths decide which partitions there are, and their types. With given columns, DuckDB looks at nothing else. */
-async function partitionsOf(session: Session, files: readonly Measured[], given: ReaderOptions): Promise<Typed[]> {
+async function partitionsOf(session: Session, files: readonly LocalFile[], given: ReaderOptions): Promise<Typed[]> {
   const paths = files.map(({ path }) => path);
   if (!paths.some((path) => path.includes('='))) return [];
   const { hive_partitioning, hive_types, hive_types_autocast } = given;

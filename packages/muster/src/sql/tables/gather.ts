@@ -268,8 +268,12 @@ export class Shards {
           this.#request.job,
           { ...request, share },
           options,
-        ))
+        )) {
+          // A node of version 0.6 refuses files whose cells need a conversion.
+          const isRefused = reply.is === 'failed' && reply.code === 'bad_options' && reply.detail === undefined;
+          if (isRefused && node !== undefined && node !== this.#ctx.node) throw errorOf(reply);
           replies.push(reply);
+        }
       } catch (error) {
         if (node === undefined || ended.signal.aborted) throw error;
         // That node may be lost, or not see the files. This one has listed them.

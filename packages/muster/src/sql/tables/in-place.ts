@@ -4,7 +4,7 @@ import { LruCache, messageOf } from '@muster/base';
 import { type Asked, bind } from './binding.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
-import { isShared, withProofs } from './file-tables.ts';
+import { isShared, leftOutBy, withProofs } from './file-tables.ts';
 import { type Description, type KnownFiles, type Rows, type Shard, Stale } from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
 import { compareIds, hasAll } from './placement.ts';
@@ -72,7 +72,7 @@ export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | u
 /** `sent`: the last batch of a run whose files have changed. */
 async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined): AsyncGenerator<Rows, void> {
   const { request, ctx } = asked;
-  const { reader, statement, replicas } = await prepare(asked, opened).finally(async () => {
+  const { reader, statement, replicas, described } = await prepare(asked, opened).finally(async () => {
     for (const data of opened) await data[Symbol.asyncDispose]();
   });
   const report = (done: number): unknown =>
@@ -80,7 +80,9 @@ async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined)
   using session = await reader.engine.connect(ctx.signal);
   const threads = request.explain ? await session.value<number>("current_setting('threads')::INTEGER") : 0;
   const last = { node: ctx.node, sql: statement.text, threads };
-  const explanation = request.explain ? { way: 'one executor' as const, queries: [], last } : undefined;
+  const explanation = request.explain
+    ? { way: 'one executor' as const, queries: [], leftOut: leftOutBy(described), last }
+    : undefined;
   report(0);
   const result = await session.stream(statement);
   report(replicas.length);
@@ -150,7 +152,7 @@ async function prepare(asked: Attempt, opened: ShardData[]) {
   }
   if (!survey.isCurrent()) throw new Error('a shard was written meanwhile');
   checkHeld(ctx, shards);
-  return { reader, statement, replicas };
+  return { reader, statement, replicas, described };
 }
 
 async function surveyOf(

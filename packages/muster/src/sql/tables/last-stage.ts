@@ -16,6 +16,7 @@ import { exchange, sizesOf, type Stage, stageOf } from './exchange.ts';
 import { mayExchange } from './exchange-plan.ts';
 import { Shards } from './gather.ts';
 import { withAdvice } from './file-advice.ts';
+import { leftOutBy } from './file-tables.ts';
 import { check } from './guard.ts';
 import { runInPlace } from './in-place.ts';
 import {
@@ -91,6 +92,7 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply,
             exchanges,
             notExchanged,
             declined: [...failures, ...(plan?.declined ?? [])],
+            leftOut: leftOutBy(described),
             last: { node: ctx.node, sql: last.text },
           }
         : undefined;

@@ -64,6 +64,10 @@ export interface ListedFile {
   readonly length: number;
   /** Of CSV and JSON: its place in `layouts`. */
   readonly layout?: number | undefined;
+  /** Of CSV and JSON: how many rows those bytes have. Version 0.6 does not count them. */
+  readonly rows?: number | undefined;
+  /** The size of a file whose end is left out. */
+  readonly cutFrom?: number | undefined;
   /** Of a large Parquet file: how many rows each row group has. */
   readonly groups?: readonly number[] | undefined;
 }
@@ -76,6 +80,32 @@ export interface FileList {
   readonly columns: readonly Typed[];
   /** The columns that come from folders such as year=2025. */
   readonly partitions: readonly Typed[];
+  readonly cells?: readonly Cells[];
+  /** The files and lines that are not read. */
+  readonly leftOut?: readonly string[];
+}
+
+/** How one file spells the values of a column. */
+export interface Variant {
+  readonly name: string;
+  /** The narrowest spellings that fit them all. Empty: they are text. Undefined: there are none. */
+  readonly fits?: readonly string[] | undefined;
+  /** Whether the file may use the point to group thousands. */
+  readonly favoursComma?: boolean | undefined;
+}
+
+/** What the cells of a column have shown, in files that spell them alike. */
+export interface Cells extends Variant {
+  /** The type that an option or the syntax of JSON gives them. */
+  readonly type?: string | undefined;
+  /** Of those that were looked at: how many are numbers or times, and how many are words. */
+  readonly quantities: number;
+  readonly texts: number;
+  readonly hasCode?: boolean | undefined;
+  readonly hasFraction?: boolean | undefined;
+  /** A value that is ambiguous or has no spelling, and its file. */
+  readonly example?: string | undefined;
+  readonly file?: string;
 }
 
 /** How a file of CSV or JSON is written. */
@@ -83,8 +113,10 @@ export interface Layout {
   readonly dialect: ReaderOptions;
   /** Empty: DuckDB finds them whenever it reads the file. */
   readonly columns: readonly Typed[];
-  /** The formats that fit all its dates or timestamps, DuckDB's choice first. Absent: ISO, or the user's. */
+  /** Only version 0.6 fills it: the formats that fit all its dates or timestamps, DuckDB's choice first. */
   readonly formats: { readonly dateformat?: readonly string[]; readonly timestampformat?: readonly string[] };
+  /** Of the columns that are not text. */
+  readonly variants?: readonly Variant[];
 }
 
 /** What the last stage knows about a table of files. */
@@ -93,8 +125,8 @@ export interface KnownFiles {
   /** Of files that all nodes see. */
   readonly list?: FileList | undefined;
   readonly listedAt?: number | undefined;
-  /** Of each replica's own files: the formats of days that some shard has proven. */
-  readonly proven?: readonly string[] | undefined;
+  /** Of each replica's own files: what they have shown on all shards. */
+  readonly cells?: readonly Cells[] | undefined;
 }
 
 interface Grouped {
@@ -243,8 +275,9 @@ export interface TableFacts {
 export interface Reading {
   readonly kind: FileKind;
   readonly options: string;
-  /** The formats of days that one of them has no alternative to. */
-  readonly proven: readonly string[];
+  /** Version 0.6 tells neither. */
+  readonly cells?: readonly Cells[] | undefined;
+  readonly leftOut?: readonly string[] | undefined;
 }
 
 export interface Description {
@@ -328,6 +361,8 @@ export interface Explanation {
     readonly reason: string;
     readonly sql?: string | undefined;
   }[];
+  /** The files and lines of its tables that are not read, such as a last line that is unfinished. */
+  readonly leftOut?: readonly string[] | undefined;
   /** `threads`: how many one executor could use. */
   readonly last: { readonly node: string; readonly sql: string; readonly threads?: number };
 }

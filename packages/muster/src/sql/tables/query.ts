@@ -249,7 +249,8 @@ function planOf(explanation: Explanation | undefined): QueryPlan | undefined {
   if (explanation === undefined) return undefined;
   // An older node knows only one way.
   const plan = { ...explanation, way: (explanation as Partial<Explanation>).way ?? 'shards' };
-  return Object.defineProperty(plan, 'toString', { value: () => printed(plan) });
+  const leftOut = explanation.leftOut?.map((what) => `left out: ${what}`) ?? [];
+  return Object.defineProperty(plan, 'toString', { value: () => [printed(plan), ...leftOut].join('\n') });
 }
 
 function printed({ way, reason, queries, exchanges = [], notExchanged, declined = [], last }: Explanation): string {

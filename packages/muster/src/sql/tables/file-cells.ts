@@ -1,0 +1,169 @@
+// Decides the type of a column from what its cells have shown, in all files of a table.
+import type { ReaderOptions } from './file-options.ts';
+import { codePattern, missingPattern, quantityPattern, type Spelling, spellings } from './file-spellings.ts';
+import type { Cells, Variant } from './messages.ts';
+import { folded } from './tree.ts';
+
+const compiled = new Map<string, RegExp>();
+
+function matches(pattern: string, value: string): boolean {
+  const regex = compiled.get(pattern) ?? new RegExp(`^(?:${pattern})$`);
+  compiled.set(pattern, regex);
+  return regex.test(value);
+}
+
+const named = (names: readonly string[]): Spelling[] => spellings.filter(({ name }) => names.includes(name));
+
+const fitsAll = (spelling: Spelling, fits: readonly string[]): boolean =>
+  [spelling, ...spelling.includes].some(({ name }) => fits.includes(name));
+
+/** The others give the same values as one of these. So more than one means that the cells are ambiguous. */
+const narrowest = (all: readonly Spelling[]): string[] =>
+  all.filter(({ includes }) => !includes.some((other) => all.includes(other))).map(({ name }) => name);
+
+const commonTo = (all: readonly (readonly string[])[]): string[] =>
+  narrowest(spellings.filter((spelling) => all.every((fits) => fitsAll(spelling, fits))));
+
+const anyQuantity = [
+  quantityPattern,
+  ...spellings.flatMap((each) => (each.family === 'boolean' ? [] : each.pattern)),
+].join('|');
+
+export const isQuantity = (value: string): boolean => /[\d０-９]/.test(value) && matches(anyQuantity, value);
+
+/** The spellings that the user's options leave. A string of JSON is no number, since JSON has numbers. */
+export function spellingsFor(kind: string, given: ReaderOptions): Spelling[] {
+  const { decimal_separator: decimal, thousands, dateformat, timestampformat } = given;
+  const mark = decimal ?? { ',': '.', '.': ',' }[thousands as string];
+  const format = (dateformat ?? timestampformat) as string | undefined;
+  const order = format?.match(/(?<=%-?)[dmyY]/g)?.join('');
+  return spellings.filter(({ family, convention }) => {
+    if (kind === 'json' && (family === 'number' || family === 'boolean')) return false;
+    const wanted = family === 'number' ? mark : order?.toLowerCase();
+    return convention === undefined || wanted === undefined || convention === wanted;
+  });
+}
+
+/** What is known of a column once it also has these values. */
+export function withValues(before: Cells, values: readonly string[], allowed: readonly Spelling[]): Cells {
+  if (values.length === 0) return before;
+  const cells = { ...before, hasFraction: before.hasFraction || values.some((value) => /\d[.,]\d/.test(value)) };
+  const distinct = [...new Set(values)];
+  const fitting: Spelling[] = [];
+  for (const spelling of allowed.filter((each) => !cells.fits || fitsAll(each, cells.fits)))
+    if (
+      spelling.includes.some((other) => fitting.includes(other)) ||
+      distinct.every((value) => matches(spelling.pattern, value))
+    )
+      fitting.push(spelling);
+  const fits = narrowest(fitting);
+  if (fits[0] === 'boolean') return { ...cells, fits, texts: cells.texts + values.length };
+  if (fits.length > 0) {
+    const example = cells.example ?? (fits.length > 1 ? distinct.find((value) => /\d\D\d/.test(value)) : undefined);
+    return { ...cells, fits, quantities: cells.quantities + values.length, example };
+  }
+  const filled = values.filter((value) => !matches(missingPattern, value));
+  const others = filled.filter((value) => !isQuantity(value));
+  const isSpelled = (value: string): boolean => allowed.some(({ pattern }) => matches(pattern, value));
+  return {
+    ...cells,
+    fits,
+    quantities: cells.quantities + filled.length - others.length,
+    texts: cells.texts + others.length,
+    hasCode: cells.hasCode || others.some((value) => matches(codePattern, value)),
+    example: (others[0] ?? distinct.find((value) => !isSpelled(value)) ?? distinct[0])?.slice(0, 40),
+  };
+}
+
+/** The patterns that a further cell must match to show nothing new. Undefined: none can, since the column is text. */
+export function patternsOf({ fits, quantities, texts }: Cells): string[] | undefined {
+  if (fits === undefined) return [String.raw`[^\s\S]`];
+  if (fits.length > 0) return named(fits).map(({ pattern }) => pattern);
+  return quantities + texts === 0 ? [missingPattern] : undefined;
+}
+
+/** One entry for all with the same key. Its spellings are those that fit them all. */
+export function merged(all: readonly Cells[], keyOf: (cells: Cells) => unknown[]): Cells[] {
+  const byKey = new Map<string, Cells>();
+  for (const cells of all) {
+    const key = JSON.stringify([folded(cells.name), cells.type, ...keyOf(cells)]);
+    const before = byKey.get(key);
+    byKey.set(key, before ? sumOf(before, cells) : cells);
+  }
+  return [...byKey.values()];
+}
+
+function sumOf(a: Cells, b: Cells): Cells {
+  return {
+    ...a,
+    fits: a.fits && b.fits && String(a.fits) !== String(b.fits) ? commonTo([a.fits, b.fits]) : (a.fits ?? b.fits),
+    quantities: a.quantities + b.quantities,
+    texts: a.texts + b.texts,
+    hasCode: a.hasCode || b.hasCode,
+    hasFraction: a.hasFraction || b.hasFraction,
+    example: b.fits?.length === 0 && a.fits?.length !== 0 ? b.example : (a.example ?? b.example),
+  };
+}
+
+/**
+ * The columns of one file, with what they show about each other's decimal mark. Beside 1.5, the cell 1,200 has a comma for thousands.
+ * Beside 1,5, the cell 1.200 is only in doubt, since programs write coordinates with a point in any country.
+ */
+export function withMark(delimiter: unknown, columns: readonly Cells[]): Cells[] {
+  const proven = columns.flatMap(({ fits = [] }) => (fits.length === 1 ? named(fits)[0]?.convention : []));
+  const favoursComma = delimiter === ';' || proven.includes(',');
+  const hasPoints = proven.includes('.') && !proven.includes(',');
+  return columns.map((cells) => {
+    const fits =
+      hasPoints && cells.fits?.length === 2 ? cells.fits.filter((name) => !name.startsWith('comma')) : cells.fits;
+    return { ...cells, fits, favoursComma };
+  });
+}
+
+/** How the cells of one file are read. Undefined: several spellings fit them and their column in the other files, or none. */
+export function spellingOf(own: Variant, column: readonly Cells[]): Spelling | undefined {
+  const [first, second] = named(own.fits ?? []);
+  if (first === undefined || second === undefined) return first;
+  const isNumber = first.family === 'number';
+  if (isNumber && !own.favoursComma && first.name === 'decimal') return first;
+  // Files from another country prove nothing about a decimal mark.
+  const peers = column.filter(({ fits, favoursComma }) => fits && (!isNumber || favoursComma === own.favoursComma));
+  const [common, rival] = named(commonTo([own, ...peers].map(({ fits = [] }) => fits)));
+  return rival ? undefined : common;
+}
+
+/** Each type holds the values of the earlier ones of its family. */
+const widths = ['BIGINT', 'HUGEINT', 'DOUBLE', 'DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE'];
+
+/** The type for the cells that have no stated one. Undefined: there are none. Ambiguous dates fail only when they are read. */
+export function spelledType(column: readonly Cells[]): string | undefined {
+  const found = column
+    .filter(({ fits, type }) => fits && type === undefined)
+    .map((cells) => spellingOf(cells, column) ?? named(cells.fits ?? []).find(({ family }) => family === 'date'));
+  if (found.length === 0) return undefined;
+  const all = found.filter((spelling) => spelling !== undefined);
+  const types = all.map(({ type }) => type).sort((a, b) => widths.indexOf(b) - widths.indexOf(a));
+  const isMixed = all.length < found.length || new Set(all.map(({ family }) => family)).size > 1;
+  const wouldRound = types[0] === 'DOUBLE' && all.some(({ name }) => name === 'long' || name === 'huge');
+  const currencies = new Set(all.flatMap(({ name }) => /[$€£¥]/.exec(name) ?? []));
+  return isMixed || wouldRound || currencies.size > 1 ? 'VARCHAR' : types[0];
+}
+
+export const isText = (type: string): boolean => type === 'VARCHAR' || type === 'JSON';
+
+/** For a column that is text although most of its cells are numbers or times: the cells that are to blame. */
+export function culpritOf(column: readonly Cells[]): Cells | undefined {
+  const lead = column.reduce((sum, { quantities, texts }) => sum + quantities - texts, 0);
+  const areCodes = column.some(({ hasCode }) => hasCode) && !column.some(({ hasFraction }) => hasFraction);
+  if (lead <= 0 || areCodes) return undefined;
+  const filled = column.filter(({ fits }) => fits).sort((a, b) => a.quantities - b.quantities);
+  return (
+    filled.find(({ fits, type }) => fits?.length === 0 && !type) ?? filled.find(({ example }) => example) ?? filled[0]
+  );
+}
+
+export function byColumn(all: readonly Cells[]): Map<string, Cells[]> {
+  const columns = new Map<string, Cells[]>();
+  for (const cells of all) columns.set(folded(cells.name), [...(columns.get(folded(cells.name)) ?? []), cells]);
+  return columns;
+}

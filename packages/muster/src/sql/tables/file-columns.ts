@@ -1,0 +1,47 @@
+// Joins what the shards have said about the files of a table, as if they were all in one folder.
+import { doubtAbout, strangerError } from './file-advice.ts';
+import { byColumn, culpritOf, isText, spelledType } from './file-cells.ts';
+import { strangerAmong } from './file-dialects.ts';
+import type { Output } from './file-doubts.ts';
+import type { ReaderOptions } from './file-options.ts';
+import type { Cells, ShardId, TableFacts } from './messages.ts';
+import type { Table } from './schema.ts';
+import { folded } from './tree.ts';
+
+type Facts = readonly (readonly [ShardId, TableFacts])[];
+
+/** Of files that all nodes see, each shard tells the same. */
+const cellsOf = (shards: Facts): Map<string, Cells[]> =>
+  byColumn(
+    (shards[0]?.[1].sharedFiles ? shards.slice(0, 1) : shards).flatMap(([, { reading }]) => reading?.cells ?? []),
+  );
+
+/** Gives each shard's columns the types that the cells of all shards show. */
+export function withCommonTypes(table: string, shards: Facts, given: ReaderOptions | undefined): Facts {
+  const filled = shards.filter(([, { reading }]) => reading?.cells?.length);
+  // A node of version 0.6 tells only the types that it has guessed.
+  const areAllKnown = shards.every(([, { reading, columns }]) => reading?.cells ?? columns.length === 0);
+  if (given === undefined || !areAllKnown || shards[0]?.[1].sharedFiles) return shards;
+  const headers = filled.map(([shard, { reading }]) => ({ shard, names: [...byColumn(reading?.cells ?? []).keys()] }));
+  const stranger = filled[0]?.[1].reading?.kind === 'csv' && !given['union_by_name'] && strangerAmong(headers);
+  if (stranger) throw strangerError(table, `Shard ${stranger.shard}`, stranger.names);
+  const cells = cellsOf(shards);
+  const typeOf = (name: string): string | undefined => {
+    const column = cells.get(folded(name)) ?? [];
+    return column.some(({ type }) => type) ? undefined : spelledType(column);
+  };
+  return shards.map(([shard, facts]) => [
+    shard,
+    { ...facts, columns: facts.columns.map(({ name, type }) => ({ name, type: typeOf(name) ?? type })) },
+  ]);
+}
+
+/** The columns of a table, with a doubt for each that is text although it holds numbers or times. */
+export function doubtsOf({ name: table, columns }: Table, shards: Facts): Output[] {
+  const cells = cellsOf(shards);
+  const kind = shards.find(([, { reading }]) => reading?.cells)?.[1].reading?.kind ?? 'csv';
+  return columns.map(({ name, type }) => {
+    const culprit = isText(type) ? culpritOf(cells.get(folded(name)) ?? []) : undefined;
+    return { name: folded(name), doubt: culprit && doubtAbout(table, kind, culprit) };
+  });
+}

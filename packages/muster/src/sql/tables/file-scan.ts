@@ -1,0 +1,209 @@
+// Lets DuckDB read every row of one file of CSV or JSON, or of a piece of it, to find out what the cells of each column are.
+import type { Session } from './engine.ts';
+import { patternsOf, spellingsFor, withValues } from './file-cells.ts';
+import { attemptsFor, choose, isPlain } from './file-dialects.ts';
+import { textAt } from './file-ends.ts';
+import {
+  escaped,
+  type FileKind,
+  optionsOf,
+  printed,
+  readerOf,
+  type ReaderOptions,
+  type Shape,
+  without,
+} from './file-options.ts';
+import type { Spelling } from './file-spellings.ts';
+import { type Cells, isFaultOfStatement, type Typed } from './messages.ts';
+import { folded, literal } from './tree.ts';
+
+/** What all files of a table are read with. */
+export interface Scanner {
+  readonly session: Session;
+  readonly kind: FileKind;
+  readonly given: ReaderOptions;
+}
+
+export interface Scanned {
+  readonly rows: number;
+  /** The number of the last row that has a value. */
+  readonly lastFilled: number;
+  /** The number of the first row that begins with a word such as Total. */
+  readonly firstTotal: number | undefined;
+  readonly cells: readonly Cells[];
+  /** Of JSON whose columns DuckDB must find itself whenever it reads the file. */
+  readonly isOpaque?: boolean;
+}
+
+/** They concern all files together, or are applied here. */
+const ofTable = /^(hive_.*|file.*|union_by_name|auto_detect|types)$/;
+
+/** So many values are looked at here. DuckDB then searches all rows for one that is unlike them. */
+const sampleRows = 512;
+
+const totals = ['Total', 'Totals', 'Grand Total', 'Grand total', 'Sum', 'Summe', 'Gesamt']
+  .flatMap((word) => [word, word.toUpperCase(), word.toLowerCase(), `${word}:`])
+  .map(literal);
+
+/** The shapes that a file may have, to be tried in turn. */
+export async function shapesOf({ session, kind, given }: Scanner, path: string): Promise<Shape[]> {
+  if (kind === 'json') return [{ dialect: { format: 'auto' }, columns: [] }];
+  const options = without(given, ofTable);
+  const reader = readerOf(kind, [path], { ...options, auto_detect: given['auto_detect'], hive_partitioning: false });
+  const stated = given['columns'] ? await session.describe(`FROM ${reader}`) : undefined;
+  if (stated && given['auto_detect'] === false) return [{ dialect: { delim: ',', quote: '"' }, columns: stated }];
+  // A guessed mark for comments would drop rows that begin with it.
+  const asked = { comment: '', ...options, columns: undefined };
+  const strict = await sniff(session, path, asked).catch((error: unknown) => {
+    if (!isFaultOfStatement(error)) throw error;
+  });
+  const { dialect, columns } =
+    strict && isPlain(strict, given)
+      ? strict
+      : choose(strict ?? undefined, await sniff(session, path, { ...asked, ignore_errors: true }));
+  const usual = attemptsFor({ dialect, columns: stated ?? columns });
+  // DuckDB does not try a delimiter with a blank after it. Only a strict reading shows whether each has one.
+  const spaced = `${String(dialect['delim'])} `;
+  const isLenient = ['delim', 'ignore_errors', 'null_padding', 'strict_mode', 'columns'].some(
+    (option) => option in given,
+  );
+  if (isLenient || columns.length < 2 || !textAt(path, 0, 256).split('\n', 1).join().includes(spaced)) return usual;
+  const other = await sniff(session, path, { ...asked, delim: spaced, skip: dialect['skip'] }).catch(() => undefined);
+  return other?.columns.length === columns.length ? [...attemptsFor(other), ...usual] : usual;
+}
+
+async function sniff(session: Session, path: string, options: ReaderOptions): Promise<Shape> {
+  const json = await session.value(`SELECT to_json({
+    dialect: { delim: Delimiter, quote: Quote, escape: Escape, new_line: NewLineDelimiter, skip: SkipRows, header: HasHeader },
+    columns: Columns
+  }) FROM sniff_csv(${[literal(escaped(path)), ...printed(options)].join(', ')})`);
+  return JSON.parse(json, (key, value: unknown) =>
+    value === '(empty)' && key !== 'name' ? '' : (value ?? undefined),
+  ) as Shape;
+}
+
+/** `isFirst`: it is the beginning of its file, so it has the header. */
+export function scan(scanner: Scanner, path: string, shape: Shape, isFirst: boolean): Promise<Scanned> {
+  const options = { ...without(scanner.given, ofTable), hive_partitioning: false };
+  if (scanner.kind === 'json') return scanJson(scanner, path, { ...shape.dialect, ...options });
+  const start = shape.columns.map((column, at) => newCells(column.name, statedType(column, at, scanner.given)));
+  const columns = start.map(({ name, type = 'VARCHAR' }) => ({ name, type }));
+  const all = { ...optionsOf({ ...shape, columns }, options), ...(!isFirst && { header: false, skip: 0 }) };
+  return scanRows(scanner, readerOf('csv', [path], all), start, ({ type }) => type === undefined);
+}
+
+const newCells = (name: string, type?: string): Cells => ({ name, type, quantities: 0, texts: 0 });
+
+/** The type that the user's options give to a column of CSV. */
+function statedType({ name, type }: Typed, at: number, given: ReaderOptions): string | undefined {
+  const types = (given['types'] ?? {}) as Record<string, string> | string[];
+  const own = Array.isArray(types)
+    ? types[at]
+    : Object.entries(types).find(([key]) => folded(key) === folded(name))?.[1];
+  const isStated = ['columns', 'all_varchar', 'auto_type_candidates'].some((option) => given[option]);
+  return own ?? (isStated || hasFormat(type, given) ? type : undefined);
+}
+
+const hasFormat = (type: string, given: ReaderOptions): boolean =>
+  /^(DATE|TIME)/.test(type) && (type === 'DATE' ? 'dateformat' : 'timestampformat') in given && type !== 'TIME';
+
+const keyOf = (name: string): string => folded(name).replace(/_\d+$/, '');
+
+/** Of the keys id and Id in JSON, the second becomes the column Id_1. */
+const isRenamed = (name: string, columns: readonly Typed[]): boolean =>
+  /_\d+$/.test(name) && columns.some((other) => keyOf(name) === folded(other.name) && !name.startsWith(other.name));
+
+/** With them, DuckDB looks at all rows, and guesses no order of day and month. */
+export const thoroughly: ReaderOptions = { sample_size: -1, dateformat: 'iso' };
+
+async function scanJson(scanner: Scanner, path: string, options: ReaderOptions): Promise<Scanned> {
+  const { session, given } = scanner;
+  const readerWith = (more: ReaderOptions): string => readerOf('json', [path], { ...thoroughly, ...more, ...options });
+  // Values that are no objects make one column of that name. So do objects with many or rare keys, as a map.
+  const isOneValue = (all: readonly Typed[]): boolean =>
+    !given['columns'] && all.length === 1 && all[0]?.name === 'json';
+  let columns = await session.describe(`FROM ${readerWith({})}`);
+  if (isOneValue(columns) && columns[0]?.type.startsWith('MAP('))
+    columns = await session.describe(
+      `FROM ${readerWith({ map_inference_threshold: -1, field_appearance_threshold: 0 })}`,
+    );
+  if (isOneValue(columns) || columns.some(({ name }) => isRenamed(name, columns))) {
+    const start = columns.map(({ name, type }) => newCells(name, type));
+    return { ...(await scanRows(scanner, readerWith({}), start, () => false)), isOpaque: true };
+  }
+  const isString = (type: string): boolean =>
+    /^(VARCHAR|DATE|TIME[\w ]*|"NULL")$/.test(type) && !hasFormat(type, given);
+  const isObserved = ({ type }: Cells): boolean => !given['columns'] && /^(U?BIGINT|DOUBLE|JSON|)$/.test(type ?? '');
+  const scanAs = (all: readonly Typed[]): Promise<Scanned> => {
+    const start = all.map(({ name, type }) => newCells(name, isString(type) && !given['columns'] ? undefined : type));
+    const read = start.map((cells) => ({ ...cells, type: isObserved(cells) ? 'VARCHAR' : (cells.type as string) }));
+    const reader = readerOf('json', [path], optionsOf({ dialect: { records: 'true' }, columns: read }, options));
+    return scanRows(scanner, reader, start, isObserved);
+  };
+  // Inside of objects and lists, DuckDB also finds times that it cannot read without a guess. They stay text.
+  const withoutTimes = columns.map(({ name, type }) => ({
+    name,
+    type: type.replace(/\bTIMESTAMP(?=[,)[])/g, 'VARCHAR'),
+  }));
+  return scanAs(columns).catch((error: unknown) =>
+    isFaultOfStatement(error) && !given['columns'] ? scanAs(withoutTimes) : Promise.reject(error as Error),
+  );
+}
+
+/** `isObserved`: the reader gives that column as text. */
+async function scanRows(
+  { session, kind, given }: Scanner,
+  reader: string,
+  start: readonly Cells[],
+  isObserved: (cells: Cells) => boolean,
+): Promise<Scanned> {
+  const names = start.map((_, at) => `c${at}`);
+  const from = `${reader} AS t(${names.join(', ')})`;
+  const allowed = spellingsFor(kind, given);
+  const listed = start.map((cells, at) => (isObserved(cells) ? `c${at}` : 'NULL'));
+  const sample = await (await session.run(`SELECT ${listed.join(', ')} FROM ${from} LIMIT ${sampleRows}`)).getColumns();
+  const cells = start.map((each, at) => observed(each, sample[at] ?? [], kind, allowed));
+  const misfitIn = (at: number): string | undefined =>
+    patternsOf(cells[at] as Cells)
+      ?.map((pattern) => `NOT regexp_full_match(c${at}, ${literal(pattern)})`)
+      .join(' OR ');
+  const hasMore = sample[0]?.length === sampleRows;
+  let open = [...start.keys()].filter((at) => hasMore && start[at]?.type === undefined && misfitIn(at));
+  const isTotal = kind === 'csv' && start[0]?.type === undefined ? `c0 IN (${totals.join(', ')})` : 'false';
+  // It names every column, so that DuckDB checks them all.
+  const outline = [
+    'count(*)',
+    `max(n) FILTER (${names.map((name) => `${name} IS NOT NULL`).join(' OR ')})`,
+    `min(n) FILTER (${isTotal})`,
+  ];
+  let found: number[] | undefined;
+  while (found === undefined || open.length > 0) {
+    const counts = open.flatMap((at) => [`count(c${at})`, `count_if(${misfitIn(at)})`]);
+    const source = found ? from : `(SELECT *, row_number() OVER () AS n FROM ${from})`;
+    const result = await session.run(`SELECT ${[...counts, ...(found ? [] : outline)].join(', ')} FROM ${source}`);
+    const row = (await result.getRows()).flat().map(Number);
+    found ??= row.slice(counts.length);
+    const changed = [];
+    for (const [place, at] of open.entries()) {
+      const [count = 0, misfits = 0] = row.slice(2 * place);
+      if (misfits === 0) continue;
+      const before = cells[at] as Cells;
+      const odd = await session.run(`SELECT c${at} FROM ${from} WHERE ${misfitIn(at)} LIMIT ${sampleRows}`);
+      const quantities = before.quantities && count - misfits;
+      cells[at] = observed({ ...before, quantities }, (await odd.getRows()).flat(), kind, allowed);
+      if (misfits > sampleRows && String(cells[at].fits) !== String(before.fits) && misfitIn(at)) changed.push(at);
+    }
+    open = changed;
+  }
+  const [rows = 0, lastFilled = 0, firstTotal] = found;
+  return { rows, lastFilled, firstTotal: firstTotal || undefined, cells };
+}
+
+function observed(cells: Cells, values: readonly unknown[], kind: FileKind, allowed: readonly Spelling[]): Cells {
+  const texts = values.filter((value) => typeof value === 'string');
+  if (cells.type !== undefined) return withValues(cells, texts, []);
+  const found = withValues(cells, texts, allowed);
+  // JSON has quotes around digits that are an id.
+  const isId = kind === 'json' && texts.length > 0 && texts.every((text) => /^\d+$/.test(text));
+  return isId ? { ...found, hasCode: true } : found;
+}

@@ -1,0 +1,197 @@
+// The ways in which a cell can spell a number, a time or a truth value. JavaScript and DuckDB both run these patterns.
+import { literal } from './tree.ts';
+
+export interface Spelling {
+  readonly name: string;
+  readonly family: 'number' | 'date' | 'time' | 'boolean';
+  readonly type: string;
+  /** Narrower spellings. Their cells are cells of this one too, with the same values. */
+  readonly includes: readonly Spelling[];
+  /** Matches a whole cell. */
+  readonly pattern: string;
+  /** The SQL for the value of a cell. Undefined: a cast does it. */
+  readonly read?: ((cell: string) => string) | undefined;
+  /** The decimal mark, or the order of day, month and year. Undefined: its cells show none. */
+  readonly convention?: string | undefined;
+}
+
+type Definition = Omit<Spelling, 'includes'> & { readonly extends?: readonly string[] };
+
+const plain: Definition[] = [
+  { name: 'boolean', family: 'boolean', type: 'BOOLEAN', pattern: '[tf]|[Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o' },
+  // A double holds 15 digits exactly. More digits after a plus are a telephone number.
+  { name: 'integer', family: 'number', type: 'BIGINT', pattern: String.raw`-?(?:0|[1-9]\d{0,14})|\+[1-9]\d{0,5}` },
+  {
+    name: 'long',
+    family: 'number',
+    type: 'BIGINT',
+    pattern: String.raw`-?(?:[1-9]\d{15,17}|[1-8]\d{18}|9[01]\d{17})`,
+    extends: ['integer'],
+  },
+  { name: 'huge', family: 'number', type: 'HUGEINT', pattern: String.raw`-?[1-9]\d{18,37}`, extends: ['long'] },
+  {
+    name: 'decimal',
+    family: 'number',
+    type: 'DOUBLE',
+    pattern: String.raw`[-+]?(?:(?:(?:0|[1-9]\d{0,14})\.\d*|\.\d+)(?:[eE][-+]?\d{1,3})?|[1-9]\d{0,14}[eE][-+]?\d{1,2}|NaN|nan|[iI]nf(?:inity)?)`,
+    extends: ['integer'],
+    convention: '.',
+  },
+];
+
+const digit = '[0-9０-９]';
+const leading = '[1-9１-９]';
+const minus = '[-−–－]';
+const spaces = "[ '’\u00a0\u202f]";
+
+function numbersIn(currency: string): Definition[] {
+  const symbol = currency && `(?:[ \u00a0]?[${currency}][ \u00a0]?)?`;
+  const signed = (digits: string): string => {
+    const amount = `${symbol}(?:${digits})${symbol}`;
+    return String.raw`${symbol}${minus}?${amount}|${amount}${minus}|${symbol}\(${amount}\)`;
+  };
+  const whole = (mark: string): string =>
+    `(?:[0０]|${leading}${digit}{0,14}|${leading}${digit}{0,2}(?:${mark}${digit}{3}){1,4})`;
+  const fractional = (name: string, convention: string, mark: string, group: string): Definition => ({
+    name: name + currency,
+    family: 'number',
+    type: 'DOUBLE',
+    pattern: signed(`(?:${whole(spaces)}|${whole(group)})(?:${mark}${digit}+(?:[eE][-+]?[0-9]{1,3})?)?`),
+    extends: [`whole${currency}`, ...(currency ? [name] : convention === '.' ? ['decimal'] : [])],
+    read: (cell) => numberOf(cell, convention),
+    convention,
+  });
+  return [
+    {
+      name: `whole${currency}`,
+      family: 'number',
+      type: 'BIGINT',
+      pattern: signed(whole(spaces)),
+      extends: [currency ? 'whole' : 'integer'],
+      read: (cell) => numberOf(cell, '.'),
+    },
+    fractional('point', '.', '[.．]', ','),
+    fractional('comma', ',', '[,，]', '[.]'),
+  ];
+}
+
+/** The text of a number as a cast expects it. */
+function numberOf(cell: string, mark: string): string {
+  // `translate` drops the characters that have no partner.
+  const from = `０１２３４５６７８９−–－(${mark === '.' ? '.．,' : ',，.'}) '’\u00a0\u202f$€£¥`;
+  return String.raw`regexp_replace(translate(${cell}, ${literal(from)}, '0123456789----..'), '^(.+)-$', '-\1')`;
+}
+
+const day = String.raw`(?:0?[1-9]|[12]\d|3[01])`;
+const month = '(?:0?[1-9]|1[0-2])';
+const fullDay = String.raw`(?:0[1-9]|[12]\d|3[01])`;
+const fullMonth = '(?:0[1-9]|1[0-2])';
+const shortName = '(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)';
+const longName = '(?:January|February|March|April|May|June|July|August|September|October|November|December)';
+const monthName = `(?:${shortName}|${shortName.toUpperCase()}|${longName})`;
+const year = String.raw`\d{4}`;
+const shortYear = String.raw`\d\d`;
+
+const clock = String.raw`(?:[01]?\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?`;
+const halfClock = String.raw`${month}:[0-5]\d(?::[0-5]\d)? [AaPp][Mm]`;
+const clockFormats = ['%H:%M', '%H:%M:%S', '%H:%M:%S %n', '%I:%M %p', '%I:%M:%S %p'];
+
+const joined = (...parts: string[]): string => ['/', '-', '[.]'].map((mark) => parts.join(mark)).join('|');
+const isoDay = `${year}-${month}-${day}|${year}/${month}/${day}`;
+
+const iso: Definition[] = [
+  { name: 'date', family: 'date', type: 'DATE', pattern: isoDay },
+  { name: 'date time', family: 'date', type: 'TIMESTAMP', pattern: `(?:${isoDay})[ T]${clock}`, extends: ['date'] },
+  {
+    name: 'instant',
+    family: 'date',
+    type: 'TIMESTAMP WITH TIME ZONE',
+    pattern: String.raw`(?:${isoDay})[ T]${clock}(?:Z| UTC|[-+]\d\d(?::?\d\d)?)`,
+    extends: ['date time'],
+  },
+  { name: 'time', family: 'time', type: 'TIME', pattern: clock },
+  {
+    name: 'half time',
+    family: 'time',
+    type: 'TIME',
+    pattern: halfClock,
+    extends: ['time'],
+    read: (cell) => timeOf(cell, clockFormats),
+  },
+];
+
+const timeOf = (cell: string, formats: readonly string[]): string =>
+  `strptime(regexp_replace(trim(${cell}), '[ ,./-]+', ' ', 'g'), [${formats.map(literal).join(', ')}])`;
+
+/** The days of this pattern, and the same with a time. Cells in ISO's order may stand between them. */
+function daysIn(name: string, pattern: string, formats: string[], convention?: string, base = 'date'): Definition[] {
+  const timed = formats.flatMap((format) => [format, ...clockFormats.map((time) => `${format} ${time}`)]);
+  const read = (all: string[]) => (cell: string) =>
+    String.raw`CASE WHEN regexp_full_match(${cell}, ' *(?:${isoDay})(?:[ T]${clock})? *') THEN CAST(${cell} AS TIMESTAMP) ELSE ${timeOf(cell, all)} END`;
+  return [
+    { name, family: 'date', type: 'DATE', pattern, extends: [base], read: read(formats), convention },
+    {
+      name: `${name} time`,
+      family: 'date',
+      type: 'TIMESTAMP',
+      pattern: `(?:${pattern}),? (?:${clock}|${halfClock})`,
+      extends: [name, `${base} time`],
+      read: read(timed),
+      convention,
+    },
+  ];
+}
+
+const dayIsMonth = Array.from({ length: 12 }, (_, at) => (at < 9 ? `0?${at + 1}` : `${at + 1}`))
+  .map((both) => `${both}[-./]${both}`)
+  .join('|');
+
+// Without a long year, 1.2.10 is rather a version.
+const days = [
+  ...daysIn('d=m', `(?:${dayIsMonth})[-./]${year}`, ['%d %m %Y']),
+  ...daysIn('dmY', joined(day, month, year), ['%d %m %Y'], 'dmy', 'd=m'),
+  ...daysIn('mdY', joined(month, day, year), ['%m %d %Y'], 'mdy', 'd=m'),
+  ...daysIn('Ymd', joined(year, month, day), ['%Y %m %d']),
+  ...daysIn('dmy', `${day}/${month}/${shortYear}|${joined(fullDay, fullMonth, shortYear)}`, ['%d %m %y'], 'dmy'),
+  ...daysIn('mdy', `${month}/${day}/${shortYear}|${joined(fullMonth, fullDay, shortYear)}`, ['%m %d %y'], 'mdy'),
+  ...daysIn('ymd', joined(shortYear, fullMonth, fullDay), ['%y %m %d'], 'ymd'),
+  ...daysIn('dbY', `${day}[ -]${monthName}[ -]${year}`, ['%d %b %Y', '%d %B %Y']),
+  ...daysIn('bdY', `${monthName} ${day},? ${year}`, ['%b %d %Y', '%B %d %Y']),
+  ...daysIn('dby', `${day}-${monthName}-${shortYear}`, ['%d %b %y', '%d %B %y']),
+];
+
+function linked(definitions: readonly Definition[]): Spelling[] {
+  const all: Spelling[] = [];
+  const patterns = new Map(definitions.map(({ name, pattern }) => [name, pattern]));
+  for (const { extends: names = [], ...own } of definitions) {
+    const bases = all.filter(({ name }) => names.includes(name));
+    const includes = [...new Set(bases.flatMap((base) => [base, ...base.includes]))];
+    const pattern = [own, ...includes].map(({ name }) => patterns.get(name)).join('|');
+    all.push({ ...own, includes, pattern: own.family === 'boolean' ? pattern : ` *(?:${pattern}) *` });
+  }
+  return all;
+}
+
+/** Each comes after those that it includes. */
+export const spellings: readonly Spelling[] = linked([
+  ...plain,
+  ...['', '$', '€', '£', '¥'].flatMap(numbersIn),
+  ...iso,
+  ...days,
+]);
+
+/** What people write for a missing number. */
+export const missingPattern: string = String.raw` *(?:[-–—?.]*|[Nn]/?[Aa]|[Nn]\.[Aa]\.|NULL|[Nn]ull|[Nn]one|\\N|#[A-Z/0]+[!?]?) *`;
+
+const unit = '%|[$€£¥]|USD|EUR|GBP|CHF|JPY|[kmc]?[gml]|t|lbs?|h|min|m?s|[kKMGT]i?B|°[CF]?|pcs';
+
+/** A number or time that may have no spelling, such as 12 kg. */
+export const quantityPattern: string = [
+  String.raw`(?:${unit})? ?[-−+]?(?:\d{1,3}(?:[.,' ]\d{2,3})*[.,]\d+|\d+[.,]\d+|\d+) ?(?:${unit})`,
+  String.raw`(?:[$€£¥]|[A-Z]{3} )? ?[-−+]?\d+(?:,\d{2,3})*[.,]\d+(?: ?[A-Za-z/]{1,5})?`,
+  String.raw`(?:\d{1,2}[-./]\d{1,2}[-./]\d{4}|\d{4}[-./]\d{1,2}[-./]\d{1,2}|\d{1,2}[.]? [A-Za-zäéû]{3,9}[.]? \d{4})(?:,?[ T]\d+:.*)?`,
+  String.raw`\d+:\d\d(?::\d\d)?(?: ?[AaPp][Mm])?`,
+].join('|');
+
+/** Such as a postcode with a leading zero, a telephone number, or C536379. */
+export const codePattern: string = String.raw` *(?:0\d+|\+\d{7,}|\d{39,}|[A-Za-z]+-?\d+|\d+-?[A-Za-z]{1,2}) *`;

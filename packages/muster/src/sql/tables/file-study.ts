@@ -1,0 +1,222 @@
+// Studies one file of CSV or JSON. DuckDB reads a file only to its end, so one that may grow is given to it in small pieces, and later
+// only the pieces that are new.
+import { createHash } from 'node:crypto';
+import { createReadStream, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { badOptions } from '@muster/base';
+import { misfitOf } from './file-advice.ts';
+import { merged, spelledType } from './file-cells.ts';
+import { finishedLength, hasLines, isBeingWritten, isUnfinished, type LocalFile, textAt } from './file-ends.ts';
+import type { Shape } from './file-options.ts';
+import { scan, type Scanned, type Scanner, shapesOf } from './file-scan.ts';
+import { isFaultOfStatement, Stale } from './messages.ts';
+
+export interface Student extends Scanner {
+  readonly table: string;
+  /** Whether the user has stated its format. */
+  readonly hasFormat: boolean;
+  readonly tmpDir: string;
+}
+
+/** What the first `length` bytes of a file have shown. */
+export interface Studied extends Scanned {
+  readonly shape: Shape;
+  readonly length: number;
+}
+
+/** What is remembered of a file. */
+export interface Knowledge {
+  /** Changes with the file. */
+  readonly stamp: string;
+  readonly size: number;
+  /** Up to the last line break. */
+  readonly body: Studied;
+  /** Tells a file that has grown from one that was written anew. Undefined: it has no lines. */
+  readonly mark: string | undefined;
+  /** With a last line that has no line break. */
+  readonly whole: Studied;
+  /** That line, if it is left out. */
+  readonly rest?: string | undefined;
+}
+
+/** Milliseconds without a change, after which a last line that lacks only its line break counts as a row. */
+const restingTime = 2000;
+
+const pieceBytes = 2 ** 23;
+
+/** A smaller file is studied anew when it grows, since its first few lines may have misled the sniffer. */
+const sniffedBytes = 2 ** 16;
+
+/** So many lines after an opening quote show that no writer will close it. */
+const maxOpenLines = 20;
+
+const stampOf = ({ ino, size, ctimeMs }: Pick<LocalFile, 'ino' | 'size' | 'ctimeMs'>): string =>
+  `${ino} ${size} ${ctimeMs}`;
+
+const markOf = ({ path, ino }: LocalFile, length: number): string =>
+  createHash('sha256')
+    .update(ino + textAt(path, 0, Math.min(length, 4096)) + textAt(path, length - 4096, length))
+    .digest('base64');
+
+const nothing = (shape: Shape): Studied => ({
+  shape,
+  length: 0,
+  rows: 0,
+  lastFilled: 0,
+  firstTotal: undefined,
+  cells: [],
+});
+
+/** Undefined: it is empty or unfinished. @throws ClusterError `bad_options` with the line that does not fit */
+export async function study(student: Student, file: LocalFile, known?: Knowledge): Promise<Knowledge | undefined> {
+  if (known?.stamp === stampOf(file) && !known.rest?.includes('\n')) return known;
+  if (file.size === 0) return undefined;
+  const { length = 0 } = known?.body ?? {};
+  if (known && length >= sniffedBytes && known.size < file.size && known.mark === markOf(file, length)) {
+    // After a misfit, another dialect may fit the whole file.
+    const grown = await inPieces(student, file, known.body).catch(() => undefined);
+    if (grown) return grown;
+  }
+  const isLined = hasLines(file);
+  if (!isLined && (await isUnfinished(file))) return undefined;
+  const isAtRest = !isLined || (!isBeingWritten(file) && /[\r\n]/.test(textAt(file.path, file.size - 1, file.size)));
+  let failure: unknown;
+  for (const shape of await shapesFor(student, file, isAtRest)) {
+    try {
+      return await (isAtRest ? inPlace(student, file, shape, isLined) : inPieces(student, file, nothing(shape)));
+    } catch (error) {
+      failure ??= error;
+    }
+  }
+  throw failure;
+}
+
+function shapesFor(student: Student, file: LocalFile, isAtRest: boolean): Promise<Shape[]> {
+  if (isAtRest) return naming(student, file, file.path, 0, () => shapesOf(student, file.path));
+  const head = textAt(file.path, 0, Math.min(file.size, pieceBytes));
+  const text = head.slice(0, finishedLength(head, { quote: '"', ...student.given }) || undefined);
+  return withPiece(student, file, text, 0, (piece) => shapesOf(student, piece));
+}
+
+async function inPlace(student: Student, file: LocalFile, shape: Shape, isLined: boolean): Promise<Knowledge> {
+  const scanned = await naming(student, file, file.path, 0, () => scan(student, file.path, shape, true));
+  const body = { ...scanned, shape, length: file.size };
+  const stamp = stampOf(file);
+  if (stampOf(statSync(file.path)) !== stamp) throw new Stale();
+  return { stamp, size: file.size, body, whole: body, mark: isLined ? markOf(file, file.size) : undefined };
+}
+
+async function inPieces(student: Student, file: LocalFile, start: Studied): Promise<Knowledge> {
+  const stamped = (body: Studied): Knowledge => ({
+    stamp: stampOf(file),
+    size: file.size,
+    body,
+    mark: markOf(file, body.length),
+    whole: body,
+  });
+  const body = await withFinishedRows(student, file, start);
+  const rest = textAt(file.path, body.length, file.size);
+  const whole = await withLastLine(student, file, body, rest);
+  if (whole === undefined) return { ...stamped(body), rest: rest.slice(0, 200) };
+  // Only time tells 12 from the beginning of 123.
+  const isOutdated = rest !== '' && student.kind === 'csv' && (await changesSoon(file));
+  if (!isOutdated) return { ...stamped(body), whole };
+  return stamped(await withFinishedRows(student, { ...file, size: statSync(file.path).size }, body));
+}
+
+async function withFinishedRows(student: Student, file: LocalFile, start: Studied): Promise<Studied> {
+  const dialect = { ...start.shape.dialect, ...student.given };
+  let studied = start;
+  for (let bytes = pieceBytes; ;) {
+    const end = Math.min(file.size, studied.length + bytes);
+    const text = textAt(file.path, studied.length, end);
+    if (studied.length + text.length < end) throw new Stale();
+    const length = finishedLength(text, dialect);
+    if (length > 0) studied = await withText(student, file, studied, text.slice(0, length));
+    if (end === file.size) return studied;
+    if (length > 0) continue;
+    // No row is that long, so DuckDB will name the fault.
+    if (bytes > 4 * pieceBytes) studied = await withText(student, file, studied, text);
+    else bytes *= 2;
+  }
+}
+
+/** Undefined: that line does not fit. */
+async function withLastLine(
+  student: Student,
+  file: LocalFile,
+  body: Studied,
+  line: string,
+): Promise<Studied | undefined> {
+  if (line === '') return body;
+  const breaks = line.split('\n').length - 1;
+  if (breaks > (isBeingWritten(file) ? maxOpenLines : 0)) return withText(student, file, body, line);
+  const whole = await withText(student, file, body, line).catch((error: unknown) => {
+    if (!isFaultOfStatement((error as Error).cause)) throw error;
+  });
+  const lastType = ({ cells }: Studied): string => spelledType(cells.slice(-1)) ?? '';
+  const isCutInTime = whole && /^(DATE|TIME)/.test(lastType(body)) && lastType(whole) === 'VARCHAR';
+  return whole && !(isCutInTime && student.kind === 'csv') ? whole : undefined;
+}
+
+async function changesSoon({ path, size, mtimeMs }: LocalFile): Promise<boolean> {
+  const deadline = Math.min(Date.now(), mtimeMs) + restingTime;
+  while (statSync(path).size === size) {
+    if (Date.now() >= deadline) return false;
+    await sleep(20);
+  }
+  return true;
+}
+
+async function withText(student: Student, file: LocalFile, before: Studied, text: string): Promise<Studied> {
+  const { shape, length, rows } = before;
+  const added = await withPiece(student, file, text, length, (piece) => scan(student, piece, shape, length === 0));
+  return {
+    shape,
+    length: length + text.length,
+    rows: rows + added.rows,
+    lastFilled: added.lastFilled > 0 ? rows + added.lastFilled : before.lastFilled,
+    firstTotal: before.firstTotal ?? (added.firstTotal && rows + added.firstTotal),
+    cells: added.rows === 0 && length > 0 ? before.cells : merged([...before.cells, ...added.cells], () => []),
+    isOpaque: Boolean(before.isOpaque || (added.isOpaque && added.rows > 0)),
+  };
+}
+
+async function withPiece<Result>(
+  student: Student,
+  file: LocalFile,
+  text: string,
+  offset: number,
+  use: (piece: string) => Promise<Result>,
+): Promise<Result> {
+  const piece = join(student.tmpDir, `piece-${crypto.randomUUID()}`);
+  writeFileSync(piece, text, 'latin1');
+  return naming(student, file, piece, offset, () => use(piece)).finally(() => rmSync(piece));
+}
+
+/** Gives DuckDB's complaint about `source` the name and the line of the file, in which `source` begins at `offset`. */
+async function naming<Result>(
+  { table, kind }: Student,
+  { path }: LocalFile,
+  source: string,
+  offset: number,
+  read: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await read();
+  } catch (error) {
+    if (!isFaultOfStatement(error)) throw error;
+    const complaint = (error as Error).message.replaceAll(source, path);
+    const linesBefore = await linesIn(path, offset);
+    throw badOptions(misfitOf({ table, kind, path, complaint, linesBefore }), { cause: error });
+  }
+}
+
+async function linesIn(path: string, length: number): Promise<number> {
+  let lines = 0;
+  if (length > 0)
+    for await (const bytes of createReadStream(path, { end: length - 1 }) as AsyncIterable<Buffer>)
+      for (let at = bytes.indexOf(10); at >= 0; at = bytes.indexOf(10, at + 1)) lines += 1;
+  return lines;
+}
