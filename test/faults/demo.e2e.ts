@@ -133,7 +133,7 @@ describe('The demo', () => {
     expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
     demo.signal('SIGINT');
     expect((await within('the demo has ended', 60_000, demo.ended)).code).toBe(0);
-    expect(demo.errors).toMatch(/^.*"ask" in line 9 is no number.*\n$/);
+    expect(demo.errors).toMatch(/^.*"ask" in .*shapes\.csv is not like.*--option 'nullstr=\["", "ask"\]'\.\n$/);
     await leavesNothing(lab);
   });
 
@@ -149,11 +149,15 @@ describe('The demo', () => {
   const bad = '{"sku":1}\n{"sku":2\n';
   it.each([
     ['a file that is not there', ['--data', 'missing.ndjson', '--key', 'sku'], 'There is no file missing.ndjson.'],
-    ['a line that is no JSON', ['--data', 'bad.ndjson', '--key', 'sku'], 'bad.ndjson, line 2: this is no JSON'],
+    [
+      'a line that is no JSON',
+      ['--data', 'bad.ndjson', '--key', 'sku'],
+      'bad.ndjson does not fit the table "data" as JSON',
+    ],
     [
       'a file without its key',
-      ['--data', 'bad.ndjson'],
-      'bad.ndjson, line 1: say with --key which field names a row; this one has sku.',
+      ['--data', 'good.ndjson'],
+      'good.ndjson: say with --key which field names a row; it has sku, name, price.',
     ],
     [
       'a text to be near to',

@@ -140,7 +140,8 @@ for (const platform of platforms)
     });
 
     it('npm start plays the demo, and leaves nothing', async () => {
-      const data = ['--data', 'test/fixtures/systems/few.ndjson', '--key', 'sku'];
+      // DuckDB reads the file, and the repository has its addon only for Linux.
+      const data = isImitated ? [] : ['--data', 'test/fixtures/systems/few.ndjson', '--key', 'sku'];
       const output = await system.npm(root, 'start', '--', ...data, '--nodes', '2', '--jobs', '2');
       // The repository has the addon of lmdb only for Linux.
       expect(output).toContain(isImitated && platform === 'win32' ? 'This part is left out' : 'All were done');

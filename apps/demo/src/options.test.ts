@@ -22,6 +22,7 @@ describe('options', () => {
     [['--nodes', 'four'], '--nodes must be a whole number from 1 to 16, not "four".'],
     [['--nodes', '2', '--replicas', '3'], '--replicas must be a whole number from 1 to 2, not "3".'],
     [['--lease', '100'], '--lease must be a whole number from 2000 to 60000, not "100".'],
+    [['--option', 'skip'], '--option takes NAME=JSON, such as skip=1, not "skip".'],
     [['--key', 'id'], '--key id needs --data FILE.'],
   ])('%j are refused with a sentence', (argv, sentence) => {
     expect(() => readOptions(argv)).toThrow(sentence);

@@ -1,5 +1,4 @@
 import { parseArgs } from 'node:util';
-import type { DecimalMark } from './data/table-numbers.ts';
 import { UsageError } from './usage-error.ts';
 
 export const usage = `Starts a Muster cluster on this machine, runs five queries on real data,
@@ -14,10 +13,10 @@ and kills services: the jobs that one has called end, and those that it has queu
   --lease MS         how long a node keeps the jobs of a silent service, at least 2000 (default 5000)
   --jobs N           endless jobs in part 6, 2 to 256 (default 8)
 
-  --data FILE        your own rows instead of the cities: JSON, CSV or TSV, also with gzip
+  --data FILE        your own rows instead of the cities: CSV, TSV or JSON, also with gzip, or Parquet
   --key FIELD        the field that names a row of FILE; every row must have it
-                     (in a table, case does not matter)
-  --decimal MARK     . or , if that is unclear from the numbers of a table
+                     (case does not matter)
+  --option NAME=JSON an option of DuckDB's reader for FILE, such as skip=1; errors say which one helps
   --near VALUE       find the ten rows nearest to VALUE: LAT,LON for the cities; for FILE a number for
                      its key, or FIELD=NUMBER (default: from its first row)
   --group FIELD      count rows by FIELD (default for FILE: a text that repeats)
@@ -38,7 +37,8 @@ export interface Options {
   readonly jobs: number;
   readonly data: string | undefined;
   readonly key: string | undefined;
-  readonly decimal: DecimalMark | undefined;
+  /** For DuckDB's reader. */
+  readonly reading: Readonly<Record<string, unknown>>;
   readonly near: string | undefined;
   readonly group: string | undefined;
   readonly prefix: string | undefined;
@@ -60,7 +60,7 @@ export function readOptions(argv: readonly string[]): Options {
     jobs: whole('jobs', values.jobs, { least: 2, most: 256, usual: 8 }),
     data: values.data,
     key: values.key,
-    decimal: markOf(values.decimal),
+    reading: Object.fromEntries((values.option ?? []).map(readerOption)),
     near: values.near,
     group: values.group,
     prefix: values.prefix,
@@ -77,7 +77,14 @@ function parse(argv: readonly string[]) {
   const text = { type: 'string' } as const;
   const flag = { type: 'boolean' } as const;
   const numbers = { nodes: text, replicas: text, shards: text, lease: text, jobs: text };
-  const own = { data: text, key: text, decimal: text, near: text, group: text, prefix: text };
+  const own = {
+    data: text,
+    key: text,
+    option: { ...text, multiple: true } as const,
+    near: text,
+    group: text,
+    prefix: text,
+  };
   try {
     const options = { ...numbers, ...own, 'no-kill': flag, keep: flag, dashboard: flag, help: flag };
     return parseArgs({ args: [...argv], options }).values;
@@ -87,9 +94,15 @@ function parse(argv: readonly string[]) {
   }
 }
 
-function markOf(text: string | undefined): DecimalMark | undefined {
-  if (text === undefined || text === '.' || text === ',') return text;
-  throw new UsageError(`--decimal must be . or , not "${text}".`);
+/** A value that is no JSON is a text, as in `delim=;`. */
+function readerOption(text: string): [name: string, value: unknown] {
+  const [, name, value = ''] = /^(\w+)=(.*)$/s.exec(text) ?? [];
+  if (name === undefined) throw new UsageError(`--option takes NAME=JSON, such as skip=1, not "${text}".`);
+  try {
+    return [name, JSON.parse(value)];
+  } catch {
+    return [name, value];
+  }
 }
 
 function checkTogether({ data, key, keep, dashboard }: Options): void {

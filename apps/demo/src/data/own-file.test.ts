@@ -1,7 +1,21 @@
 import { describe, expect, it } from 'vitest';
-import { nearOf, prefixOf, usualGroup } from './own-file.ts';
+import { keyOf, nearOf, prefixOf, usualGroup } from './own-file.ts';
 
 const first = { sku: 'A-17', name: 'lamp', price: 40 };
+
+describe('the key of the own file', () => {
+  it('is found in another case', () => {
+    expect(keyOf('SKU', [first], 'a.csv')).toBe('sku');
+  });
+
+  it.each([
+    [undefined, 'a.csv: say with --key which field names a row; it has sku, name, price.'],
+    ['id', 'a.csv, row 1: it has no text or number as its "id". Choose a --key among sku, name, price.'],
+    ['name', 'a.csv, row 2: it has no text or number as its "name"'],
+  ])('is refused if it is %s, with the fields to choose from', (key, sentence) => {
+    expect(() => keyOf(key, [first, { sku: 'B' }], 'a.csv')).toThrow(sentence);
+  });
+});
 
 describe('a question about the own file', () => {
   it('is near the number that the first row has, when nothing is said', () => {

@@ -8,9 +8,8 @@ import { nameAmong, numberIn, textIn } from './row.ts';
 
 /** The user's own file; what is not said is taken from its first row. @throws UsageError */
 export async function readOwnFile(file: string, options: Options, warn: (text: string) => void): Promise<DataSet> {
-  const rows = await readRows(file, { key: options.key, decimal: options.decimal, warn });
-  if (options.key === undefined) throw new UsageError(`${file}: say with --key which field names a row.`);
-  const key = fieldFor(options.key, rows);
+  const rows = await readRows(file, options.reading, warn);
+  const key = keyOf(options.key, rows, file);
   const [first = {}] = rows;
   const near = nearOf(options.near, key, rows);
   const group = options.group === undefined ? usualGroup(rows, key) : fieldFor(options.group, rows);
@@ -32,6 +31,18 @@ export async function readOwnFile(file: string, options: Options, warn: (text: s
     prefix,
     columns,
   };
+}
+
+/** @throws UsageError unless every row has a text or a number in that field */
+export function keyOf(given: string | undefined, rows: readonly Row[], file: string): string {
+  const fields = fieldsOf(rows).slice(0, 20).join(', ');
+  if (given === undefined) throw new UsageError(`${file}: say with --key which field names a row; it has ${fields}.`);
+  const key = fieldFor(given, rows);
+  const at = rows.findIndex((row) => typeof row[key] !== 'string' && typeof row[key] !== 'number');
+  if (at < 0) return key;
+  throw new UsageError(
+    `${file}, row ${at + 1}: it has no text or number as its "${key}". Choose a --key among ${fields}.`,
+  );
 }
 
 /** `NUMBER` is one in the key, `FIELD=NUMBER` in another field; the first row tells where nothing is said. */
