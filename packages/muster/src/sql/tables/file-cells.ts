@@ -59,7 +59,9 @@ export function withValues(before: Cells, values: readonly string[], allowed: re
   const fits = narrowest(fitting);
   if (fits[0] === 'boolean') return { ...cells, fits, texts: cells.texts + values.length };
   if (fits.length > 0) {
-    const example = cells.example ?? (fits.length > 1 ? distinct.find((value) => /\d\D\d/.test(value)) : undefined);
+    const isClear = (value: string): boolean =>
+      named(fits)[0]?.includes.some(({ pattern }) => matches(pattern, value)) ?? true;
+    const example = cells.example ?? (fits.length > 1 ? distinct.find((value) => !isClear(value)) : undefined);
     return { ...cells, fits, quantities: cells.quantities + values.length, example };
   }
   const filled = values.filter((value) => !matches(missingPattern, value));
