@@ -140,8 +140,9 @@ function readingFor(table: string, list: FileList, layout: Layout, given: Reader
     const spelling = spellingOf(variant, column);
     if (spelling && !spelling.read && !(hasFormats && spelling.family === 'date')) return { name, type };
     const culprit = column.find(({ fits }) => String(fits) === String(variant.fits)) as Cells;
+    // DuckDB would move the cast of a bare column into its reader, where the given format applies.
     const value = spelling
-      ? (spelling.read?.(quoted(name)) ?? quoted(name))
+      ? (spelling.read?.(quoted(name)) ?? `trim(${quoted(name)})`)
       : `CASE WHEN ${quoted(name)} IS NOT NULL THEN error(${literal(ambiguousDates(table, culprit))}) END`;
     conversions.push(`CAST(${value} AS ${type}) AS ${quoted(name)}`);
     return { name, type: 'VARCHAR' };
