@@ -120,7 +120,7 @@ describe('The demo', () => {
   });
 
   it('of a table with 256 shapes gets its rows back unchanged, names its cell that is no number, and goes on in a --dashboard until Ctrl-C', async () => {
-    const optional = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
+    const optional = ['a', 'b', 'c', 'd', 'e', 'g', 'h', 'i'];
     const lines = Array.from({ length: 256 }, (_, n) =>
       [`row ${n}`, n === 7 ? 'ask' : `(${n})`, ...optional.map((name, bit) => ((n >> bit) & 1 ? name : ''))].join(),
     );
