@@ -2,7 +2,6 @@
 import type { Session } from './engine.ts';
 import { patternsOf, spellingsFor, withValues } from './file-cells.ts';
 import { attemptsFor, choose, isPlain } from './file-dialects.ts';
-import { textAt } from './file-ends.ts';
 import {
   escaped,
   type FileKind,
@@ -61,15 +60,7 @@ export async function shapesOf({ session, kind, given }: Scanner, path: string):
     strict && isPlain(strict, given)
       ? strict
       : choose(strict ?? undefined, await sniff(session, path, { ...asked, ignore_errors: true }));
-  const usual = attemptsFor({ dialect, columns: stated ?? columns });
-  // DuckDB does not try a delimiter with a blank after it. Only a strict reading shows whether each has one.
-  const spaced = `${String(dialect['delim'])} `;
-  const isLenient = ['delim', 'ignore_errors', 'null_padding', 'strict_mode', 'columns'].some(
-    (option) => option in given,
-  );
-  if (isLenient || columns.length < 2 || !textAt(path, 0, 256).split('\n', 1).join().includes(spaced)) return usual;
-  const other = await sniff(session, path, { ...asked, delim: spaced, skip: dialect['skip'] }).catch(() => undefined);
-  return other?.columns.length === columns.length ? [...attemptsFor(other), ...usual] : usual;
+  return attemptsFor({ dialect, columns: stated ?? columns });
 }
 
 async function sniff(session: Session, path: string, options: ReaderOptions): Promise<Shape> {

@@ -465,7 +465,6 @@ describe('a file that does not fit', () => {
 
   it.each([
     ['city,n,\nRom,3,\n'],
-    ['n, city\n3, Rom\n'],
     ['city,n\nRom,3\n  '],
     ['city,n\nRom,3\n,\n,\n'],
     ['Sales\ncity;n\nRom;3\n'],
