@@ -150,6 +150,7 @@ describe('a session with the agent', () => {
         ],
         labels: [],
         age: 50,
+        defaults: 'start',
       },
     ]);
   });
