@@ -115,7 +115,7 @@ describe('Cluster.start', slow, () => {
     expect(await runs('again', 'b')).toBe('executor_lost xx');
     expect(await runs('crash', 'c', { retry: { executor_lost: 1 } })).toBe('executor_lost xx');
     expect(await runs('again', 'd', { retry: { executor_lost: 0 } })).toBe('executor_lost x');
-    expect((await failureOf(cluster.call('crash', 'e', { retry: { job_failed: 1 } }))).code).toBe('bad_options');
+    expect(await runs('crash', 'e', { retry: { job_failed: 1 } })).toBe('executor_lost x');
     const leaving = new AbortController();
     const spinning = failureOf(cluster.call('spin', undefined, { signal: leaving.signal }));
     await project.read('spins');

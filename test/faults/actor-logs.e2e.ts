@@ -108,7 +108,7 @@ it('A local cluster with dataDir keeps its actors for the next one, which needs 
   expect(await actors(['move', join(dataDir, 'n2/logs'), join(dataDir, 'n1/logs')])).toMatch(/^0 /);
   rmSync(join(dataDir, 'n2'), { recursive: true });
   expect(await addAll(2)).toEqual(new Set([2]));
-  expect(readdirSync(dataDir)).toEqual(['n1', 'n2']);
+  expect(readdirSync(dataDir)).toEqual(['n1', 'n2', 'snapshots']);
 });
 
 it('A local cluster begins new runs after the logs of a node were moved to another', async () => {
