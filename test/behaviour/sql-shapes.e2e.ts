@@ -23,9 +23,6 @@ const noon = new Date('2025-07-01T12:00:00Z');
 describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
   let cluster: Cluster, server: TestServer, dataDir: string;
   let tables = 0;
-  const warnings: string[] = [];
-  const logger = { info() {}, error() {}, warn: (_: object, text: string) => void warnings.push(text) };
-  const warningsOf = (pattern: RegExp): string[] => warnings.filter((text) => pattern.test(text));
   const rowsOf = (job: string, args: object, options: object = { over }) =>
     cluster.scatter(job, args, options).toArray() as Promise<Row[]>;
 
@@ -51,7 +48,7 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     server = await startPostgres(['fsync=off', 'timezone=Asia/Tokyo']);
     dataDir = mkdtempSync(join(tmpdir(), 'sql-shapes-'));
     process.env['SQL_SHAPES_URL'] = server.url;
-    cluster = await Cluster.local({ jobs, nodes: 2, executors: 2, shards, dataDir, logger });
+    cluster = await Cluster.local({ jobs, nodes: 2, executors: 2, shards, dataDir });
     for (const kind of ['sqlite', 'duckdb', 'postgres'] as const)
       for (const shard of over) await on(kind).write('CREATE TABLE one (n int); INSERT INTO one VALUES (1)', [], shard);
   }, 120_000);
@@ -61,28 +58,23 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     rmSync(dataDir, { recursive: true });
   });
 
-  it('warn once of SQL whose answers do not add up, and only over several shards', async () => {
+  it('refuse SQL whose answers do not add up, and only over several shards', async () => {
     const args = { text: 'SELECT avg(n) AS n FROM one HAVING count(*) > 0' };
-    await rowsOf('unstated', args, { over: [0] });
-    await rowsOf('unstated', { text: 'SELECT n FROM one' });
-    await rowsOf('sqlite_read', args);
-    await rowsOf('own', { ...args, perShard: true });
-    expect(warningsOf(/several shards/)).toEqual([]);
-    const lines: unknown[] = [];
-    for (let round = 0; round < 2; round++) {
-      const options = { over, onLog: (line: unknown) => lines.push(line) };
-      expect(await rowsOf('unstated', args, options)).toEqual([{ n: 1 }, { n: 1 }]);
-      await cluster.groups('unstatedGroups', args, { over }).toArray();
-      await rowsOf('own', args);
-      await cluster.all('unstatedWrite', { text: 'DELETE FROM one WHERE n < (SELECT max(n) FROM one)' }, { over });
-    }
-    expect(lines).toEqual([]);
-    expect(warningsOf(/several shards/)).toEqual([
-      expect.stringMatching(/"unstated".*HAVING, avg\(\).*declareTables.*perShard: true/),
-      expect.stringContaining('"unstatedGroups"'),
-      expect.stringContaining('"own"'),
-      expect.stringMatching(/"unstatedWrite".*a subquery/),
-    ]);
+    expect(await rowsOf('unstated', args, { over: [0] })).toEqual([{ n: 1 }]);
+    expect(await rowsOf('unstated', { text: 'SELECT n FROM one' })).toHaveLength(2);
+    expect(await rowsOf('sqlite_read', args)).toEqual([{ n: 1 }, { n: 1 }]);
+    expect(await rowsOf('own', { ...args, perShard: true })).toEqual([{ n: 1 }, { n: 1 }]);
+    const refusal = /HAVING, avg\(\).*query of muster\/sql.*perShard: true/;
+    await expect(rowsOf('unstated', args)).rejects.toThrow(refusal);
+    await expect(rowsOf('own', args)).rejects.toThrow(refusal);
+    await expect(cluster.groups('unstatedGroups', args, { over }).toArray()).rejects.toThrow(refusal);
+    await expect(cluster.reduce('unstatedGroups', args, { over })).rejects.toThrow(refusal);
+  });
+
+  it('refuse such a write before any shard has run it', async () => {
+    const text = 'DELETE FROM one WHERE n <= (SELECT max(n) FROM one)';
+    await expect(cluster.all('unstatedWrite', { text }, { over })).rejects.toThrow(/a subquery/);
+    expect(await rowsOf('unstated', { text: 'SELECT n FROM one' })).toHaveLength(2);
   });
 
   it("count days in the server's zone, unless another is named", async () => {
@@ -90,7 +82,7 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     const t = '2025-07-01T20:00:00.000000Z';
     expect(await on('postgres').read(text)).toEqual([{ t, day: '2025-07-01', clock: '2025-07-01T22:00:00.000000' }]);
     for (const job of ['inServerZone', 'inDefaultZone'])
-      expect((await rowsOf(job, { text }))[0]).toMatchObject({ t, day: '2025-07-02' });
+      expect((await rowsOf(job, { text }, { over: [0] }))[0]).toMatchObject({ t, day: '2025-07-02' });
   });
 
   it('keep the id of a shard a name', async () => {

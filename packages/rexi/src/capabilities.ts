@@ -39,6 +39,7 @@ export const capabilities: Readonly<
     | 'large-casts'
     | 'second-secret'
     | 'late-work'
+    | 'over-shards'
     | 'deep-values',
     string
   >
@@ -82,6 +83,7 @@ export const capabilities: Readonly<
   'start-defaults': 'Says, or reads, whether a node has `--defaults start`: `defaults` in `session-accepted`.',
   'large-casts': 'Reads a `cast` above `message` also if it has added fields (section 3).',
   'late-work': 'Says, or reads, whether work goes on after the replies of a session: `late-work`.',
+  'over-shards': 'Says, or reads, which casts belong to a request over several shards: `overShards` in `cast`.',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -3,7 +3,7 @@
 /** A coordinator passes each on once, however many jobs send it. */
 export interface JobWarning {
   readonly code: `MUSTER_${string}`;
-  /** It is about this job, and holds only if the request has several shards, which the job cannot know. */
+  /** It is about this job, and holds only if the request has several shards, which a job on a node of 0.6 cannot know. */
   readonly overShards?: true;
   /** It holds only if the request orders its groups by this element of their key. */
   readonly ordersKey?: number;

@@ -28,7 +28,7 @@ import type { PlanEffect } from './attempt-plan.ts';
 import type { AttemptOptions } from './attempt.ts';
 import { Attempt } from './attempt.ts';
 import { positionOf, rowAt, valueAfter } from './bookmark.ts';
-import { maySpill } from './request-spec.ts';
+import { hasSeveralShards, maySpill } from './request-spec.ts';
 import { asClusterError, givesRows, lacksConnection } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 import { PendingCast, PendingCasts } from './pending-casts.ts';
@@ -385,6 +385,7 @@ export class Attempts {
       isNested,
       ofQueue,
       ofMap,
+      overShards: hasSeveralShards(this.#spec),
       trace: this.#trace,
       traced: tracedOf(parts),
       release: node.release && (pin ?? this.#record) ? { name: node.release, isPinned: pin !== undefined } : undefined,

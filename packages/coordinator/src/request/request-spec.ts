@@ -124,9 +124,9 @@ export interface RequestSpec<T> {
   readonly explain?: ((plan: RequestPlan) => void) | undefined;
   readonly onProgress?: ((value: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
   readonly onLog?: ((line: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
-  /** Receives the log lines that are warnings, in place of `onLog`. */
   /** Of a request for groups. It decides which warnings of the jobs hold. */
   readonly selection?: Selection | undefined;
+  /** Receives the log lines that are warnings, in place of `onLog`. */
   readonly onWarning?: Coordinator['warnOfJob'] | undefined;
 }
 
@@ -323,4 +323,8 @@ function callbacksOf({ onProgress, onLog, explain }: Callbacks): Callbacks {
 export function explainNeedsStream(job: string): ClusterError {
   const text = 'explain is a function that takes the plan, where a request has no stream to keep it.';
   return new ClusterError('bad_options', text, { job });
+}
+
+export function hasSeveralShards({ parts }: { readonly parts: readonly { readonly shard: unknown }[] }): boolean {
+  return parts.some(({ shard }) => shard !== parts[0]?.shard);
 }

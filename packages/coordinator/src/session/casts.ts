@@ -10,6 +10,7 @@ export interface CastSpec {
   readonly ofQueue?: boolean | undefined;
   readonly isNested?: boolean | undefined;
   readonly ofMap?: number | undefined;
+  readonly overShards?: boolean | undefined;
   readonly trace?: CastTrace | undefined;
   readonly traced?: Cast['traced'] | undefined;
   readonly release?: Cast['release'] | undefined;
@@ -70,6 +71,7 @@ export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, f
   if (traced !== undefined) Object.assign(plain, { traced });
   if (release !== undefined) Object.assign(plain, { release });
   if (spec.isNested === true) Object.assign(plain, { isChild: true });
+  if (spec.overShards === true) Object.assign(plain, { overShards: true });
   const cast = spec.ofQueue === true ? { ...plain, ofQueue: true } : plain;
   return follow ? { ...cast, following: spec.args.length } : cast;
 }

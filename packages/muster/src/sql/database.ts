@@ -3,7 +3,7 @@ import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import { job, type Job, type JobContext, partials } from '@muster/worker/jobs';
 import { Connections } from './connections.ts';
 import type { Access, Driver, Row, Written } from './driver.ts';
-import { warnOfForms } from './forms.ts';
+import { checkForms } from './forms.ts';
 import { type AnyRow, groupingOf, type Measures, type Results, type SqlGrouping } from './groups.ts';
 import { Insert } from './inserts.ts';
 import { type OrderField, orderOf, sorted, type SqlOrder } from './keyset.ts';
@@ -15,7 +15,7 @@ import { checkSameAtReplicas } from './volatile.ts';
 interface QueryOptions<Args, Query = Sql> extends Partial<Pick<Job, 'args' | 'lane' | 'limits' | 'isolation'>> {
   /** Returns the SQL for one shard. */
   readonly query: (args: Args, ctx: JobContext) => Query;
-  /** States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries warn over several shards. */
+  /** States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries are refused over several shards. */
   readonly perShard?: boolean;
 }
 
@@ -97,7 +97,7 @@ export class Database {
       run: async (args: Args, ctx: JobContext) => {
         const statements = [options.query(args, ctx)].flat().map(checked);
         if (options.writes) statements.forEach(checkSameAtReplicas);
-        if (!options.perShard) warnOfForms(ctx, statements);
+        if (!options.perShard) checkForms(ctx, statements);
         await using transaction = await this.#connections.begin(ctx, 'write');
         const results: Written[] = [];
         const { maxValues } = this.#driver;
@@ -134,7 +134,7 @@ export class Database {
     { perShard, ...manner }: { takesTurns?: boolean; perShard: boolean | undefined },
   ): AsyncGenerator<Found, void> {
     checked(query);
-    if (!perShard) warnOfForms(ctx, [query]);
+    if (!perShard) checkForms(ctx, [query]);
     await using transaction = await this.#connections.begin(ctx, 'read', manner);
     const batches = order
       ? sorted(transaction, query, order, ctx.startAfter as Row | undefined)
@@ -145,7 +145,7 @@ export class Database {
   /** Does what `groups` does, in a job of your own. For SQLite and DuckDB, make that job `exclusive`. */
   async *partials<const Of extends Measures>(ctx: JobContext, query: Sql, grouping: SqlGrouping<Of>): Groups<Of> {
     checked(query);
-    if (!grouping.perShard) warnOfForms(ctx, [query]);
+    if (!grouping.perShard) checkForms(ctx, [query]);
     await using transaction = await this.#connections.begin(ctx, 'read');
     async function* batches(): AsyncGenerator<Row[]> {
       yield* transaction.connection.read(query);

@@ -1,12 +1,12 @@
 // Finds SQL whose answers from several shards do not add up to that of one database. It goes by words, and cannot see into views.
-import { warningFields } from '@muster/rexi';
+import { badOptions } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { codeOf, type Sql } from './statement.ts';
 
 const unmergeable =
   'avg|mean|median|mode|mad|stddev\\w*|variance|var_pop|var_samp|corr|covar_\\w+|regr_\\w+|(?:approx_|reservoir_)?quantile\\w*|percentile\\w*|approx_count_distinct';
 
-/** Each with its name in the warning. Undefined: the function that was found. */
+/** Each with its name in the error. Undefined: the function that was found. */
 const forms: readonly (readonly [RegExp, string?])[] = [
   [/\bhaving\b/, 'HAVING'],
   [/(?<!\bis\s+(?:not\s+)?)\bdistinct\b/, 'DISTINCT'],
@@ -32,12 +32,12 @@ export function formsIn(statement: Sql): string[] {
   });
 }
 
-/** The coordinator drops the warning if the request has only one shard. */
-export function warnOfForms(ctx: JobContext, statements: readonly Sql[]): void {
+/** @throws ClusterError `bad_options` if the request has several shards, whose answers to these statements would not add up */
+export function checkForms(ctx: JobContext, statements: readonly Sql[]): void {
+  if (ctx.overShards !== true) return;
   const found = [...new Set(statements.flatMap(formsIn))];
   if (found.length === 0) return;
-  ctx.log(
-    `Its SQL has ${found.join(', ')}, which each shard applies to its own rows alone, so the result may differ from that of one database. For the answer over all shards, use declareTables and query of muster/sql. If SQL for each shard is intended, give the job perShard: true.`,
-    warningFields({ code: 'MUSTER_SQL_PER_SHARD', overShards: true }),
+  throw badOptions(
+    `The SQL has ${found.join(', ')}, which each shard would apply to its own rows alone, so the answer could differ from that of one database. For the answer over all shards, use declareTables and query of muster/sql. If SQL for each shard is intended, give the job perShard: true.`,
   );
 }

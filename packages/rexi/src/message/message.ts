@@ -87,6 +87,8 @@ export interface Cast {
   readonly release?: { readonly name: string; readonly isPinned: boolean };
   /** A job has asked for it, or an actor for a job. A node that is short of room for parents holds back only other casts. Absent: no. */
   readonly isChild?: boolean;
+  /** Its request has several shards, so a job may refuse work whose answers do not add up. Absent: no. */
+  readonly overShards?: boolean;
 }
 
 /** The arguments of a cast that was sent without them, so that later casts can overtake them. */

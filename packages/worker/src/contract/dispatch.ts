@@ -29,6 +29,7 @@ export function runOf(task: Task, alone: boolean, ahead?: true): RunMessage {
     ofQueue,
     ahead,
     timedFromRun,
+    overShards: task.overShards,
     args,
   };
 }

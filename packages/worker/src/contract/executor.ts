@@ -100,6 +100,8 @@ export interface Task {
   readonly actor?: number | undefined;
   /** It descends from a queued job. Absent: no. */
   readonly ofQueue?: boolean | undefined;
+  /** Its request has several shards. Absent: no. */
+  readonly overShards?: boolean | undefined;
   /** Memory limit in bytes for the kernel, if the job has its own executor. Absent: none. */
   readonly memory?: number | undefined;
 }

@@ -75,6 +75,8 @@ export interface JobContext<Jobs = any, Types extends ContextTypes = ContextType
   readonly dataDir: string;
   /** The same path, but it is not created, and may be temporary. @internal */
   readonly nodeDir?: string;
+  /** Whether the request has several shards. @internal */
+  readonly overShards?: boolean;
   /** An empty directory for this job alone. It is created on first use, and removed with its files when the job and its late work have ended. */
   readonly tmpDir: string;
   readonly store: JobStore;

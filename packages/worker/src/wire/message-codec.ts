@@ -71,6 +71,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       ahead: since('ahead', flag),
       timedFromRun: since('ahead', flag),
       traced: since('spans', traced),
+      overShards: since('over-shards', flag),
     },
     payload: 'args',
   },

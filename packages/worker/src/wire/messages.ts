@@ -27,6 +27,7 @@ const capabilities: Readonly<
     | 'idempotency-keys'
     | 'stray'
     | 'late-work'
+    | 'over-shards'
     | 'batches'
     | 'reports'
     | 'queue-children'
@@ -68,6 +69,7 @@ const capabilities: Readonly<
     'The executor says `awaits-exit` once it has hooks or listeners for its end, says `unfinished`, and obeys `exit`.',
   warm: 'The executor says `warm` when its values of `ctx.local` change.',
   flush: 'The executor obeys `flush`.',
+  'over-shards': 'The executor reads `overShards` in `run`.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -138,6 +140,8 @@ export interface RunMessage {
   readonly ahead?: boolean | undefined;
   /** `timeLeft` does not pass while the task waits in its executor. Absent: it does. */
   readonly timedFromRun?: boolean | undefined;
+  /** Its request has several shards. Absent: no. */
+  readonly overShards?: boolean | undefined;
   readonly args: Uint8Array;
 }
 

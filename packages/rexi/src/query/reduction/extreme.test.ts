@@ -8,7 +8,7 @@ import { count, max, min } from './measures.ts';
 function reduced(shards: readonly (readonly string[])[], measure: typeof max, options = {}): unknown {
   const groups = new Groups('job', {});
   for (const texts of shards) {
-    const table = new GroupTable({ of: { rows: count(), extreme: measure((text: string) => text, options) } });
+    const table = new GroupTable({ of: { rows: count(), extreme: measure(String, options) } });
     for (const text of texts) table.add(text);
     for (const part of table.take()) groups.add(structuredClone(part));
   }

@@ -57,6 +57,7 @@ export class TaskContext implements JobContext {
   readonly ref: string;
   readonly deadline: number | undefined;
   readonly trace: Trace | undefined;
+  readonly overShards: boolean;
   readonly #traced: Traced | undefined;
   /** For a job that supervises other code: called before an uncaught error ends the job. */
   declare onUncaught?: (error: unknown) => void;
@@ -71,10 +72,11 @@ export class TaskContext implements JobContext {
   #tmpDir: string | undefined;
   #cluster: TaskCluster | undefined;
 
-  constructor(task: HostedTask, { ref, timeLeft, shard, trace, traced }: RunMessage, part?: unknown) {
+  constructor(task: HostedTask, { ref, timeLeft, shard, trace, traced, overShards }: RunMessage, part?: unknown) {
     this.#task = task;
     this.ref = ref;
     this.trace = trace;
+    this.overShards = overShards === true;
     this.#traced = traced;
     this.deadline = timeLeft < 0 ? undefined : task.host.clock.now() + timeLeft;
     this.#packedShard = shard;

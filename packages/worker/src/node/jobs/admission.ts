@@ -152,6 +152,7 @@ export class Admission {
       memory: limits.memory,
       timeLeft,
       ofQueue: cast.ofQueue,
+      overShards: cast.overShards,
       actor: undefined, // V8 is slow to add a field to a copy.
     };
     const job = newJob({ session, counter, kind, entry, task, priority: cast.priority, limits, since: arrival.now });
