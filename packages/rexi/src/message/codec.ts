@@ -192,7 +192,7 @@ export function trafficOf(type: MessageType): Traffic {
   return codec.entry(type).layout.lane;
 }
 
-export function layoutOf(type: MessageType): Layout {
+function layoutOf(type: MessageType): Layout {
   return codec.entry(type).layout;
 }
 
