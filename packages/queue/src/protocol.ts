@@ -265,10 +265,10 @@ export interface WorkMessage {
   readonly holds: readonly number[];
   /** Those of them that it is killing, which the queue need not name again. */
   readonly killing: readonly number[];
-  /** Those of `holds` that will not begin unless an answer has them in `begin`. Undefined: its node cannot hold jobs back. */
-  readonly waiting?: readonly number[] | undefined;
+  /** Those of `holds` that will not begin unless an answer has them in `begin`. */
+  readonly waiting: readonly number[];
   /** Those of `waiting` that have an executor. The answer has each in `begin` or `kill`. */
-  readonly ready?: readonly number[] | undefined;
+  readonly ready: readonly number[];
   /** With results of at most `inlineBytes`. Larger ones go to the handler `end`, one at a time. */
   readonly ended: readonly Ended[];
   readonly progress: readonly (readonly [id: string, fence: number, value: Uint8Array])[];
@@ -287,7 +287,7 @@ export interface Start extends Omit<Queued, 'queue'> {
   /** An attempt of it has crashed. It gets a process of its own, so that nobody else is blamed for it, nor it for them. */
   readonly alone: boolean;
   /** True: it is among the `waiting` from the outset. False: only if it finds no executor soon. */
-  readonly asks?: boolean | undefined;
+  readonly asks: boolean;
   readonly carrier?: Carrier | undefined;
 }
 
@@ -299,7 +299,7 @@ export interface WorkAnswer {
   readonly lease: number | undefined;
   readonly start: readonly Start[];
   /** The fences of `ready` attempts that may begin. */
-  readonly begin?: readonly number[] | undefined;
+  readonly begin: readonly number[];
   /** How many jobs it may run at a time. */
   readonly places?: number | undefined;
   /** The fences of attempts that were cancelled, or that the queue has given up. */

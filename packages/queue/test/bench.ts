@@ -144,11 +144,26 @@ export class PlayedRunner {
     const serial = (this.#serial += 1);
     const who = { runner: this.#name, node: this.#name, serial, settled: serial - 1, dying: 10_000 };
     const holds = [...this.held.keys()];
-    return { ...who, jobs: this.#jobs, holds, killing: [], ended: [], progress: [], wait: false, ...parts };
+    return {
+      ...who,
+      jobs: this.#jobs,
+      holds,
+      killing: [],
+      waiting: [],
+      ready: [],
+      ended: [],
+      progress: [],
+      wait: false,
+      ...parts,
+    };
   }
 
+  /** Takes jobs, and asks that they may begin. */
   async take(): Promise<readonly Start[]> {
-    return (await this.say()).start;
+    const { start } = await this.say();
+    const ready = start.filter(({ asks }) => asks).map(({ fence }) => fence);
+    if (ready.length > 0) await this.say({ waiting: ready, ready, jobs: [] });
+    return start;
   }
 
   /** Reports an end, and takes nothing. */

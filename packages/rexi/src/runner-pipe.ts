@@ -26,8 +26,8 @@ export interface QueueQuestion {
 }
 
 export interface RunnerSetup {
-  /** Whether the agent sends `hold`. It may be of an earlier build, if the package was replaced. */
-  readonly hasGate?: boolean;
+  /** Tells a runner of 0.6 that the agent sends `hold`. It starts one if its package was rolled back. */
+  readonly hasGate: true;
   readonly node: string;
   /** Where the node listens, and its other names as `host:port`. */
   readonly address: string;

@@ -270,7 +270,7 @@ export class NodeRunner {
   }
 
   #add(queue: string, cluster: Cluster, errands: Errands): Runner {
-    const { node, hasGate } = this.#setup;
+    const { node } = this.#setup;
     const actor = cluster.actor(queue, actorKey);
     const noteInbox = (answer: unknown): unknown => {
       const why = (answer as { inboxError?: string }).inboxError;
@@ -305,7 +305,7 @@ export class NodeRunner {
     // A queue that comes back gets another name, since serials begin anew.
     const name = this.#served.has(queue) ? `${this.#name}/${clock.now()}` : this.#name;
     const shown = this.#inside?.copy ?? node;
-    const runner = new Runner({ runner: name, node: shown, hasGate, confirmMs: this.#confirmMs }, port);
+    const runner = new Runner({ runner: name, node: shown, confirmMs: this.#confirmMs }, port);
     if (this.#dead !== undefined) runner.bury(this.#dead, this.#predecessors.exited);
     this.#served.add(queue);
     this.#runners.set(queue, runner);

@@ -14,13 +14,20 @@ let serial = 0;
 function open(options: QueueOptions = {}) {
   const [name, settings, end] = [`figures-${(serial += 1)}`, settingsOf(options), new AbortController()];
   const after = () => ({ cancel: () => undefined });
-  const ctx = { key: 'queue', signal: end.signal, after, record: () => undefined, saved: async () => undefined };
+  const ctx = {
+    key: 'queue',
+    signal: end.signal,
+    after,
+    record: () => undefined,
+    saved: async () => undefined,
+    warn() {},
+  };
   const life = new Life(new Table(settings), { name, options, settings, jobs: ['a', 'b'] }, ctx);
   onTestFinished(() => life.close());
   const add = (id: string, more = {}): unknown =>
     life.add({ sender: id, serial: 1, jobs: [{ id, job: 'a', args: packValue(1, 'args'), ...more }] });
-  const work = (ended: Ended[] = []): Promise<WorkAnswer> => {
-    const rest = { settled: 0, dying: 0, holds: [], killing: [], progress: [], wait: false };
+  const work = (ended: Ended[] = [], ready: number[] = []): Promise<WorkAnswer> => {
+    const rest = { settled: 0, dying: 0, holds: ready, killing: [], waiting: ready, ready, progress: [], wait: false };
     return life.owner.work({ runner: 'r', node: 'n', serial: (serial += 1), jobs: ['a'], ended, ...rest });
   };
   /** The series of this queue that are not 0, by their other labels. */
@@ -57,7 +64,9 @@ it.each([{ rate }, { perKey: { rate } }])('Jobs that wait for %j are held back, 
   add('first', { key: 'k' });
   add('second', { key: 'k' });
   expect(await read('held_back')).toEqual({});
-  await work((await work()).start.map(({ id, fence }) => ({ id, fence, outcome: done() })));
+  const { id, fence } = (await work()).start[0]!;
+  await work([], [fence]);
+  await work([{ id, fence, outcome: done() }]);
   expect(await read('jobs')).toEqual({ waiting: 1, completed: 1 });
   expect([await read('held_back'), await read('unserved')]).toEqual([{ all: 1 }, {}]);
 });

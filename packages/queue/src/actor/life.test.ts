@@ -23,10 +23,21 @@ async function fenceOf(log: Fact[], time: string): Promise<number> {
       after: () => ({ cancel: () => undefined }),
       record: (facts) => void log.push(...facts),
       saved: async () => undefined,
+      warn() {},
     },
   );
   await life.add({ sender: time, serial: 1, jobs: [{ id: time, job: 'a', args: packValue(1, 'args') }] });
-  const rest = { settled: 0, dying: 0, holds: [], killing: [], ended: [], progress: [], wait: false };
+  const rest = {
+    settled: 0,
+    dying: 0,
+    holds: [],
+    killing: [],
+    waiting: [],
+    ready: [],
+    ended: [],
+    progress: [],
+    wait: false,
+  };
   const { start } = await life.owner.work({ runner: time, node: 'n', serial: 1, jobs: ['a'], ...rest });
   await life.close();
   return start[0]!.fence;

@@ -32,8 +32,8 @@ export interface ActorContext {
   after(ms: number, run: () => unknown): Timer;
   record(event: readonly Fact[]): void;
   saved(): Promise<void>;
-  /** Writes to the node's log. Nodes of earlier builds lack it. */
-  warn?(what: 'failed' | 'trouble', facts: Readonly<Record<string, string | undefined>>): void;
+  /** Writes to the node's log. */
+  warn(what: 'failed' | 'trouble', facts: Readonly<Record<string, string | undefined>>): void;
 }
 
 /** A queue as its module has exported it. */
@@ -200,7 +200,7 @@ export class Life {
       const orphans = found.filter((name) => this.#table.names.has(name) || seen.includes(name));
       for (const job of orphans.filter((name) => !told.includes(name))) {
         const why = `Jobs named "${job}" are waiting, but no node has that job. Deploy it, take them over with queue({ renamedJobs: { ${job}: 'NEW_NAME' } }), or drop them with removeAll({ state: 'waiting', job: '${job}' }).`;
-        this.#ctx.warn?.('trouble', { queue: this.#name, why });
+        this.#ctx.warn('trouble', { queue: this.#name, why });
       }
       this.#reportOrphans(orphans, found);
     });
@@ -211,7 +211,7 @@ export class Life {
     if (!((fact[0] === 'end' && fact[4] === 'failed') || (fact[0] === 'finish' && fact[3] === 'failed'))) return;
     const [id, error] = [fact[1], fact[0] === 'end' ? fact[6] : fact[4]];
     const why = error?.message.slice(0, maxReasonLength);
-    this.#ctx.warn?.('failed', {
+    this.#ctx.warn('failed', {
       queue: this.#name,
       job: this.#table.find(id)?.name,
       id,
@@ -228,8 +228,6 @@ export class Life {
   #warn(text: string): void {
     if (systemClock.now() - this.#warnedAt < warnMs) return;
     this.#warnedAt = systemClock.now();
-    if (this.#ctx.warn) return this.#ctx.warn('trouble', { queue: this.#name, why: text });
-    // oxlint-disable-next-line no-console -- what an actor prints is in the log of its node
-    console.warn(`Queue ${this.#name}: ${text}`);
+    this.#ctx.warn('trouble', { queue: this.#name, why: text });
   }
 }

@@ -26,6 +26,7 @@ interface Kind {
 class Rig {
   readonly queue: Queue;
   readonly log: Fact[] = [];
+  readonly warn = vi.fn<ActorContext['warn']>();
   /** Called before facts reach the log, and after. */
   hooks: Partial<Record<'before' | 'after' | 'record', () => unknown>> = {};
   #life: { kind: Kind; state: unknown; ending: AbortController } | undefined;
@@ -62,6 +63,7 @@ class Rig {
     const state = kind.init('queue', {
       key: 'queue',
       signal,
+      warn: this.warn,
       after: (ms, run) =>
         systemClock.after(ms, () => void (async () => signal.aborted || (await run()))().catch(() => this.stop())),
       record: (facts): void => (this.hooks.record?.(), kind.apply(state, facts), void unsaved.push(...facts)),
@@ -291,8 +293,6 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
   });
 
   it('stays in tables of a later version, which the queue reports, and is taken from those without one', async () => {
-    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
     const rig = await newRig();
     expect(JSON.stringify(await sql(server, `select obj_description('${schema}.inbox'::regclass)`))).toContain(
       'version 1',
@@ -322,8 +322,6 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
   });
 
   it('is taken when the database is back, and not taken for missing meanwhile', async () => {
-    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
     await newRig();
     const rig = new Rig({ url: server.url, schema });
     const [id = ''] = await committed(rig, [1]);
@@ -332,6 +330,6 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
     await expect(rig.queue.get(id)).rejects.toMatchObject({ code: 'storage' });
     await server.revive();
     await expect.poll(() => rig.added).toEqual([id]);
-    expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('inbox'));
+    expect(rig.warn.mock.calls).toEqual([['trouble', { queue: 'uploads', why: expect.stringContaining('inbox') }]]);
   });
 });

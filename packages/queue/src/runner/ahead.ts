@@ -20,7 +20,7 @@ export class Ahead {
 
   /** The fences of those that need a permission to begin. */
   get asking(): number[] {
-    return [...this.#jobs.values()].filter(({ start }) => start.asks === true).map(({ start }) => start.fence);
+    return [...this.#jobs.values()].filter(({ start }) => start.asks).map(({ start }) => start.fence);
   }
 
   /** When the oldest has waited for too long. */

@@ -10,7 +10,7 @@ const done: Outcome = { is: 'completed', result: new Uint8Array(1) };
 
 function startOf(fence: number): Start {
   const about = { key: undefined, attempt: 1, attempts: 3, addedAt: 0, timeout: undefined, alone: false };
-  return { ...about, id: `job-${fence}`, job: 'add', args: new Uint8Array(0), fence };
+  return { ...about, id: `job-${fence}`, job: 'add', args: new Uint8Array(0), fence, asks: false };
 }
 
 /** A core whose time passes only when a test says so, with all that it has done. */
@@ -47,7 +47,7 @@ class Bench {
   }
 
   answer(answer: Partial<WorkAnswer> = {}, serial: number = this.last.serial): void {
-    this.core.answered(serial, { lease: undefined, start: [], kill: [], ...answer }, this.now);
+    this.core.answered(serial, { lease: undefined, start: [], begin: [], kill: [], ...answer }, this.now);
     this.step();
   }
 

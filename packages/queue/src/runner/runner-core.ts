@@ -21,8 +21,6 @@ export interface RunnerCoreOptions {
   readonly node: string;
   /** Milliseconds after the end of a lease at which attempts that still live are abandoned. */
   readonly confirmMs: number;
-  /** Whether its node holds attempts back until `permit`. */
-  readonly hasGate?: boolean | undefined;
 }
 
 /** An attempt whose end the queue has not confirmed. */
@@ -41,7 +39,6 @@ interface Sent {
   readonly wait: boolean;
   readonly ended: readonly Ended[];
   readonly progress: WorkMessage['progress'];
-  readonly ready: readonly number[];
   readonly hasDead: boolean;
   /** The queue has nothing left at this runner if it has read this message. */
   readonly isLast: boolean;
@@ -184,8 +181,7 @@ export class RunnerCore {
     for (const fence of kill)
       if (this.#ahead.drop(fence)) this.#hasNews = true;
       else this.#kill(fence, Infinity);
-    // A queue of an earlier build takes all claims for begun.
-    for (const fence of begin ?? sent.ready) this.#permit(fence);
+    for (const fence of begin) this.#permit(fence);
   }
 
   #permit(fence: number): void {
@@ -265,7 +261,7 @@ export class RunnerCore {
   #start(start: Start): void {
     if (this.#held.has(start.fence)) return;
     this.#alive += 1;
-    const gate = start.asks === true ? 'waiting' : undefined;
+    const gate = start.asks ? 'waiting' : undefined;
     this.#held.set(start.fence, { id: start.id, gate, state: 'running', giveUpAt: Infinity });
     this.#running += 1;
     this.#effects.push({ do: 'start', start });
@@ -325,7 +321,7 @@ export class RunnerCore {
     const mayWait = this.#failures === 0 && ready.length === 0;
     const wait = mayWait && (isLeaving ? !isEmpty && ended.length === 0 : isEmpty || ended.length === 0);
     const [dead, isLast] = [this.#dead, isLeaving && isEmpty && settled === serial - 1];
-    this.#sent.set(serial, { at: now, wait, ready, ended, progress, hasDead: dead !== undefined, isLast });
+    this.#sent.set(serial, { at: now, wait, ended, progress, hasDead: dead !== undefined, isLast });
     this.#hasNews = this.#hasLeft = false;
     const { dying } = this;
     const ahead = this.#ahead.wanted(now);
@@ -335,7 +331,7 @@ export class RunnerCore {
     this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + patienceOf(ms) });
   }
 
-  #listsWithout(ended: readonly Ended[]): Pick<WorkMessage, 'holds' | 'killing' | 'waiting'> & Pick<Sent, 'ready'> {
+  #listsWithout(ended: readonly Ended[]): Pick<WorkMessage, 'holds' | 'killing' | 'waiting' | 'ready'> {
     const reported = new Set(ended.map(({ fence }) => fence));
     const [holds, waiting] = [[...this.#ahead.fences], this.#ahead.asking];
     const [killing, ready]: [number[], number[]] = [[], []];
@@ -346,7 +342,7 @@ export class RunnerCore {
       if (state !== 'running') killing.push(fence);
       else if (gate === 'ready') ready.push(fence);
     }
-    return { holds, killing, ready, waiting: this.#options.hasGate === true ? waiting : undefined };
+    return { holds, killing, ready, waiting };
   }
 
   #takeEnds(): Ended[] {

@@ -32,8 +32,8 @@ export interface RunnerPort {
     timeout: number,
   ): Promise<ReturnType<Handlers[Name]>>;
   run(start: Start, args: Uint8Array, events: AttemptEvents): RunningAttempt;
-  /** Lets an attempt begin that its node holds back. Needed with `hasGate`. */
-  permit?(fence: number): void;
+  /** Lets an attempt begin that its node holds back. */
+  permit(fence: number): void;
   /** `hasLeft` has become true. */
   left?(): void;
 }
@@ -128,7 +128,7 @@ export class Runner {
     if (effect.do === 'start') this.#start(effect.start);
     else if (effect.do === 'send') void this.#send(effect);
     else if (effect.do === 'deliver') void this.#deliver(effect);
-    else if (effect.do === 'permit') this.#port.permit?.(effect.fence);
+    else if (effect.do === 'permit') this.#port.permit(effect.fence);
     else this.#attempts.get(effect.fence)?.[effect.do]();
   }
 

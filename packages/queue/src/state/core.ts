@@ -17,8 +17,6 @@ export interface Taker {
   readonly jobs: Job[];
   /** How many it takes beyond those that it has room for. */
   ahead: number;
-  /** Whether its node can hold a job back until the queue lets it begin. */
-  readonly hasGate: boolean;
 }
 
 const defaultPriority = 128;
@@ -240,8 +238,8 @@ export class Core {
     return (life?.crashes ?? 0) > 0 || (retrying?.crashes ?? crashes) === 1;
   }
 
-  #start(job: Job, { runner, serial, jobs, hasGate }: Taker, now: number): void {
-    const isGated = hasGate && this.#mustAsk(job);
+  #start(job: Job, { runner, serial, jobs }: Taker, now: number): void {
+    const isGated = this.#mustAsk(job);
     if (this.table.fence < this.#minFence) this.record(['fence', this.#minFence]);
     const fact: Fact = ['start', runner, serial, now, [job.id], isGated];
     const last = this.facts.at(-1);

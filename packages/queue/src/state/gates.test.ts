@@ -7,7 +7,7 @@ async function claimed(options: QueueOptions) {
   const bench = new Bench(options);
   for (const n of [1, 2]) await bench.add('a', n, { key: 'k' });
   const runner = bench.runner();
-  const waiting = (await runner.say({ waiting: [] })).start.map(({ fence }) => fence);
+  const waiting = (await runner.say()).start.map(({ fence }) => fence);
   await runner.say({ waiting });
   return { bench, runner, waiting, ready: waiting.slice(0, 1) };
 }
@@ -44,7 +44,7 @@ describe('A job that a node has claimed and not begun', () => {
   it('delays the end of pause() while it may begin without asking', async () => {
     const bench = new Bench();
     await bench.add('a', 1);
-    await bench.runner().say({ waiting: [] });
+    await bench.runner().say();
     const pausedAt = bench.queue.pause().then(() => bench.clock.now());
     await bench.clock.settle();
     await bench.clock.pass(1_000);

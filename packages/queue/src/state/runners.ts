@@ -97,7 +97,6 @@ export class Runners {
       names: heard.names,
       jobs: [],
       ahead: 0,
-      hasGate: message.waiting !== undefined,
       message,
       at: heard.at,
       isRenewed: false,
@@ -138,7 +137,7 @@ export class Runners {
   /** Records which attempts wait at their node, and lets those begin that may. */
   #moveGates(asking: Asking, now: number): void {
     const { table, lineup } = this.#core;
-    const { waiting = [], ready = [], holds } = asking.message;
+    const { waiting, ready, holds } = asking.message;
     const jobs = table.leases.get(asking.runner)?.jobs;
     if (jobs === undefined || waiting.length + table.gated.size === 0) return;
     const runOf = (fence: number): Run | undefined => jobs.get(fence)?.life?.run;
@@ -166,7 +165,7 @@ export class Runners {
   }
 
   /** The attempts that have not begun and must go back: for a pause, or because a job of a higher priority waits behind them. */
-  #recallsOf({ runner, names, message: { waiting = [] } }: Asking): number[] {
+  #recallsOf({ runner, names, message: { waiting } }: Asking): number[] {
     if (waiting.length === 0) return [];
     const { table, lineup } = this.#core;
     let highest = table.isPaused ? Infinity : (lineup.next(names)?.priority ?? 0);
@@ -213,7 +212,7 @@ export class Runners {
 
   /** The attempts that a runner must kill, and is not killing yet. */
   killsOf(asking: Asking): number[] {
-    const { runner, holds, killing, ready = [] } = asking.message;
+    const { runner, holds, killing, ready } = asking.message;
     const jobs = this.#core.table.leases.get(runner)?.jobs;
     const kills = holds.filter((fence) => jobs?.has(fence) !== true);
     for (const [fence, { life }] of jobs ?? []) if (life?.run?.isCancelled === true) kills.push(fence);
@@ -224,11 +223,11 @@ export class Runners {
   answerOf(asking: Asking): WorkAnswer {
     const { lease, perNode: places } = this.#core.settings;
     const start = asking.jobs.map((job) => this.#startOf(job, asking));
-    const begin = asking.message.ready?.filter((fence) => this.#mayBegin(asking.runner, fence));
+    const begin = asking.message.ready.filter((fence) => this.#mayBegin(asking.runner, fence));
     return { lease: asking.isRenewed ? lease : undefined, start, begin, places, kill: this.killsOf(asking) };
   }
 
-  #startOf(job: Job, { hasGate, message }: Asking): Start {
+  #startOf(job: Job, { message }: Asking): Start {
     const { id, name, key, addedAt, args, retrying, carrier } = job;
     const { run, failures, crashes } = lifeOf(job);
     const { settings } = this.#core;
@@ -245,7 +244,7 @@ export class Runners {
       attempts: retrying?.attempts ?? settings.attempts,
       timeout: timeout === Infinity ? undefined : timeout,
       alone: crashes > 0,
-      asks: hasGate ? run?.gate === 'closed' : undefined,
+      asks: run?.gate === 'closed',
       ...(carrier && { carrier }),
     };
   }

@@ -44,9 +44,7 @@ export class SimulatedNode {
       permit: (fence) => this.#held.get(fence)?.(),
       left: () => this.#left?.(),
     };
-    // The others are of an earlier build.
-    const hasGate = lives.world.bug === undefined && lives.world.chance(0.8);
-    const runner = (this.#runner = new Runner({ runner: machine.name, node, confirmMs, hasGate }, port));
+    const runner = (this.#runner = new Runner({ runner: machine.name, node, confirmMs }, port));
     runner.serve(jobs);
     if (before.length > 0 && lives.world.chance(0.7)) machine.after(dying, () => runner.bury(before));
   }
@@ -91,7 +89,7 @@ export class SimulatedNode {
 
   #enter(start: Start, args: Uint8Array, events: AttemptEvents): RunningAttempt {
     const [world, { machine }, { fence, asks }] = [this.#world, this, start];
-    if (asks === undefined || (!asks && world.chance(0.7))) return this.#run(start, args, events);
+    if (!asks && world.chance(0.7)) return this.#run(start, args, events);
     let attempt: RunningAttempt = {
       kill: () => void machine.after(0, () => events.ended(interrupted)),
       abandon: () => undefined,

@@ -5,18 +5,18 @@
 export const shownBy = {
   'the queue leaves no time for a kill': 5,
   'the queue counts leases by the time of day': 14,
-  'the queue waits for a silent runner for ever': 36,
-  'the queue takes back jobs that are on their way': 8,
-  'the queue takes the end of an earlier attempt': 6,
-  'the queue does not recognise a repeated add': 2,
+  'the queue waits for a silent runner for ever': 39,
+  'the queue takes back jobs that are on their way': 15,
+  'the queue takes the end of an earlier attempt': 8,
+  'the queue does not recognise a repeated add': 26,
   'answers do not wait for the log': 1,
   'a replaced life can write': 2,
-  'a replaced life answers as long as it writes nothing': 13,
-  'a new life does not wait for old leases': 2,
+  'a replaced life answers as long as it writes nothing': 32,
+  'a new life does not wait for old leases': 3,
   'a new life forgets how far its schedules were': 3,
-  'the runner counts its lease from the answer': 8,
+  'the runner counts its lease from the answer': 119,
   'the runner reports an end before the death': 4,
-  'the runner waits for a kill for ever': 9,
+  'the runner waits for a kill for ever': 10,
 } as const;
 
 export type Bug = keyof typeof shownBy;

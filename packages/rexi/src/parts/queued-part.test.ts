@@ -10,13 +10,13 @@ describe('the part of a queued job', () => {
     [undefined, 'k', '\uFEFF', 'k'.repeat(100_000)].flatMap((key) => [true, false].map((alone) => ({ key, alone }))),
   )('is known by its first bytes (%#)', ({ key, alone }) => {
     const job = { id: 'i', key, attempt: 1, attempts: Infinity, fence: 2 ** 40, addedAt: 1.8e12 };
-    const packed = codec.pack(queuedPart('q', { ...job, alone }));
+    const packed = codec.pack(queuedPart('q', { ...job, alone, asks: false }));
     expect([isQueuedPart(packed), runsAlone(packed)]).toEqual([true, alone]);
     expect(queuedOf(codec.unpack(packed) as QueuedPart)).toEqual({ ...job, queue: 'q' });
   });
 
   it('is not mistaken for other parts', () => {
-    const others = [{ part: Array.from({ length: 8 }, () => true) }, { id: 1, range: [0, 1] }, {}];
+    const others = [{ part: Array.from({ length: 9 }, () => true) }, { id: 1, range: [0, 1] }, {}];
     expect([new Uint8Array(0), ...others.map((part) => codec.pack(part))].filter(isQueuedPart)).toEqual([]);
   });
 });

@@ -27,21 +27,21 @@ export type QueuedPart = readonly [
   attempts: number,
   fence: number,
   addedAt: number,
-  asks?: boolean,
+  asks: boolean,
 ];
 
-/** How MessagePack writes the beginning of these lists, and `true`. They follow the byte of the version. */
-const [listOfEight, listOfNine, yes] = [0x98, 0x99, 0xc3];
+/** How MessagePack writes the beginning of this list, and `true`. They follow the byte of the version. */
+const listOfNine = 0x99;
+const yes = 0xc3;
 
 /** A queued job whose result cannot be sent has still completed. Its value is an object with the reason under this key. */
 export const droppedResult = 'muster.droppedResult';
 
 export function queuedPart(
   queue: string,
-  job: Omit<Queued, 'queue'> & { readonly alone: boolean; readonly asks?: boolean | undefined },
+  job: Omit<Queued, 'queue'> & { readonly alone: boolean; readonly asks: boolean },
 ): QueuedPart {
-  const part = [job.alone, queue, job.id, job.key ?? null, job.attempt, job.attempts, job.fence, job.addedAt] as const;
-  return job.asks === undefined ? part : [...part, job.asks];
+  return [job.alone, queue, job.id, job.key ?? null, job.attempt, job.attempts, job.fence, job.addedAt, job.asks];
 }
 
 export function queuedOf([, queue, id, key, attempt, attempts, fence, addedAt]: QueuedPart): Queued {
@@ -49,7 +49,7 @@ export function queuedOf([, queue, id, key, attempt, attempts, fence, addedAt]: 
 }
 
 export function isQueuedPart(packed: Uint8Array): boolean {
-  return packed.length > 2 && (packed[1] === listOfEight || packed[1] === listOfNine);
+  return packed.length > 2 && packed[1] === listOfNine;
 }
 
 /** For the packed part of a queued job. */
@@ -57,7 +57,7 @@ export function runsAlone(packed: Uint8Array): boolean {
   return packed[2] === yes;
 }
 
-/** When a queued job needs its queue's permission to begin. `late`: if it has had to wait. `never`: its queue or runner is of an earlier build. */
+/** When a queued job needs its queue's permission to begin. `late`: if it has had to wait. `never`: it is no queued job. */
 export function whenToAsk(packed: Uint8Array): 'always' | 'late' | 'never' {
   if (packed[1] !== listOfNine) return 'never';
   return packed.at(-1) === yes ? 'always' : 'late';

@@ -8,7 +8,16 @@ describe('a job from a queue', () => {
       scripts: { narrow: { lane: 'one', steps: [{ do: 'hang' }] } },
       lanes: { one: { concurrency: 1, queue: 3 } },
     });
-    const queued = { id: 'a', key: undefined, attempt: 1, attempts: 1, fence: 1, addedAt: 0, alone: false };
+    const queued = {
+      id: 'a',
+      key: undefined,
+      attempt: 1,
+      attempts: 1,
+      fence: 1,
+      addedAt: 0,
+      alone: false,
+      asks: false,
+    };
     const shard = new ValueCodec().pack(queuedPart('uploads', queued));
     await b.cast('narrow', [], { timeLeft: 1_000, parts: [1, 2].map((counter) => ({ counter, shard })) });
     await b.clock.pass(1_999);
