@@ -35,9 +35,12 @@ it('No node is blamed if the question is what is too large', async () => {
   await expect(ownerWith([tooLarge]).ask(question)).rejects.toBe(tooLarge);
 });
 
-it('A watcher gets each change once if an earlier build takes over in the middle of a step', async () => {
+it('A watcher gets each change once if another owner takes over in the middle of a step', async () => {
   const step = { revision: 1, changes: [{ id: 'a' }, { id: 'b' }] };
-  const steps = ownerWith([{ id: 'a' }, lost], [step]).watch(0, new AbortController().signal);
+  const steps = ownerWith([{ id: 'a' }, lost], [...step.changes, { ...step, changes: [] }]).watch(
+    0,
+    new AbortController().signal,
+  );
   expect((await steps.next()).value).toEqual(step);
 });
 

@@ -158,6 +158,7 @@ export class OwnerClient implements DocumentPort {
     while (!signal.aborted) {
       try {
         const ahead: NodeChange[] = [];
+        // An owner of 0.6 answers in rows only if it is asked to.
         for await (const row of this.stream('watch', { after: seen, inRows: true }, signal)) {
           const change = valueOf(row);
           if ('again' in change) continue;
@@ -165,7 +166,7 @@ export class OwnerClient implements DocumentPort {
           if (typeof told === 'number') seen = told;
           else if ('changes' in told) {
             seen = told.revision;
-            yield { revision: seen, changes: [...ahead.splice(0), ...told.changes] };
+            yield { revision: seen, changes: ahead.splice(0) };
           } else ahead.push(told);
         }
         return;

@@ -180,7 +180,7 @@ export class Ownership {
   /** @throws EngineError `conflict`, `taken_over`, … */
   async complete(completion: Omit<Completion, keyof Title>): Promise<readonly string[]> {
     const outdated = await this.#client.value('complete', { ...this.#title, ...completion });
-    return Array.isArray(outdated) ? (outdated as string[]) : [];
+    return (outdated as string[] | undefined) ?? [];
   }
 
   /** Gives a dry run its own document, in which only the first `kept` checkpoints are completed. */

@@ -131,6 +131,6 @@ export interface Leftovers {
   readonly resources: readonly string[];
   /** The document has changes of checkpoints that were undone. */
   readonly isAhead: boolean;
-  /** Their names. Owners of earlier releases do not tell them. */
-  readonly undone?: readonly string[];
+  /** Their names. */
+  readonly undone: readonly string[];
 }

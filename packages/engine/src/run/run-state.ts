@@ -143,11 +143,6 @@ export class RunState {
     return [...this.#resources];
   }
 
-  /** Whether an earlier release would restore the wrong snapshots. */
-  get hasFreshSnapshots(): boolean {
-    return [...this.#begun.values(), ...this.completed.map(({ undo }) => undo)].some(isFresh);
-  }
-
   /** @throws EngineError `taken_over` */
   check(fence: number, id?: string): void {
     if (id !== undefined && this.#id !== undefined && id !== this.#id)

@@ -8,8 +8,9 @@ import type { LiveRun } from './live-run.ts';
 import { doubt, returnMs } from './presence.ts';
 import type { RunEvent } from './records.ts';
 import { apply, handlers, restore } from '../../test/owner.ts';
-import type { Holding } from './runs.ts';
+import type * as runs from './runs.ts';
 
+type Holding = Partial<runs.Holding>;
 type Hold = (run: LiveRun, holding: Holding, ctx: object) => AsyncGenerator;
 type Note = (run: LiveRun, args: object, ctx: object) => Promise<unknown>;
 const [hold, note] = [handlers['hold'] as Hold, handlers['note'] as Note];

@@ -3,7 +3,6 @@ import type { Actor, MessageContext } from '@muster/worker/jobs';
 import { ownActor } from '@muster/own-actor';
 import type { Draft } from '../document/owner.ts';
 import type { Question } from '../document/queries.ts';
-import { EngineError } from '../errors.ts';
 import type { KeptRun } from './kept-run.ts';
 import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
@@ -31,10 +30,9 @@ export interface Holding {
   readonly isForced?: boolean | undefined;
   /** Although it is forced, the owner first waits for the process that had the run. */
   readonly waits?: boolean | undefined;
-  /** Processes of earlier releases do not say that. */
-  readonly isDryRun?: boolean | undefined;
-  /** The caller can put facts together from rows. */
-  readonly inRows?: boolean | undefined;
+  readonly isDryRun: boolean;
+  /** An owner of 0.6 answers in rows only if it is asked to. */
+  readonly inRows: true;
 }
 
 type Context = MessageContext<RunEvent>;
@@ -59,17 +57,12 @@ async function untilBack(run: LiveRun, signal: AbortSignal): Promise<void> {
 
 interface Watching {
   readonly after?: number;
-  readonly inRows?: boolean;
 }
 
-async function* changesOf(
-  { state }: LiveRun,
-  { after, inRows = false }: Watching,
-  signal: AbortSignal,
-): AsyncGenerator {
+async function* changesOf({ state }: LiveRun, { after }: Watching, signal: AbortSignal): AsyncGenerator {
   const { revision } = state.document;
   const changes = state.document.watch(after ?? revision, signal);
-  if (inRows && after === undefined) yield { is: 'value', value: revision };
+  if (after === undefined) yield { is: 'value', value: revision };
   for (;;) {
     // Errors of the generator are errors of the caller.
     const next = await changes.next().then(
@@ -82,8 +75,8 @@ async function* changesOf(
     if (next.is !== 'value') return void (yield next);
     if (next.value.done === true) return;
     const step = next.value.value;
-    if (inRows) for (const value of step.changes) yield { is: 'value', value };
-    yield { is: 'value', value: inRows ? { ...step, changes: [] } : step };
+    for (const value of step.changes) yield { is: 'value', value };
+    yield { is: 'value', value: { ...step, changes: [] } };
   }
 }
 
@@ -155,14 +148,14 @@ export const runs: Actor = ownActor({
     abort: async ({ state }: LiveRun, draft: string) => reply(() => state.document.abort(draft)),
 
     /**
-     * `inRows`: each change of a step has a row of its own, before the step. Without `after`, the first row is the present revision, where
-     * the caller goes on if he loses the stream. Earlier builds neither ask for that nor do it.
+     * Each change of a step has a row of its own, before the step. Without `after`, the first row is the present revision, where
+     * the caller goes on if he loses the stream.
      */
     async *watch(run: LiveRun, args: Watching, ctx: Context) {
       yield* changesOf(run, args, ctx.signal);
     },
 
-    /** Answers with the checkpoints that it outdates. Earlier releases answer with a number. */
+    /** Answers with the checkpoints that it outdates. */
     complete: async ({ state }: LiveRun, { fence, id, draft, step, lines }: Completion, ctx: Context) =>
       reply(() => {
         const events = state.complete(fence, draft, step, id);
@@ -177,19 +170,10 @@ export const runs: Actor = ownActor({
         return events.flatMap((event) => state.noted(event));
       }),
 
-    async *hold(
-      run: LiveRun,
-      { by, fence, id, isForced = false, waits = !isForced, isDryRun, inRows }: Holding,
-      ctx: Context,
-    ) {
+    async *hold(run: LiveRun, { by, fence, id, isForced = false, waits = !isForced, isDryRun }: Holding, ctx: Context) {
       const isBack = fence !== undefined && fence === run.state.fence;
       const allowed = reply(() => {
         if (fence !== undefined) run.state.check(fence, id);
-        if (isDryRun === undefined && run.state.hasFreshSnapshots)
-          throw new EngineError('bad_options', {
-            detail:
-              'a later version of Muster has taken the snapshots of this run; upgrade the process that executes it',
-          });
       });
       if (allowed.is !== 'value') return void (yield await ctx.saved().then(() => allowed));
       let forget: (() => void) | undefined;
@@ -200,20 +184,20 @@ export const runs: Actor = ownActor({
         // One that has only taken the run may still have been waiting for this one.
         const last = run.state.listed?.by ?? run.state.by;
         if (run.mayBeHeldElsewhere && !isBack && waits && by !== last && !hasEnded(last)) {
-          if (inRows === true) yield doubt;
+          yield doubt;
           await untilBack(run, ctx.signal);
         }
-        const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true, node: ctx.node }, ctx.signal, () => {
-          if (isDryRun !== true) forget = onAbort(ctx.signal, noteSilence);
+        const rows = run.hold({ isForced, isBack, isDryRun, node: ctx.node }, ctx.signal, () => {
+          if (!isDryRun) forget = onAbort(ctx.signal, noteSilence);
           if (isBack) return;
           const first = run.state.id === undefined && { id: Buffer.from(systemEntropy.bytes(9)).toString('base64url') };
-          ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by, ...first });
+          ctx.record({ is: 'owned', by: isDryRun ? run.state.by : by, ...first });
         });
         for await (const row of rows) {
           if (row.is !== 'value' || !('fence' in row.value)) yield row;
           else {
             const taken: Taken = { ...row.value, silentMs: Math.max(0, run.silentUntil - systemClock.now()) };
-            yield* inRows === true ? rowsOf(taken) : [reply(() => taken)];
+            yield* rowsOf(taken);
           }
         }
       } finally {

@@ -5,9 +5,7 @@ import type { Overview, RunLine, StepView } from '@muster/engine';
 
 const width = 24;
 
-/** An earlier build reports whatever a checkpoint has said. */
-function bar(said: number): string {
-  const percent = Math.min(100, Math.max(0, Number.isFinite(said) ? said : 0));
+function bar(percent: number): string {
   const full = Math.round((width * percent) / 100);
   return `[${'#'.repeat(full)}${'.'.repeat(width - full)}] ${String(Math.floor(percent)).padStart(3)} %`;
 }
@@ -32,7 +30,7 @@ export function treeLines(overview: Overview): string[] {
         step.state,
         node && `on ${node}`,
         attempt > 1 ? `attempt ${attempt}` : '',
-        shortened(printable(typeof text === 'string' ? text : ''), 40),
+        shortened(printable(text), 40),
       ];
       const branch = at === steps.length - 1 ? '└─' : '├─';
       return `${branch} ${step.name.padEnd(widest)}  ${bar(step.percent)}  ${facts.filter(Boolean).join(', ')}`;
