@@ -240,11 +240,7 @@ export class CatalogLink {
     const stop = (): void => {
       if (op.op === 'draw') return hangUp(); // It takes nothing.
       timer ??= this.clock.after(stopMs, hangUp);
-      // Catalogs of earlier builds refuse it.
-      this.#enqueue({ op: 'stop', waiter }, Infinity, undefined).then(
-        (answer) => isRefused(answer) && hangUp(),
-        hangUp,
-      );
+      this.#enqueue({ op: 'stop', waiter }, Infinity, undefined).catch(hangUp);
     };
     const forgets = signals.map((one) => one && onAbort(one, stop));
     try {

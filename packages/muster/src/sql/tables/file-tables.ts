@@ -9,7 +9,15 @@ import type { Declaration, FileSource } from './declaration.ts';
 import type { Session } from './engine.ts';
 import { readingOf, withReaderAdvice } from './file-advice.ts';
 import { merged } from './file-cells.ts';
-import { isBeingWritten, isUnfinished, isUnpacked, type LocalFile, newestOf, textAt, writingTime } from './file-ends.ts';
+import {
+  isBeingWritten,
+  isUnfinished,
+  isUnpacked,
+  type LocalFile,
+  newestOf,
+  textAt,
+  writingTime,
+} from './file-ends.ts';
 import { type Piece, queryOf, rangeOf } from './file-list.ts';
 import { placeOf } from './file-memory.ts';
 import { printed } from './file-options.ts';
@@ -76,7 +84,7 @@ export class FileTables implements Tables {
   readonly #copies = new Map<LocalFile, string>();
   #takesSnapshot = false;
 
-  /** `known`: what the last stage has found out. Undefined: it, or one of its shards, is of version 0.5. */
+  /** `known`: what the last stage has found out. Undefined: it cannot see the files. */
   constructor(declaration: Declaration, ctx: JobContext, session: Session, known?: readonly KnownFiles[]) {
     this.#declaration = declaration;
     this.#ctx = ctx;

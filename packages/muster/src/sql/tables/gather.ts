@@ -80,9 +80,7 @@ export class Shards {
     if (!this.#declaration.needsShards) {
       const description = await describeShard(this.#declaration, { tables, files }, this.#ctx);
       const { nodeCount = 1 } = this.#request.placement ?? {};
-      const counts =
-        files?.map(({ list }) => (list ? shareCount(list, nodeCount) : 0)) ??
-        description.tables.map(({ sharedFiles = [] }) => sharedFiles.length);
+      const counts = (files ?? []).map(({ list }) => (list ? shareCount(list, nodeCount) : 0));
       const length = Math.min(Math.max(1, ...counts), Math.max(8, nodeCount * availableParallelism()));
       return Array.from({ length }, (_, shard) => ({ ...description, shard }));
     }
@@ -95,10 +93,6 @@ export class Shards {
       if (reply.host) processors.set(reply.host.node, reply.host.processors);
     }
     const all = [...found.values()].sort((a, b) => compareIds(a.shard, b.shard));
-    if (files && all.some((each) => each.tables.some(({ sharedFiles }) => sharedFiles?.length))) {
-      this.#files = undefined;
-      return this.describe(tables);
-    }
     for (const { shard, settings } of all)
       for (const [name, value] of Object.entries(all[0]?.settings ?? {}))
         if (settings[name] !== value)
@@ -243,7 +237,6 @@ export class Shards {
     const areShares = !this.#declaration.needsShards && request.stage === 'fragments' && request.files && some;
     for await (const reply of areShares ? this.#sendShares(request, some) : this.#sendInGroups(request, some)) {
       if (reply.is === 'failed') throw errorOf(reply);
-      if (reply.is === 'stale' && !reply.knowsLists) this.#files = undefined;
       if (reply.is === 'stale') throw new Stale();
       yield reply;
     }

@@ -47,7 +47,7 @@ export interface LastRequest {
   readonly maxBytes?: number | undefined;
   readonly explain?: boolean;
   readonly reportsProgress?: boolean;
-  /** Undefined: the statement comes from a job, or from an older service. */
+  /** Undefined: the statement comes from a job. */
   readonly placement?: Placement | undefined;
   readonly priority?: number | undefined;
   /** For tests, which compare the rewrites with the plain way. With any list, the shards are asked. */
@@ -130,7 +130,7 @@ export interface KnownFiles {
 }
 
 interface Grouped {
-  /** The job of the first shard of each list answers for the others too, as far as it can. Older nodes answer for none of those. */
+  /** The job of the first shard of each list answers for the others too, as far as it can. */
   readonly groups?: readonly (readonly Shard[])[];
 }
 
@@ -143,7 +143,7 @@ export interface DescribeRequest extends Grouped {
 export interface FragmentsRequest extends Grouped {
   readonly stage: 'fragments';
   readonly tables: readonly string[];
-  /** Undefined: some node is of version 0.5, so each shard lists the files itself and takes every nth. */
+  /** Undefined: the last stage cannot see the files, so each shard lists the files itself and takes every nth. */
   readonly files?: readonly KnownFiles[] | undefined;
   /** Which share of the files a job reads that was sent to a named node. */
   readonly share?: ShardId;
@@ -199,11 +199,11 @@ export interface Fragment extends Bound {
   /** Undefined: all. */
   readonly shards: readonly ShardId[] | undefined;
   readonly reads: readonly Read[];
-  /** The Parquet files of small tables. Version 0.5 refuses a text that reads them. */
+  /** The Parquet files of small tables. */
   readonly inputs?: readonly (readonly Uint8Array[])[];
   /** With more bytes from one shard, its join with a small table has not paid. */
   readonly paysUpTo?: number | undefined;
-  /** Another way to the same rows, which version 0.5 ignores. */
+  /** Another way to the same rows. */
   readonly delegation?: Delegation;
 }
 
@@ -329,8 +329,8 @@ export type ShardReply = { readonly isLast?: boolean; readonly isDone?: boolean 
       readonly keys?: readonly (string | undefined)[];
     }
   | { readonly is: 'bytes'; readonly shard: ShardId; readonly fragment: number; readonly bytes: Uint8Array }
-  // Version 0.5 knows no lists of files, and finds every request with one stale.
-  | { readonly is: 'stale'; readonly knowsLists?: true }
+  // Without `knowsLists`, a last stage of 0.6 would stop sending its lists of files.
+  | { readonly is: 'stale'; readonly knowsLists: true }
   | Failed
 );
 

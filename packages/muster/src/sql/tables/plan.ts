@@ -488,7 +488,7 @@ export class Planner {
   }
 }
 
-/** States may differ between builds. A node of version 0.5 refuses these functions, whichever build it has. */
+/** States may differ between builds. */
 const sameBuild = ({ api }: Session): string =>
   ` WHERE CASE version() WHEN ${tree.literal(api.version())} THEN true ELSE error('A shard has DuckDB ' || version()) END`;
 

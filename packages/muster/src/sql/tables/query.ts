@@ -247,8 +247,7 @@ class Statement<Row> implements RowSource<Row> {
 
 function planOf(explanation: Explanation | undefined): QueryPlan | undefined {
   if (explanation === undefined) return undefined;
-  // An older node knows only one way.
-  const plan = { ...explanation, way: (explanation as Partial<Explanation>).way ?? 'shards' };
+  const plan = { ...explanation };
   const leftOut = explanation.leftOut?.map((what) => `left out: ${what}`) ?? [];
   return Object.defineProperty(plan, 'toString', { value: () => [printed(plan), ...leftOut].join('\n') });
 }
