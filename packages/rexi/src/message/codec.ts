@@ -192,10 +192,6 @@ export function trafficOf(type: MessageType): Traffic {
   return codec.entry(type).layout.lane;
 }
 
-function layoutOf(type: MessageType): Layout {
-  return codec.entry(type).layout;
-}
-
 /** Whether a peer may skip this message. */
 export function maySkip(type: MessageType): boolean {
   return isSkippable(codec.entry(type).layout.tag);
