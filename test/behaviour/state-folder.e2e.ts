@@ -109,6 +109,12 @@ describe('The default folder', () => {
     expect([existsSync(project.path('.muster')), project.temporaryFiles]).toEqual([false, []]);
   });
 
+  it('is a fresh one for a test with fewer nodes than an earlier one', async () => {
+    const project = new Project(stateful);
+    const body = `return [await count(local({ nodes: 2 })), await count(start())];`;
+    expect(await run(project, body, { NODE_ENV: 'test' })).toEqual([all(1), all(1)]);
+  });
+
   it('does not take state that a reload has added, until a restart', async () => {
     const project = new Project(stateless);
     const body = `const cluster = await start();

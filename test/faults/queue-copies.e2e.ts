@@ -74,13 +74,27 @@ it.skipIf(lacks('redis-server'))(
   async () => {
     const redis = await startRedis();
     onTestFinished(() => redis.stop());
-    const owner = await startCopy('redis', redis.url);
+    const owner = await startCopy('redis', redis.url, 'copies-queue');
     const { id } = await owner.mails.add('echo', 1);
-    const other = await startCopy('redis', redis.url);
+    const other = await startCopy('redis', redis.url, 'copies-queue');
     const refusal = (): Promise<unknown> => other.cluster.queue('mails', { timeout: 500 }).add('echo', 2).catch(String);
     await expect.poll(refusal, patience).toMatch(/Another copy of the service owns the queue "mails".*PostgreSQL/);
     expect(await owner.mails.result(id)).toBe(1);
     await owner.cluster.close();
     expect(await other.mails.stats()).toMatchObject({ completed: 1, waiting: 0 });
+  },
+);
+
+it.skipIf(lacks('redis-server'))(
+  'On Redis, a second copy with actors starts only when the first has ended',
+  async () => {
+    const redis = await startRedis();
+    onTestFinished(() => redis.stop());
+    const first = await startCopy('redis', redis.url);
+    expect(await first.counter.call('add', 1)).toBe(1);
+    await expect(startCopy('redis', redis.url)).rejects.toThrow(/Another copy of this service runs actors.*PostgreSQL/);
+    await first.cluster.close();
+    const next = await startCopy('redis', redis.url);
+    expect(await next.counter.call('add', 1)).toBe(2);
   },
 );

@@ -52,6 +52,7 @@ it.each<[string, (cluster: Cluster) => Promise<unknown>]>([
   ['a call', (cluster) => cluster.call('mail')],
   ['a call that names it', (cluster) => cluster.call('mail', 0, { node: 'w1' })],
   ['a broadcast', (cluster) => cluster.broadcast('mail')],
+  ['a call of a shard without further replicas', (cluster) => cluster.call('mail', 0, { shard: 0 })],
   ['a write to its shard', (cluster) => cluster.call('write', 0, { shard: 0 })],
 ])('A node that restarts does not get %s again', async (_, request) => {
   const mail: Script = { steps: [{ do: 'wait', ms: 500 }, { do: 'end' }] };

@@ -9,13 +9,14 @@ import type { RequestSpec } from './request-spec.ts';
 /** Whether an attempt that may have begun is repeated without the caller's `retry`. */
 export function isRepeatable(
   { job, isKeyed, isOrder, isReducer }: Pick<RequestSpec<unknown>, 'job' | 'isKeyed' | 'isOrder' | 'isReducer'>,
-  { map }: Pick<PartSpec, 'map'>,
+  { map, nodes = [], range }: Partial<Pick<PartSpec, 'map' | 'nodes' | 'range'>>,
   jobs: Pick<JobFacts, 'declares' | 'writes'>,
 ): boolean {
   // An actor recognises a key that it has seen. The others run none of the user's jobs.
   if (isKeyed === true || isOrder === true || isReducer === true || isOwnName(job)) return true;
   if (jobs.writes(job)) return false;
-  const readsReplica = map !== undefined;
+  // Shards whose ranges overlap are replicas of each other.
+  const readsReplica = map !== undefined && (nodes.length > 1 || range !== undefined);
   return readsReplica || jobs.declares(job, 'idempotent') || jobs.declares(job, 'resumable');
 }
 

@@ -3,7 +3,7 @@
 import { orUndefined, serviceEnvironment, systemEntropy } from '@muster/base';
 import { defaultFolder, isMissingInProduction } from '@muster/base/files';
 import { livenessOf, machineMark } from '@muster/base/os';
-import { readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Settings } from './settings.ts';
@@ -28,7 +28,7 @@ export function isTest(): boolean {
 }
 
 /** Undefined: state is to end with the cluster. */
-export function folderOf({ jobs, dataDir, logs, temporary }: Settings): Folder | undefined {
+export function folderOf({ jobs, dataDir, logs, temporary, nodes = 1 }: Settings): Folder | undefined {
   if (temporary) return undefined;
   if (dataDir !== undefined) return { path: dataDir };
   if (logs?.kind === 'memory') return undefined;
@@ -37,7 +37,7 @@ export function folderOf({ jobs, dataDir, logs, temporary }: Settings): Folder |
   if (usual === undefined) return undefined;
   // The scratch folder of a sweep stands for one that exists, and outlasts the service.
   if (process.env['MUSTER_CHAOS_DATA']) return { path: inScratch(usual) };
-  if (isTest()) return testFolder(usual);
+  if (isTest()) return testFolder(usual, nodes);
   if (!isMissingInProduction(usual)) return { path: usual };
   const refusal = `With NODE_ENV=production, Muster does not create ${usual}, since a deploy would leave it behind. Set dataDir to a folder that lasts.`;
   return { path: usual, refusal };
@@ -47,14 +47,15 @@ export function folderOf({ jobs, dataDir, logs, temporary }: Settings): Folder |
 const testFolders = new Map<string, string>();
 const inUse = new Set<string>();
 
-function testFolder(usual: string): Folder {
+function testFolder(usual: string, nodes: number): Folder {
   if (testFolders.size === 0) {
     removeEndedTestFolders();
     process.on('exit', () => testFolders.forEach(remove));
   }
   const path = testFolders.get(usual) ?? newTestFolder();
   testFolders.set(usual, path);
-  if (inUse.has(path)) {
+  // A folder that more nodes have used would be refused.
+  if (inUse.has(path) || existsSync(join(path, `n${nodes + 1}`))) {
     const fresh = newTestFolder();
     testFolders.set(fresh, fresh);
     return { path: fresh, isOfTest: true, release: () => remove(fresh) };

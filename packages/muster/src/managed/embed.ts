@@ -135,25 +135,26 @@ class EmbeddedNode {
     const temporary = folder && withoutFolder(folder, nodeId, 'the option database');
     if (database !== undefined) this.#state = await databaseState(own, database);
     const logs = this.#state?.options.logs;
-    if (logs !== undefined) await expectNothingLeft(folder, logs);
-    const pageSecret = pageSecretOf({
+    const pool = await this.#startPool(temporary?.filesDir ?? own, temporary?.filesRefusal);
+    this.#executors = pool.executors;
+    const { jobs } = pool.executors;
+    const isDeclared = folder !== undefined && statefulKinds(jobs).length > 0;
+    // The folder of a module without state is that of another service.
+    if (isDeclared && logs !== undefined) await expectNothingLeft(folder, logs);
+    const pageSecret = await pageSecretOf({
       folder,
       logs,
       isNamed: this.#settings.dataDir !== undefined,
       ending: this.lifecycle.ending,
       warn: this.#warn,
     });
-    const pool = await this.#startPool(temporary?.filesDir ?? own, temporary?.filesRefusal);
-    this.#executors = pool.executors;
-    const { jobs } = pool.executors;
-    const isDeclared = folder !== undefined && statefulKinds(jobs).length > 0;
     const hasState = isDeclared && (database !== undefined || folder.refusal === undefined);
     if (isDeclared && !hasState && temporary) this.#warn(temporary.refusal);
     const refusing = this.#runsQueues ? temporary && { refusal: temporary.refusal } : duringBuild;
     this.#state ??= hasState
       ? await folderState(folder.path, { jobs, drainMs: constants.drain, lock: pool.lock })
       : { options: { dataDir: own, logs: { kind: 'memory' }, ...(refusing && { temporary: refusing }) } };
-    const cluster = await this.#connect<Jobs>(pool, this.#state, await pageSecret);
+    const cluster = await this.#connect<Jobs>(pool, this.#state, pageSecret);
     this.lifecycle.followSaves(module, framework?.follow);
     await this.lifecycle.watchQueues(cluster);
     if (hasState) {

@@ -8,7 +8,7 @@ import type { Log } from '../../log/log.ts';
 import { type BaseNodeOptions, ofOption } from '../../node/options.ts';
 import type { NodeParts } from '../../node/tree.ts';
 import { hasSnapshots } from '../define/actor-rules.ts';
-import { keepsSnapshotsInLogs } from '../log-code.ts';
+import { isSharedKind, keepsSnapshotsInLogs } from '../log-code.ts';
 import type { StorageOptions } from '../options.ts';
 import type { ActorsHost, ActorsOptions } from './actors-options.ts';
 import { Actors } from './actors.ts';
@@ -47,9 +47,23 @@ export function hasPlacedActors(jobs: ReadonlyMap<string, JobEntry>): boolean {
   return [...jobs.values()].some(({ actor }) => actor !== undefined && actor.rules.claimMs === undefined);
 }
 
+/** Whether the node belongs to a copy of a service, whose actors are in a shared store that carries no messages between copies. */
+export function mustBeSoleCopy({ logs, copies }: Options, jobs: ReadonlyMap<string, JobEntry>): boolean {
+  const kind = logs?.kind ?? '';
+  return copies !== undefined && isSharedKind(kind) && kind !== 'postgres' && hasPlacedActors(jobs);
+}
+
+/** The name that the nodes of a local cluster share. Each such cluster has a secret of its own. */
+export async function localCopyOf({ secret }: Options): Promise<string> {
+  const { createHmac } = await import('node:crypto');
+  return createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24);
+}
+
 /** Refuses a setup in which one name would have two actors or queues. @throws ClusterError `bad_options` */
 async function expectOneOwner(node: Options, logs: ActorLogs, { clock, executors }: ActorsHost): Promise<void> {
   const roles = [...executors.jobs.values()].flatMap(({ actor }) => actor ?? []);
+  if (mustBeSoleCopy(node, executors.jobs))
+    return (await import('./copies/sole-copy.ts')).expectSoleCopy(logs.unchecked(), await localCopyOf(node), clock);
   if (node.logs?.kind !== 'postgres' || roles.length === 0) return;
   const { expectNoCopies, expectNoNodes } = await import('./copies/rivals.ts');
   const isPlaced = hasPlacedActors(executors.jobs);
@@ -86,17 +100,16 @@ async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<
 
 /** Makes the actors of a node whose log store another copy of its service may use. Undefined: none can. */
 async function actorsOfCopy(node: Options, options: ActorsOptions, parts: NodeParts): Promise<Actors | undefined> {
-  const { peers, logs, secret, copies, constants } = node;
+  const { peers, logs, copies, constants } = node;
   const isLocal = peers instanceof Promise;
   if (logs === undefined || peers === undefined) return undefined;
   const isListed = !isLocal && peers !== 'none' && peers.length > 0;
   // A real node's directory is its own.
   if (logs.kind === 'memory' || (logs.kind === 'lmdb' && !isLocal)) return undefined;
   const { CopyActors } = await import('./copies/copy-actors.ts');
-  const { createHmac } = await import('node:crypto');
   const address = Buffer.from(parts.entropy.bytes(12)).toString('hex');
-  // Each local cluster has a secret of its own. Nodes with a list of peers are one copy, also while their list or secret changes.
-  const copy = isLocal ? createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24) : address;
+  // Nodes with a list of peers are one copy, also while their list or secret changes.
+  const copy = isLocal ? await localCopyOf(node) : address;
   const database = logs.kind === 'postgres' ? (logs as unknown as PostgresOptions) : undefined;
   const choices = database && copies && { ...copies, constants };
   return new CopyActors({

@@ -20,7 +20,11 @@ export async function expectMoved(folder: string, logs: LogStoreConfig): Promise
   const remedy = isUsed
     ? 'The database is already in use, so it cannot take that state. Remove or rename the folder.'
     : `Stop the service that uses it, and run "muster actors move ${folder} ${target}"${file}.`;
-  throw new ClusterError('bad_options', `The state in ${folder} is not in the database. ${remedy}`, { detail: 'logs' });
+  throw new ClusterError(
+    'bad_options',
+    `The state in ${folder} is not in the database. ${remedy} Another service needs its own dataDir.`,
+    { detail: 'logs' },
+  );
 }
 
 /** @throws ClusterError if a move was interrupted, which may be repeated; LogError */

@@ -14,17 +14,17 @@ const nodesLog = '/nodes';
 /** Milliseconds between two such entries. */
 export const signMs = 2_000;
 /** Clocks of machines differ by less. */
-const skewMs = 60_000;
+export const skewMs = 60_000;
 /** The longest wait for a sign of life, whatever the lease is. */
 const maxWaitMs = 30_000;
 const lookMs = 200;
 
 /** A database that is away does not stop a start. */
-function unlessAway<T>(answer: Promise<T>, clock: Clock): Promise<T | undefined> {
+export function unlessAway<T>(answer: Promise<T>, clock: Clock): Promise<T | undefined> {
   return within(answer, { ms: signMs, clock, holdsProcess: true }).catch(() => undefined);
 }
 
-const parse = (value: Uint8Array): unknown => JSON.parse(Buffer.from(value).toString());
+export const parse = (value: Uint8Array): unknown => JSON.parse(Buffer.from(value).toString());
 
 /** `seen`: what the last call has returned. One node's entry stands for all. */
 export function showNodes(store: LogStore, seen: number | undefined): Promise<number> {
@@ -75,7 +75,7 @@ async function rollOf(log: Log): Promise<Roll> {
   return roll;
 }
 
-async function happens(look: () => Promise<boolean>, ms: number, clock: Clock): Promise<boolean> {
+export async function happens(look: () => Promise<boolean>, ms: number, clock: Clock): Promise<boolean> {
   const until = clock.now() + Math.min(ms, maxWaitMs);
   while (clock.now() < until) {
     await pause(lookMs, { clock, holdsProcess: true });
