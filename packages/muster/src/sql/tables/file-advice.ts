@@ -9,6 +9,7 @@ import {
   type Reading,
   type Typed,
 } from './messages.ts';
+import { isLikeTime } from './file-spellings.ts';
 import { quoted } from './tree.ts';
 
 const optionsFor = (table: string, example = '…'): string => `files: { ${table}: { path, options: { ${example} } } }`;
@@ -75,25 +76,56 @@ export const titleError = (table: string, path: string, columns: readonly Typed[
     `The file ${path} has values in a column without a name: its first line gives the columns ${columns.map(({ name }) => name).join(', ')}. If a title is above the header, skip its lines: ${optionsFor(table, 'skip: 1')}. If that line is the header, say header: true.`,
   );
 
-export const totalError = (table: string, path: string, column: string): Error =>
+export const headerError = (table: string, path: string, value: string): Error =>
   badOptions(
-    `The last line of ${path} is labelled as a total, so its amounts would count twice. Remove it. If it is an ordinary row: ${optionsFor(table, typesOption(column, 'VARCHAR'))}.`,
+    `The first line of ${path} may be a header or a row, since it has values such as ${value}. If it is the header: ${optionsFor(table, 'header: true')}. If it is a row, say header: false.`,
   );
 
-export const ambiguousDates = (table: string, { name, example, file }: Cells): string =>
-  `The dates in the column "${name}" of "${table}" fit several formats, such as ${example} in ${file}. Give their dateformat: ${optionsFor(table, "dateformat: '%m/%d/%Y'")}, or '%d/%m/%Y'.`;
+/** The name of a spelling of dates begins with the letters of its format. */
+function formatsFor({ fits = [], example = '' }: Cells): string[] {
+  const mark = /[-./]/.exec(example)?.[0] ?? '/';
+  const orders = fits.flatMap((name) => /^[dmyY]{3}\b/.exec(name) ?? []);
+  return orders.map((order) => `'${order.replace(/./g, `${mark}%$&`).slice(1)}'`);
+}
+
+function whichFormat(table: string, cells: Cells): string {
+  const [first, ...others] = formatsFor(cells);
+  return `Give their dateformat: ${optionsFor(table, `dateformat: ${first}`)}, or ${others.join(' or ')}.`;
+}
+
+export const ambiguousDates = (table: string, cells: Cells): string =>
+  `The dates in the column "${cells.name}" of "${table}" fit several formats, such as ${cells.example} in ${cells.file}. ${whichFormat(table, cells)}`;
 
 /** For a column of numbers or times that is text because of these cells. */
-export function doubtAbout(table: string, kind: FileKind, { name, fits = [], example, file }: Cells): string {
-  const value = JSON.stringify(example);
-  const ambiguity = `${value} in ${file} can be read in several ways. Give the dateformat, or the mark: ${optionsFor(table, "decimal_separator: ','")}.`;
-  const misfit = `${value} in ${file} is not like its other numbers or times. If it stands for a missing value: ${optionsFor(table, `nullstr: ['', ${value}]`)}.`;
-  const mix = `${file} has another kind of values than other files.`;
-  const inJson = `it has values such as ${value} in ${file}, which are no numbers of JSON and no clear times.`;
-  const why =
-    example === undefined || fits.length === 1 ? mix : fits.length > 1 ? ambiguity : kind === 'json' ? inJson : misfit;
-  const asText = kind === 'csv' ? `give ${typesOption(name, 'VARCHAR')}` : 'cast it to VARCHAR';
-  return `The column "${name}" of "${table}" cannot be ordered, compared or computed with, since ${why} A statement can also convert it, as in TRY_CAST(${quoted(name)} AS DOUBLE). To compare it as text, ${asText}.`;
+export function doubtAbout(table: string, kind: FileKind, cells: Cells): string {
+  const asText = kind === 'csv' ? `give ${typesOption(cells.name, 'VARCHAR')}` : 'cast it to VARCHAR';
+  return `The column "${cells.name}" of "${table}" cannot be ordered, compared or computed with, since ${whyUnclear(table, kind, cells)} To compare it as text, ${asText}.`;
+}
+
+function whyUnclear(table: string, kind: FileKind, cells: Cells): string {
+  const { name, fits = [], example, file } = cells;
+  const column = quoted(name);
+  if (example === undefined || fits.length === 1)
+    return cells.width && /^(whole|comma)$/.test(String(fits))
+      ? `its cells in ${file} are all equally long, so they may be codes. If they are numbers, a statement can remove their marks with replace and cast them.`
+      : `${file} has another kind of values than other files. A statement can convert them with TRY_CAST.`;
+  const cell = `${JSON.stringify(example)} in ${file}`;
+  if (formatsFor(cells).length > 1) return `${cell} can be read in several ways. ${whichFormat(table, cells)}`;
+  if (fits.length > 1) {
+    const groupsWith = example.includes(',') ? ',' : '.';
+    const other = groupsWith === ',' ? '.' : ',';
+    return `${cell} can be read in several ways. If it is ${example.replace(groupsWith, '')}: ${optionsFor(table, `decimal_separator: '${other}'`)}. If it has decimals, give '${groupsWith}'.`;
+  }
+  if (!/\d/.test(example)) {
+    const asNull = kind === 'csv' ? optionsFor(table, `nullstr: ['', ${JSON.stringify(example)}]`) : undefined;
+    return `${cell} is not like its other numbers or times. TRY_CAST(${column} AS DOUBLE), or AS DATE, makes it null.${asNull ? ` If it stands for a missing value: ${asNull}.` : ''}`;
+  }
+  if (isLikeTime(example)) {
+    const option = /\d:\d|\d\.\d\d\.\d\d\./.test(example) ? 'timestampformat' : 'dateformat';
+    return `${cell} is no time in a known format. If that is how all are written: ${optionsFor(table, `${option}: '…'`)}. A statement can also convert them, as in try_strptime(${column}, '…').`;
+  }
+  const how = /^-?[\d.]+$/.test(example) ? `as in TRY_CAST(${column} AS DOUBLE)` : 'with replace and TRY_CAST';
+  return `${cell} is no plain number${kind === 'json' ? ' of JSON' : ''}. A statement can convert such cells, ${how}.`;
 }
 
 /** For an error of a statement. */
@@ -127,7 +159,7 @@ function adviceOn(text: string, table: string, { kind }: Reading): string | unde
   if (/CSV|JSON/.test(text)) return `Give DuckDB's options as ${optionsFor(table)}.`;
   if (/column.* not found|not have a column/i.test(text))
     return kind === 'csv'
-      ? `If a title is above the header, skip its lines: ${optionsFor(table, 'skip: 1')}. The options header, delim and names may help too.`
+      ? `If line 1 is the header but was read as a row, say header: true. If a title is above the header, skip its lines: ${optionsFor(table, 'skip: 1')}. The options delim and names may help too.`
       : 'No row has that field.';
   if (!/VARCHAR|convert string|field format/.test(text)) return undefined;
   return kind === 'csv'

@@ -7,7 +7,7 @@ import { folded } from './tree.ts';
 const compiled = new Map<string, RegExp>();
 
 function matches(pattern: string, value: string): boolean {
-  const regex = compiled.get(pattern) ?? new RegExp(`^(?:${pattern})$`);
+  const regex = compiled.get(pattern) ?? new RegExp(`^(?:${pattern})$`, 'u');
   compiled.set(pattern, regex);
   return regex.test(value);
 }
@@ -31,6 +31,30 @@ const anyQuantity = [
 
 export const isQuantity = (value: string): boolean => /[\d０-９]/.test(value) && matches(anyQuantity, value);
 
+/** Whether it is spelled like a cell of this column of numbers or times. */
+export function isLikeCell(value: string, { fits = [] }: Cells): boolean {
+  const family = named(fits)[0]?.family;
+  return spellings.some((each) => each.family === family && matches(each.pattern, value));
+}
+
+/** Whether it names a column of numbers or times, and cannot be one of its cells. */
+export const isCaption = (cells: Cells): boolean =>
+  named(cells.fits ?? []).some(({ family }) => family !== 'boolean') &&
+  !isLikeCell(cells.name, cells) &&
+  !matches(missingPattern, cells.name);
+
+function widthOf(value: string): number | undefined {
+  if (/^\(?\d+( \d{3})*\)?$|^\d+(\.\d{3}){3}$/.test(value)) return value.length;
+  return /\d[.,]\d|^[-−–]\d/.test(value) ? 0 : undefined;
+}
+
+const commonWidth = (a: number | undefined, b: number | undefined): number | undefined =>
+  a === undefined || b === undefined || a === b ? (a ?? b) : 0;
+
+/** Amounts differ in length. Postcodes and telephone numbers do not. */
+export const isEven = (column: readonly Cells[]): boolean =>
+  Boolean(column.map(({ width }) => width).reduce(commonWidth, undefined));
+
 /** The spellings that the user's options leave. A string of JSON is no number, since JSON has numbers. */
 export function spellingsFor(kind: string, given: ReaderOptions): Spelling[] {
   const { decimal_separator: decimal, thousands, dateformat, timestampformat } = given;
@@ -45,10 +69,14 @@ export function spellingsFor(kind: string, given: ReaderOptions): Spelling[] {
 }
 
 /** What is known of a column once it also has these values. */
-export function withValues(before: Cells, values: readonly string[], allowed: readonly Spelling[]): Cells {
-  if (values.length === 0) return before;
-  const cells = { ...before, hasFraction: before.hasFraction || values.some((value) => /\d[.,]\d/.test(value)) };
+export function withValues(before: Cells, all: readonly string[], allowed: readonly Spelling[]): Cells {
+  if (all.length === 0) return before;
+  const written = all.filter((value) => !/^ *$/.test(value));
+  // Blanks alone show no type that would make them null.
+  const values = written.length > 0 || before.fits?.length ? written : all;
   const distinct = [...new Set(values)];
+  const width = distinct.map(widthOf).reduce(commonWidth, before.width);
+  const cells = { ...before, width, hasBlank: before.hasBlank || written.length < all.length || undefined };
   const fitting: Spelling[] = [];
   for (const spelling of allowed.filter((each) => !cells.fits || fitsAll(each, cells.fits)))
     if (
@@ -66,21 +94,31 @@ export function withValues(before: Cells, values: readonly string[], allowed: re
   }
   const filled = values.filter((value) => !matches(missingPattern, value));
   const others = filled.filter((value) => !isQuantity(value));
+  // A few words that stand for missing numbers may fill most rows.
+  const words = new Set(others).size;
+  const areFew = 2 * words < new Set(filled).size;
+  const missing = distinct.find((value) => matches(missingPattern, value));
   const isSpelled = (value: string): boolean => allowed.some(({ pattern }) => matches(pattern, value));
   return {
     ...cells,
     fits,
     quantities: cells.quantities + filled.length - others.length,
-    texts: cells.texts + others.length,
+    texts: cells.texts + (areFew ? words : others.length),
     hasCode: cells.hasCode || others.some((value) => matches(codePattern, value)),
-    example: (others[0] ?? distinct.find((value) => !isSpelled(value)) ?? distinct[0])?.slice(0, 40),
+    example: (others[0] ?? missing ?? distinct.find((value) => !isSpelled(value)) ?? distinct[0])?.slice(0, 40),
   };
 }
 
+/** Counts numbers and words anew, in `values` from all over the file. Its first rows may be unlike the rest. */
+export function recounted(cells: Cells, values: readonly string[]): Cells {
+  const { quantities, texts, hasCode, width } = withValues({ ...cells, quantities: 0, texts: 0 }, values, []);
+  return quantities + texts === 0 ? cells : { ...cells, quantities, texts, hasCode, width };
+}
+
 /** The patterns that a further cell must match to show nothing new. Undefined: none can, since the column is text. */
-export function patternsOf({ fits, quantities, texts }: Cells): string[] | undefined {
+export function patternsOf({ fits, quantities, texts, hasBlank }: Cells): string[] | undefined {
   if (fits === undefined) return [String.raw`[^\s\S]`];
-  if (fits.length > 0) return named(fits).map(({ pattern }) => pattern);
+  if (fits.length > 0) return named(fits).map(({ pattern }) => (hasBlank ? `${pattern}| *` : pattern));
   return quantities + texts === 0 ? [missingPattern] : undefined;
 }
 
@@ -102,7 +140,8 @@ function sumOf(a: Cells, b: Cells): Cells {
     quantities: a.quantities + b.quantities,
     texts: a.texts + b.texts,
     hasCode: a.hasCode || b.hasCode,
-    hasFraction: a.hasFraction || b.hasFraction,
+    hasBlank: a.hasBlank || b.hasBlank,
+    width: commonWidth(a.width, b.width),
     example: b.fits?.length === 0 && a.fits?.length !== 0 ? b.example : (a.example ?? b.example),
   };
 }
@@ -114,7 +153,7 @@ function sumOf(a: Cells, b: Cells): Cells {
 export function withMark(delimiter: unknown, columns: readonly Cells[]): Cells[] {
   const proven = columns.flatMap(({ fits = [] }) => (fits.length === 1 ? named(fits)[0]?.convention : []));
   const favoursComma = delimiter === ';' || proven.includes(',');
-  const hasPoints = proven.includes('.') && !proven.includes(',');
+  const hasPoints = proven.includes('.') && !favoursComma;
   return columns.map((cells) => {
     const fits =
       hasPoints && cells.fits?.length === 2 ? cells.fits.filter((name) => !name.startsWith('comma')) : cells.fits;
@@ -148,7 +187,9 @@ export function spelledType(column: readonly Cells[]): string | undefined {
   const isMixed = all.length < found.length || new Set(all.map(({ family }) => family)).size > 1;
   const wouldRound = types[0] === 'DOUBLE' && all.some(({ name }) => name === 'long' || name === 'huge');
   const currencies = new Set(all.flatMap(({ name }) => /[$€£¥]/.exec(name) ?? []));
-  return isMixed || wouldRound || currencies.size > 1 ? 'VARCHAR' : types[0];
+  // Such as 612 345 678, (1) or 192.168.100.200.
+  const mayBeCodes = isEven(column) && all.some(({ name }) => name === 'whole' || name === 'comma');
+  return isMixed || wouldRound || mayBeCodes || currencies.size > 1 ? 'VARCHAR' : types[0];
 }
 
 export const isText = (type: string): boolean => type === 'VARCHAR' || type === 'JSON';
@@ -156,7 +197,7 @@ export const isText = (type: string): boolean => type === 'VARCHAR' || type === 
 /** For a column that is text although most of its cells are numbers or times: the cells that are to blame. */
 export function culpritOf(column: readonly Cells[]): Cells | undefined {
   const lead = column.reduce((sum, { quantities, texts }) => sum + quantities - texts, 0);
-  const areCodes = column.some(({ hasCode }) => hasCode) && !column.some(({ hasFraction }) => hasFraction);
+  const areCodes = column.some(({ hasCode }) => hasCode) && isEven(column);
   if (lead <= 0 || areCodes) return undefined;
   const filled = column.filter(({ fits }) => fits).sort((a, b) => a.quantities - b.quantities);
   return (

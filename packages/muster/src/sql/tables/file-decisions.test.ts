@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { ambiguousDates, doubtAbout } from './file-advice.ts';
 import { culpritOf, spelledType, spellingsFor, withValues } from './file-cells.ts';
 import { choose, strangerAmong } from './file-dialects.ts';
 import { finishedLength } from './file-ends.ts';
 import { sortOut } from './file-folders.ts';
 import type { ReaderOptions, Shape } from './file-options.ts';
+import type { Cells } from './messages.ts';
 
 describe('the type of a column', () => {
   /** A blank parts two cells, and a bar two files. They have semicolons. */
@@ -37,8 +39,52 @@ describe('the type of a column', () => {
     ['$5|€7', 'doubt'],
     ['1.5|1234567890123456789', 'doubt'],
     ['2025-03-01|45717', 'doubt'],
+    ['90210 10001-1234 60601', 'VARCHAR'],
+    ['9 100 05 N/A', 'doubt 05'],
+    ['950 12K 3M 80', 'doubt 12K'],
+    ['+4915112345678 +4930123456', 'VARCHAR'],
+    ['9 100 TBD TBD TBD', 'doubt TBD'],
+    ['(1) (2)', 'doubt'],
+    ['192.168.100.200 172.217.168.206', 'doubt'],
+    ['2024-02-29 2025-02-29', 'doubt 2025-02-29'],
   ])('with the cells %s is %s', (files, verdict) => {
     expect(verdictOn(files)).toBe(verdict);
+  });
+
+  const cellsWith = (...values: string[]): Cells =>
+    withValues({ name: 'v', quantities: 0, texts: 0 }, values, spellingsFor('csv', {}));
+
+  it.each([
+    ['31/Jan/2025:10:00:00 +0000', 'timestampformat'],
+    ['Jan 31, 2025 1:05:00 PM PST', 'timestampformat'],
+    ['Fri, 31 Jan 2025 10:00:00 GMT', 'timestampformat'],
+    ['31-JAN-25 10.00.00.000000 AM', 'timestampformat'],
+    ['Friday, January 31, 2025', 'dateformat'],
+    ['31-jan-2025', 'dateformat'],
+    ['Jan-25', 'dateformat'],
+    ['12/2024', 'dateformat'],
+    ['₹1,200.00', 'replace'],
+    ['R$ 900', 'replace'],
+    ['1 200,00 kr', 'replace'],
+    ['612 345 678', 'codes'],
+    ['$1,200', "If it is $1200: files: { t: { path, options: { decimal_separator: '.'"],
+  ])('is unclear for %s, with the advice %s', (value, advice) => {
+    const column = [cellsWith(value)];
+    expect(spelledType(column)).toBe('VARCHAR');
+    const message = doubtAbout('t', 'csv', culpritOf(column) as Cells);
+    expect(message).toContain(advice);
+    expect(message).not.toContain('nullstr');
+  });
+
+  it.each(['12 May Street', 'Room 12', 'Marathon 5', 'SKU-123', 'v1.2'])('is text for %s', (value) => {
+    expect(culpritOf([cellsWith(value)])).toBeUndefined();
+  });
+
+  it.each([
+    ['01-02-2025', /'%d-%m-%Y' .* or '%m-%d-%Y'/],
+    ['15.02.25', /'%d.%m.%y' .* or '%y.%m.%d'/],
+  ])('names the formats that fit %s', (value, formats) => {
+    expect(ambiguousDates('t', cellsWith(value))).toMatch(formats);
   });
 
   it.each([{ decimal_separator: ',' }, { decimal_separator: '.' }, { thousands: '.' }])('is clear with %j', (given) => {
@@ -91,7 +137,7 @@ describe('a folder', () => {
     },
   );
 
-  it.each(['README', 'README.txt', 'chart.png', 'b.csv.tmp'])('skips %s', (name) => {
+  it.each(['README', 'README.txt', 'chart.png', 'b.csv.tmp', '~$a.xlsx'])('skips %s', (name) => {
     expect(sortOut(['a.csv', name], undefined)).toEqual({ kind: 'csv', members: ['a.csv'], candidates: [] });
   });
 

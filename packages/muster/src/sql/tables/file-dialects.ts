@@ -28,6 +28,36 @@ export function attemptsFor({ dialect, columns }: Shape): Shape[] {
   ];
 }
 
+const isYear = (cell: unknown): boolean => /^ *(19|20)\d\d$/.test(String(cell));
+
+/** Whether the only numbers of the first row are years, above cells that are not. The sniffer takes such a header for a row. */
+export function beginsWithYears([first = [], ...below]: readonly (readonly unknown[])[]): boolean {
+  const places = [...first.keys()].filter((at) => /^[-+ ]*\d/.test(first[at] as string));
+  const isAboveOthers = (at: number): boolean => below.some((row) => row[at] !== null && !isYear(row[at]));
+  return places.length > 0 && places.every((at) => isYear(first[at]) && isAboveOthers(at));
+}
+
+/** Amounts do not count up or down like that. */
+export function areSuccessiveYears(names: readonly string[]): boolean {
+  const steps = new Set(names.slice(1).map((name, at) => Number(name) - Number(names[at])));
+  return names.every(isYear) && steps.size === 1 && [...steps].every((step) => Math.abs(step) <= 10);
+}
+
+/** The sniffer may split such lines at their decimal commas. */
+export const hasDecimalCommas = (head: string): boolean => /^.*;/.test(head) && /;[-+]?[\d.]+,\d/.test(head);
+
+/** The dialect without a quote that may be a mere character, as in 's-Hertogenbosch. Undefined: it has no such quote. */
+export function withoutOddQuote(dialect: ReaderOptions): ReaderOptions | undefined {
+  if (dialect['quote'] === "'") return { ...dialect, quote: '"', escape: '"' };
+  return dialect['quote'] === '"' && dialect['delim'] === '\t' ? { ...dialect, quote: '', escape: '' } : undefined;
+}
+
+/** The first line, if another file with that line shows how this text is written. Odd quotes need a look of their own. */
+export function headerIn(text: string): string | undefined {
+  const hasOddQuote = /[\n,;|\t]'/.test(text) || (text.includes('\t') && text.includes('"'));
+  return hasOddQuote ? undefined : /^.+\r?\n/.exec(text)?.[0];
+}
+
 /** Whether DuckDB has made up the name of the column at this place. */
 export const isUnnamed = (name: string, at: number): boolean => Number(/^column(\d+)$/.exec(name)?.[1]) === at;
 

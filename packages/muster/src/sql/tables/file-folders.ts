@@ -2,9 +2,9 @@
 import { basename } from 'node:path';
 import { type FileKind, kindOf } from './file-options.ts';
 
-/** Documents, pictures, programs, and what a writer has not finished. */
+/** Documents, pictures, programs, Excel's locks, and what a writer has not finished. */
 const noTable =
-  /^(readme|licen[cs]e|notice|changelog)(\.(txt|rst))?$|\.(md|pdf|docx?|html?|png|jpe?g|gif|svg|[cm]?[jt]s|py|sh|sql|ya?ml|toml|ini|crc|md5|sha\d*|lock|tmp|temp|part|partial|crdownload|inprogress)$/i;
+  /^~\$|^(readme|licen[cs]e|notice|changelog)(\.(txt|rst))?$|\.(md|pdf|docx?|html?|png|jpe?g|gif|svg|[cm]?[jt]s|py|sh|sql|ya?ml|toml|ini|crc|md5|sha\d*|lock|tmp|temp|part|partial|crdownload|inprogress)$/i;
 
 /** They may hold rows, but DuckDB's readers cannot open them. */
 const unreadable = /\.(xlsx?|ods|orc|avro|arrow|feather|zip|bz2|xz|lz4|7z|tar|tgz|tar\.gz)$/i;
@@ -49,7 +49,7 @@ function backupAmong(paths: readonly string[]): string | undefined {
     const originals = [path.replace(copyMark, ''), path.replace(/\.(gz|zst)$/i, '')];
     const isBackup = backupEnding.test(path) && kindOf(path.replace(backupEnding, '')) !== undefined;
     if (isBackup || originals.some((original) => original !== path && all.has(original)))
-      return `has ${path}, which looks like a backup, so its rows might count twice. Move it, or name the files with a pattern such as *.csv`;
+      return `has ${path}, which looks like a backup, so its rows might count twice. Move it away. If its rows belong to the table, rename it`;
   }
   return undefined;
 }

@@ -138,11 +138,13 @@ function readingFor(table: string, list: FileList, layout: Layout, given: Reader
     if (variant === undefined || isText(type) || added.has(folded(name))) return { name, type };
     const column = cells.get(folded(name)) ?? [];
     const spelling = spellingOf(variant, column);
-    if (spelling && !spelling.read && !(hasFormats && spelling.family === 'date')) return { name, type };
+    const isPlain = spelling && !spelling.read && !(hasFormats && spelling.family === 'date');
+    if (isPlain && !variant.hasBlank) return { name, type };
+    const cell = variant.hasBlank ? `nullif(trim(${quoted(name)}), '')` : quoted(name);
     const culprit = column.find(({ fits }) => String(fits) === String(variant.fits)) as Cells;
     // DuckDB would move the cast of a bare column into its reader, where the given format applies.
     const value = spelling
-      ? (spelling.read?.(quoted(name)) ?? `trim(${quoted(name)})`)
+      ? (spelling.read?.(cell) ?? `trim(${cell})`)
       : `CASE WHEN ${quoted(name)} IS NOT NULL THEN error(${literal(ambiguousDates(table, culprit))}) END`;
     conversions.push(`CAST(${value} AS ${type}) AS ${quoted(name)}`);
     return { name, type: 'VARCHAR' };

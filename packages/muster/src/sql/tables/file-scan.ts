@@ -1,7 +1,8 @@
 // Lets DuckDB read every row of one file of CSV or JSON, or of a piece of it, to find out what the cells of each column are.
 import type { Session } from './engine.ts';
-import { patternsOf, spellingsFor, withValues } from './file-cells.ts';
-import { attemptsFor, choose, isPlain } from './file-dialects.ts';
+import { patternsOf, recounted, spellingsFor, withValues } from './file-cells.ts';
+import { attemptsFor, beginsWithYears, choose, hasDecimalCommas, isPlain, withoutOddQuote } from './file-dialects.ts';
+import { textAt } from './file-ends.ts';
 import {
   escaped,
   type FileKind,
@@ -27,8 +28,6 @@ export interface Scanned {
   readonly rows: number;
   /** The number of the last row that has a value. */
   readonly lastFilled: number;
-  /** The number of the first row that begins with a word such as Total. */
-  readonly firstTotal: number | undefined;
   readonly cells: readonly Cells[];
   /** Of JSON whose columns DuckDB must find itself whenever it reads the file. */
   readonly isOpaque?: boolean;
@@ -40,10 +39,6 @@ const ofTable = /^(hive_.*|file.*|union_by_name|auto_detect|types)$/;
 /** So many values are looked at here. DuckDB then searches all rows for one that is unlike them. */
 const sampleRows = 512;
 
-const totals = ['Total', 'Totals', 'Grand Total', 'Grand total', 'Sum', 'Summe', 'Gesamt']
-  .flatMap((word) => [word, word.toUpperCase(), word.toLowerCase(), `${word}:`])
-  .map(literal);
-
 /** The shapes that a file may have, to be tried in turn. */
 export async function shapesOf({ session, kind, given }: Scanner, path: string): Promise<Shape[]> {
   if (kind === 'json') return [{ dialect: { format: 'auto' }, columns: [] }];
@@ -53,14 +48,44 @@ export async function shapesOf({ session, kind, given }: Scanner, path: string):
   if (stated && given['auto_detect'] === false) return [{ dialect: { delim: ',', quote: '"' }, columns: stated }];
   // A guessed mark for comments would drop rows that begin with it.
   const asked = { comment: '', ...options, columns: undefined };
-  const strict = await sniff(session, path, asked).catch((error: unknown) => {
-    if (!isFaultOfStatement(error)) throw error;
-  });
-  const { dialect, columns } =
-    strict && isPlain(strict, given)
-      ? strict
-      : choose(strict ?? undefined, await sniff(session, path, { ...asked, ignore_errors: true }));
+  const { dialect, columns } = await bestShape(session, path, asked);
+  const readerFor = (own: ReaderOptions): string => {
+    const texts = (stated ?? columns).map(({ name }) => ({ name, type: 'VARCHAR' }));
+    return readerOf(
+      kind,
+      [path],
+      optionsOf({ dialect: own, columns: texts }, { ...options, hive_partitioning: false }),
+    );
+  };
+  if (dialect['header'] === false && !namesColumns(given)) {
+    const first = await unlessFaulty(session.run(`FROM ${readerFor(dialect)} LIMIT 20`));
+    if (beginsWithYears((await first?.getRows()) ?? []))
+      return shapesOf({ session, kind, given: { ...given, header: true } }, path);
+  }
+  const unquoted = 'quote' in given ? undefined : withoutOddQuote(dialect);
+  const rowsWith = async (own: ReaderOptions): Promise<number> =>
+    (await unlessFaulty(session.value<number>(`SELECT count(*)::DOUBLE FROM ${readerFor(own)}`))) ?? 0;
+  // If every line fits without them, two stray quotes have swallowed the lines between them.
+  if (unquoted && (await rowsWith(unquoted)) > (await rowsWith(dialect)))
+    return [{ dialect: unquoted, columns: stated ?? columns }];
   return attemptsFor({ dialect, columns: stated ?? columns });
+}
+
+/** Whether the user has said where the names of the columns come from. */
+export const namesColumns = (given: ReaderOptions): boolean =>
+  ['header', 'names', 'columns'].some((option) => option in given);
+
+const unlessFaulty = <Result>(work: Promise<Result>): Promise<Result | undefined> =>
+  work.catch((error: Error) => (isFaultOfStatement(error) ? undefined : Promise.reject(error)));
+
+async function bestShape(session: Session, path: string, asked: ReaderOptions): Promise<Shape> {
+  if (!('delim' in asked) && hasDecimalCommas(textAt(path, 0, 4096))) {
+    const european = await unlessFaulty(sniff(session, path, { ...asked, delim: ';' }));
+    if (european && isPlain(european, asked)) return european;
+  }
+  const strict = await unlessFaulty(sniff(session, path, asked));
+  if (strict && isPlain(strict, asked)) return strict;
+  return choose(strict, await sniff(session, path, { ...asked, ignore_errors: true }));
 }
 
 async function sniff(session: Session, path: string, options: ReaderOptions): Promise<Shape> {
@@ -152,42 +177,34 @@ async function scanRows(
   const from = `${reader} AS t(${names.join(', ')})`;
   const allowed = spellingsFor(kind, given);
   const listed = start.map((cells, at) => (isObserved(cells) ? `c${at}` : 'NULL'));
-  const sample = await (await session.run(`SELECT ${listed.join(', ')} FROM ${from} LIMIT ${sampleRows}`)).getColumns();
+  // It names every column, so that DuckDB checks them all.
+  const isFilled = names.map((name) => `${name} IS NOT NULL`).join(' OR ');
+  const first = await session.run(`SELECT ${isFilled}, ${listed.join(', ')} FROM ${from} LIMIT ${sampleRows}`);
+  const [filled = [], ...sample] = await first.getColumns();
   const cells = start.map((each, at) => observed(each, sample[at] ?? [], kind, allowed));
+  if (filled.length < sampleRows) return { rows: filled.length, lastFilled: filled.lastIndexOf(true) + 1, cells };
   const misfitIn = (at: number): string | undefined =>
     patternsOf(cells[at] as Cells)
       ?.map((pattern) => `NOT regexp_full_match(c${at}, ${literal(pattern)})`)
       .join(' OR ');
-  const hasMore = sample[0]?.length === sampleRows;
-  let open = [...start.keys()].filter((at) => hasMore && start[at]?.type === undefined && misfitIn(at));
-  const isTotal = kind === 'csv' && start[0]?.type === undefined ? `c0 IN (${totals.join(', ')})` : 'false';
-  // It names every column, so that DuckDB checks them all.
-  const outline = [
-    'count(*)',
-    `max(n) FILTER (${names.map((name) => `${name} IS NOT NULL`).join(' OR ')})`,
-    `min(n) FILTER (${isTotal})`,
-  ];
-  let found: number[] | undefined;
-  while (found === undefined || open.length > 0) {
-    const counts = open.flatMap((at) => [`count(c${at})`, `count_if(${misfitIn(at)})`]);
-    const source = found ? from : `(SELECT *, row_number() OVER () AS n FROM ${from})`;
-    const result = await session.run(`SELECT ${[...counts, ...(found ? [] : outline)].join(', ')} FROM ${source}`);
-    const row = (await result.getRows()).flat().map(Number);
-    found ??= row.slice(counts.length);
-    const changed = [];
-    for (const [place, at] of open.entries()) {
-      const [count = 0, misfits = 0] = row.slice(2 * place);
-      if (misfits === 0) continue;
-      const before = cells[at] as Cells;
-      const odd = await session.run(`SELECT c${at} FROM ${from} WHERE ${misfitIn(at)} LIMIT ${sampleRows}`);
-      const quantities = before.quantities && count - misfits;
-      cells[at] = observed({ ...before, quantities }, (await odd.getRows()).flat(), kind, allowed);
-      if (misfits > sampleRows && String(cells[at].fits) !== String(before.fits) && misfitIn(at)) changed.push(at);
+  const untyped = [...start.keys()].filter((at) => start[at]?.type === undefined);
+  const countOf = (at: number): string => `count_if(${misfitIn(at) ?? 'false'})`;
+  const spreadOf = (at: number): string => `min_by(c${at}, hash(n), ${sampleRows})`;
+  const outline = ['count(*)', `max(n) FILTER (${isFilled})`, ...untyped.map(countOf), ...untyped.map(spreadOf)];
+  const all = await session.run(`SELECT ${outline.join(', ')} FROM (SELECT *, row_number() OVER () AS n FROM ${from})`);
+  const [rows, lastFilled, ...found] = (await all.getRowsJS()).flat();
+  for (const [place, at] of untyped.entries()) {
+    for (let hasMisfits = Number(found[place]) > 0; hasMisfits;) {
+      const misfit = misfitIn(at);
+      const odd = await session.run(`SELECT c${at} FROM ${from} WHERE ${misfit} LIMIT ${sampleRows}`);
+      cells[at] = observed(cells[at] as Cells, (await odd.getRows()).flat(), kind, allowed);
+      hasMisfits = odd.rowCount === sampleRows && ![undefined, misfit].includes(misfitIn(at));
     }
-    open = changed;
+    const own = cells[at] as Cells;
+    const spread = ((found[untyped.length + place] ?? []) as unknown[]).filter((value) => typeof value === 'string');
+    cells[at] = own.fits?.length === 0 ? recounted(own, spread) : observed(own, spread, kind, allowed);
   }
-  const [rows = 0, lastFilled = 0, firstTotal] = found;
-  return { rows, lastFilled, firstTotal: firstTotal || undefined, cells };
+  return { rows: Number(rows), lastFilled: Number(lastFilled), cells };
 }
 
 function observed(cells: Cells, values: readonly unknown[], kind: FileKind, allowed: readonly Spelling[]): Cells {

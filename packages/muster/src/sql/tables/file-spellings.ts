@@ -20,7 +20,12 @@ type Definition = Omit<Spelling, 'includes'> & { readonly extends?: readonly str
 const plain: Definition[] = [
   { name: 'boolean', family: 'boolean', type: 'BOOLEAN', pattern: '[tf]|[Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o' },
   // A double holds 15 digits exactly. More digits after a plus are a telephone number.
-  { name: 'integer', family: 'number', type: 'BIGINT', pattern: String.raw`-?(?:0|[1-9]\d{0,14})|\+[1-9]\d{0,5}` },
+  {
+    name: 'integer',
+    family: 'number',
+    type: 'BIGINT',
+    pattern: String.raw`-?(?:0|[1-9]\d{0,14})|\+(?:0|[1-9]\d{0,5})`,
+  },
   {
     name: 'long',
     family: 'number',
@@ -50,13 +55,17 @@ function numbersIn(currency: string): Definition[] {
     const amount = `${symbol}(?:${digits})${symbol}`;
     return String.raw`${symbol}${minus}?${amount}|${amount}${minus}|${symbol}\(${amount}\)`;
   };
-  const whole = (mark: string): string =>
-    `(?:[0０]|${leading}${digit}{0,14}|${leading}${digit}{0,2}(?:${mark}${digit}{3}){1,4})`;
+  const grouped = (mark: string): string => `${leading}${digit}{0,2}(?:${mark}${digit}{3}){1,4}`;
+  const whole = (mark: string): string => `(?:[0０]|${leading}${digit}{0,14}|${grouped(mark)})`;
   const fractional = (name: string, convention: string, mark: string, group: string): Definition => ({
     name: name + currency,
     family: 'number',
     type: 'DOUBLE',
-    pattern: signed(`(?:${whole(spaces)}|${whole(group)})(?:${mark}${digit}+(?:[eE][-+]?[0-9]{1,3})?)?`),
+    pattern: [
+      signed(`(?:${whole(spaces)}|${whole(group)})(?:${mark}${digit}+(?:[eE][-+]?[0-9]{1,3})?)?`),
+      // Without a mark, it may be a telephone number.
+      `[+]${symbol}(?:(?:${whole(spaces)}|${whole(group)})${mark}${digit}+|${grouped(group)})${symbol}`,
+    ].join('|'),
     extends: [`whole${currency}`, ...(currency ? [name] : convention === '.' ? ['decimal'] : [])],
     read: (cell) => numberOf(cell, convention),
     convention,
@@ -96,8 +105,29 @@ const clock = String.raw`(?:[01]?\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?`;
 const halfClock = String.raw`${month}:[0-5]\d(?::[0-5]\d)? [AaPp][Mm]`;
 const clockFormats = ['%H:%M', '%H:%M:%S', '%H:%M:%S %n', '%I:%M %p', '%I:%M:%S %p'];
 
-const joined = (...parts: string[]): string => ['/', '-', '[.]'].map((mark) => parts.join(mark)).join('|');
-const isoDay = `${year}-${month}-${day}|${year}/${month}/${day}`;
+const joined = (parts: readonly string[], marks = ['/', '-', '[.]']): string =>
+  marks.map((mark) => parts.join(mark)).join('|');
+
+const leapYear = String.raw`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|(?:[02468][048]|[13579][26])00)`;
+
+/** Only days that exist, since one that does not would fail the cast of its whole column. */
+const isoDayWith = (mark: string): string =>
+  String.raw`${year}${mark}(?:${month}${mark}(?:0?[1-9]|1\d|2[0-8])|(?:0?[13-9]|1[0-2])${mark}(?:29|30)|(?:0?[13578]|1[02])${mark}31)|${leapYear}${mark}0?2${mark}29`;
+const isoDay = ['-', '/'].map(isoDayWith).join('|');
+
+const loggedClock = String.raw`(?:[01]?\d|2[0-3]):[0-5]\d:[0-5]\d,\d{1,9}`;
+const offset = String.raw`[-+]\d\d(?::?\d\d)?`;
+
+/** Others, such as CST or BST, name several zones. */
+const zones = { UTC: '+00', GMT: '+00', CET: '+01', CEST: '+02' };
+
+/** The text of a time as a cast expects it. */
+function instantOf(cell: string): string {
+  let text = `replace(trim(${cell}), ',', '.')`;
+  for (const [name, hours] of Object.entries(zones)) text = `replace(${text}, '${name}', '${hours}')`;
+  const withSeconds = String.raw`regexp_replace(${text}, '([ T]\d+:\d\d)([-+Z ])', '\1:00\2')`;
+  return String.raw`regexp_replace(${withSeconds}, ' ([-+])', '\1')`;
+}
 
 const iso: Definition[] = [
   { name: 'date', family: 'date', type: 'DATE', pattern: isoDay },
@@ -106,8 +136,24 @@ const iso: Definition[] = [
     name: 'instant',
     family: 'date',
     type: 'TIMESTAMP WITH TIME ZONE',
-    pattern: String.raw`(?:${isoDay})[ T]${clock}(?:Z| UTC|[-+]\d\d(?::?\d\d)?)`,
+    pattern: String.raw`(?:${isoDay})[ T](?:[01]?\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{1,9})?(?:Z| UTC|${offset})`,
     extends: ['date time'],
+  },
+  {
+    name: 'logged time',
+    family: 'date',
+    type: 'TIMESTAMP',
+    pattern: `(?:${isoDay})[ T]${loggedClock}`,
+    extends: ['date time'],
+    read: instantOf,
+  },
+  {
+    name: 'logged instant',
+    family: 'date',
+    type: 'TIMESTAMP WITH TIME ZONE',
+    pattern: `(?:${isoDay})[ T](?:${clock}|${loggedClock})(?:Z| ?${offset}| (?:${Object.keys(zones).join('|')}))`,
+    extends: ['instant', 'logged time'],
+    read: instantOf,
   },
   { name: 'time', family: 'time', type: 'TIME', pattern: clock },
   {
@@ -146,15 +192,21 @@ const dayIsMonth = Array.from({ length: 12 }, (_, at) => (at < 9 ? `0?${at + 1}`
   .map((both) => `${both}[-./]${both}`)
   .join('|');
 
+/** With points, nobody writes the month first. */
+const american = ['/', '-'];
+
+/** 03/02/25 is a day of 2025 far more often than one of 2003. */
+const yearFirst = [joined([shortYear, fullMonth, fullDay], ['-']), joined([String.raw`[1-9]\d`, fullMonth, fullDay])];
+
 // Without a long year, 1.2.10 is rather a version.
 const days = [
   ...daysIn('d=m', `(?:${dayIsMonth})[-./]${year}`, ['%d %m %Y']),
-  ...daysIn('dmY', joined(day, month, year), ['%d %m %Y'], 'dmy', 'd=m'),
-  ...daysIn('mdY', joined(month, day, year), ['%m %d %Y'], 'mdy', 'd=m'),
-  ...daysIn('Ymd', joined(year, month, day), ['%Y %m %d']),
-  ...daysIn('dmy', `${day}/${month}/${shortYear}|${joined(fullDay, fullMonth, shortYear)}`, ['%d %m %y'], 'dmy'),
-  ...daysIn('mdy', `${month}/${day}/${shortYear}|${joined(fullMonth, fullDay, shortYear)}`, ['%m %d %y'], 'mdy'),
-  ...daysIn('ymd', joined(shortYear, fullMonth, fullDay), ['%y %m %d'], 'ymd'),
+  ...daysIn('dmY', joined([day, month, year]), ['%d %m %Y'], 'dmy', 'd=m'),
+  ...daysIn('mdY', joined([month, day, year], american), ['%m %d %Y'], 'mdy', 'd=m'),
+  ...daysIn('Ymd', joined([year, month, day], ['[.]']), ['%Y %m %d']),
+  ...daysIn('dmy', `${day}/${month}/${shortYear}|${joined([fullDay, fullMonth, shortYear])}`, ['%d %m %y'], 'dmy'),
+  ...daysIn('mdy', `${month}/${day}/${shortYear}|${fullMonth}-${fullDay}-${shortYear}`, ['%m %d %y'], 'mdy'),
+  ...daysIn('ymd', yearFirst.join('|'), ['%y %m %d'], 'ymd'),
   ...daysIn('dbY', `${day}[ -]${monthName}[ -]${year}`, ['%d %b %Y', '%d %B %Y']),
   ...daysIn('bdY', `${monthName} ${day},? ${year}`, ['%b %d %Y', '%B %d %Y']),
   ...daysIn('dby', `${day}-${monthName}-${shortYear}`, ['%d %b %y', '%d %B %y']),
@@ -183,15 +235,26 @@ export const spellings: readonly Spelling[] = linked([
 /** What people write for a missing number. */
 export const missingPattern: string = String.raw` *(?:[-–—?.]*|[Nn]/?[Aa]|[Nn]\.[Aa]\.|NULL|[Nn]ull|[Nn]one|\\N|#[A-Z/0]+[!?]?) *`;
 
-const unit = '%|[$€£¥]|USD|EUR|GBP|CHF|JPY|[kmc]?[gml]|t|lbs?|h|min|m?s|[kKMGT]i?B|°[CF]?|pcs';
+const unit = String.raw`%|[A-Z]{0,3}\p{Sc}|USD|EUR|GBP|CHF|JPY|[kmc]?[gml]|t|lbs?|h|min|m?s|[kKMGT]i?B|[kKM]|°[CF]?|pcs`;
+const figure = String.raw`[-−+]?\d+(?:[.,'’\s]\d+)*`;
 
-/** A number or time that may have no spelling, such as 12 kg. */
+const anyCase = (pattern: string): string => `${pattern}|${pattern.toLowerCase()}|${pattern.toUpperCase()}`;
+const anyMonth = `(?:${anyCase(`${longName}|${shortName}|Sept`)})`;
+const weekday = '(?:Mon|Tues?|Wed(?:nes)?|Thu(?:rs)?|Fri|Sat(?:ur)?|Sun)(?:day)?';
+const besideMonth = String.raw`(?:[\d\s,./:+'-]|(?<!\p{L})(?:${weekday}|[A-Z]{1,4}|[ap]m|st|nd|rd|th|at|of)(?!\p{L}))`;
+
+/** A number or time that may have no spelling, such as 12 kg. Only JavaScript runs it. */
 export const quantityPattern: string = [
-  String.raw`(?:${unit})? ?[-−+]?(?:\d{1,3}(?:[.,' ]\d{2,3})*[.,]\d+|\d+[.,]\d+|\d+) ?(?:${unit})`,
-  String.raw`(?:[$€£¥]|[A-Z]{3} )? ?[-−+]?\d+(?:,\d{2,3})*[.,]\d+(?: ?[A-Za-z/]{1,5})?`,
-  String.raw`(?:\d{1,2}[-./]\d{1,2}[-./]\d{4}|\d{4}[-./]\d{1,2}[-./]\d{1,2}|\d{1,2}[.]? [A-Za-zäéû]{3,9}[.]? \d{4})(?:,?[ T]\d+:.*)?`,
+  String.raw`[-−+(]?(?:${unit})?\s?${figure}\s?(?:${unit})\)?|[-−+(]?[A-Z]{0,3}\p{Sc}\s?${figure}\)?`,
+  String.raw`${figure}\s\p{L}{1,3}\.?|(?:\p{L}{2,3}\.? )? ?[-−+]?\d+(?:[.,'\s]\d{2,3})*[.,]\d{1,2}`,
+  String.raw`(?:[A-Z]{3} )? ?[-−+]?\d+(?:,\d{2,3})*[.,]\d+(?: ?[A-Za-z/]{1,5})?`,
+  String.raw`(?:\d{1,2}[-./]\d{1,2}[-./]\d{4}|\d{1,2}/\d{1,2}/\d\d|\d{4}[-./]\d{1,2}[-./]\d{1,2}|\d{1,2}[.]? \p{L}{3,9}[.]? \d{4})(?:,?[ T]\d+:.*)?`,
+  String.raw`${besideMonth}*${anyMonth}${besideMonth}*|${month}[-./]${year}`,
   String.raw`\d+:\d\d(?::\d\d)?(?: ?[AaPp][Mm])?`,
 ].join('|');
 
+export const isLikeTime = (value: string): boolean =>
+  new RegExp(String.raw`${anyMonth}|\d:\d|\d[-./]\d+[-./]\d|^\d\d?[-/]\d{4}$`).test(value);
+
 /** Such as a postcode with a leading zero, a telephone number, or C536379. */
-export const codePattern: string = String.raw` *(?:0\d+|\+\d{7,}|\d{39,}|[A-Za-z]+-?\d+|\d+-?[A-Za-z]{1,2}) *`;
+export const codePattern: string = String.raw` *(?:0\d+|\+\d{7,}|\d{39,}|\d{5}-\d{4}|[A-Za-z]+-?\d+|\d+-?[A-Za-z]{1,2}) *`;

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { badOptions } from '@muster/base';
 import { misfitOf } from './file-advice.ts';
 import { merged, spelledType } from './file-cells.ts';
+import { headerIn } from './file-dialects.ts';
 import { finishedLength, hasLines, isBeingWritten, isUnfinished, type LocalFile, textAt } from './file-ends.ts';
 import type { Shape } from './file-options.ts';
 import { scan, type Scanned, type Scanner, shapesOf } from './file-scan.ts';
@@ -17,6 +18,8 @@ export interface Student extends Scanner {
   /** Whether the user has stated its format. */
   readonly hasFormat: boolean;
   readonly tmpDir: string;
+  /** By their header: the shapes of the small files that were studied. To sniff such a file costs more than to read it. */
+  readonly shapes: Map<string, Shape>;
 }
 
 /** What the first `length` bytes of a file have shown. */
@@ -32,7 +35,7 @@ export interface Knowledge {
   readonly size: number;
   /** Up to the last line break. */
   readonly body: Studied;
-  /** Tells a file that has grown from one that was written anew. Undefined: it has no lines. */
+  /** Tells a file that has grown from one that was written anew. Undefined: it is small, or has no lines. */
   readonly mark: string | undefined;
   /** With a last line that has no line break. */
   readonly whole: Studied;
@@ -48,32 +51,33 @@ const pieceBytes = 2 ** 23;
 /** A smaller file is studied anew when it grows, since its first few lines may have misled the sniffer. */
 const sniffedBytes = 2 ** 16;
 
+const smallBytes = 2 ** 20;
+
+/** With them, the types that the sniffer finds in each file count. */
+const sniffedOptions = ['dateformat', 'timestampformat', 'auto_type_candidates'];
+
 /** So many lines after an opening quote show that no writer will close it. */
 const maxOpenLines = 20;
 
 const stampOf = ({ ino, size, ctimeMs }: Pick<LocalFile, 'ino' | 'size' | 'ctimeMs'>): string =>
   `${ino} ${size} ${ctimeMs}`;
 
-const markOf = ({ path, ino }: LocalFile, length: number): string =>
-  createHash('sha256')
-    .update(ino + textAt(path, 0, Math.min(length, 4096)) + textAt(path, length - 4096, length))
-    .digest('base64');
+/** Of all its bytes, since an editor may change one cell and add a row. */
+async function markOf({ path, ino }: LocalFile, length: number): Promise<string | undefined> {
+  if (length < sniffedBytes) return undefined;
+  const hash = createHash('sha256').update(String(ino));
+  for await (const bytes of createReadStream(path, { end: length - 1, highWaterMark: smallBytes }))
+    hash.update(bytes as Buffer);
+  return hash.digest('base64');
+}
 
-const nothing = (shape: Shape): Studied => ({
-  shape,
-  length: 0,
-  rows: 0,
-  lastFilled: 0,
-  firstTotal: undefined,
-  cells: [],
-});
+const nothing = (shape: Shape): Studied => ({ shape, length: 0, rows: 0, lastFilled: 0, cells: [] });
 
 /** Undefined: it is empty or unfinished. @throws ClusterError `bad_options` with the line that does not fit */
 export async function study(student: Student, file: LocalFile, known?: Knowledge): Promise<Knowledge | undefined> {
   if (known?.stamp === stampOf(file) && !known.rest?.includes('\n')) return known;
   if (file.size === 0) return undefined;
-  const { length = 0 } = known?.body ?? {};
-  if (known && length >= sniffedBytes && known.size < file.size && known.mark === markOf(file, length)) {
+  if (known?.mark && known.size < file.size && known.mark === (await markOf(file, known.body.length))) {
     // After a misfit, another dialect may fit the whole file.
     const grown = await inPieces(student, file, known.body).catch(() => undefined);
     if (grown) return grown;
@@ -81,15 +85,30 @@ export async function study(student: Student, file: LocalFile, known?: Knowledge
   const isLined = hasLines(file);
   if (!isLined && (await isUnfinished(file))) return undefined;
   const isAtRest = !isLined || (!isBeingWritten(file) && /[\r\n]/.test(textAt(file.path, file.size - 1, file.size)));
+  const studyAs = (shape: Shape): Promise<Knowledge> =>
+    isAtRest ? inPlace(student, file, shape, isLined) : inPieces(student, file, nothing(shape));
+  const header = isLined ? headerOf(student, file) : undefined;
+  const usual = header === undefined ? undefined : student.shapes.get(header);
+  const alike = usual && (await studyAs(usual).catch(() => undefined));
+  if (alike) return alike;
   let failure: unknown;
   for (const shape of await shapesFor(student, file, isAtRest)) {
     try {
-      return await (isAtRest ? inPlace(student, file, shape, isLined) : inPieces(student, file, nothing(shape)));
+      const knowledge = await studyAs(shape);
+      const { header: hasHeader, skip, quote } = shape.dialect;
+      const isUsual = hasHeader === true && skip === 0 && quote === '"' && shape.columns.length > 1;
+      if (header !== undefined && isUsual) student.shapes.set(header, shape);
+      return knowledge;
     } catch (error) {
       failure ??= error;
     }
   }
   throw failure;
+}
+
+function headerOf({ kind, given }: Student, { path, size }: LocalFile): string | undefined {
+  const mayShare = kind === 'csv' && size <= smallBytes && !sniffedOptions.some((option) => option in given);
+  return mayShare ? headerIn(textAt(path, 0, size)) : undefined;
 }
 
 function shapesFor(student: Student, file: LocalFile, isAtRest: boolean): Promise<Shape[]> {
@@ -103,25 +122,26 @@ async function inPlace(student: Student, file: LocalFile, shape: Shape, isLined:
   const scanned = await naming(student, file, file.path, 0, () => scan(student, file.path, shape, true));
   const body = { ...scanned, shape, length: file.size };
   const stamp = stampOf(file);
+  const mark = isLined ? await markOf(file, file.size) : undefined;
   if (stampOf(statSync(file.path)) !== stamp) throw new Stale();
-  return { stamp, size: file.size, body, whole: body, mark: isLined ? markOf(file, file.size) : undefined };
+  return { stamp, size: file.size, body, whole: body, mark };
 }
 
 async function inPieces(student: Student, file: LocalFile, start: Studied): Promise<Knowledge> {
-  const stamped = (body: Studied): Knowledge => ({
+  const stamped = async (body: Studied): Promise<Knowledge> => ({
     stamp: stampOf(file),
     size: file.size,
     body,
-    mark: markOf(file, body.length),
+    mark: await markOf(file, body.length),
     whole: body,
   });
   const body = await withFinishedRows(student, file, start);
   const rest = textAt(file.path, body.length, file.size);
   const whole = await withLastLine(student, file, body, rest);
-  if (whole === undefined) return { ...stamped(body), rest: rest.slice(0, 200) };
+  if (whole === undefined) return { ...(await stamped(body)), rest: rest.slice(0, 200) };
   // Only time tells 12 from the beginning of 123.
   const isOutdated = rest !== '' && student.kind === 'csv' && (await changesSoon(file));
-  if (!isOutdated) return { ...stamped(body), whole };
+  if (!isOutdated) return { ...(await stamped(body)), whole };
   return stamped(await withFinishedRows(student, { ...file, size: statSync(file.path).size }, body));
 }
 
@@ -153,7 +173,10 @@ async function withLastLine(
   const breaks = line.split('\n').length - 1;
   if (breaks > (isBeingWritten(file) ? maxOpenLines : 0)) return withText(student, file, body, line);
   const whole = await withText(student, file, body, line).catch((error: unknown) => {
-    if (!isFaultOfStatement((error as Error).cause)) throw error;
+    const { cause, message } = error as Error;
+    const [, expected, found] = /Columns: (\d+) Found: (\d+)/.exec(message) ?? [];
+    // A line with too many cells is not the beginning of a row.
+    if (!isFaultOfStatement(cause) || Number(found) > Number(expected)) throw error;
   });
   const lastType = ({ cells }: Studied): string => spelledType(cells.slice(-1)) ?? '';
   const isCutInTime = whole && /^(DATE|TIME)/.test(lastType(body)) && lastType(whole) === 'VARCHAR';
@@ -177,7 +200,6 @@ async function withText(student: Student, file: LocalFile, before: Studied, text
     length: length + text.length,
     rows: rows + added.rows,
     lastFilled: added.lastFilled > 0 ? rows + added.lastFilled : before.lastFilled,
-    firstTotal: before.firstTotal ?? (added.firstTotal && rows + added.firstTotal),
     cells: added.rows === 0 && length > 0 ? before.cells : merged([...before.cells, ...added.cells], () => []),
     isOpaque: Boolean(before.isOpaque || (added.isOpaque && added.rows > 0)),
   };

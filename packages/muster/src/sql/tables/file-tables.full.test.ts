@@ -18,6 +18,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vites
 import type { Declaration } from './declaration.ts';
 import { declareTables } from './declare.ts';
 import { Session } from './engine.ts';
+import { culpritOf } from './file-cells.ts';
 import { shareCount } from './file-list.ts';
 import { checkedOptions, type ReaderOptions } from './file-options.ts';
 import { FileTables } from './file-tables.ts';
@@ -339,6 +340,14 @@ describe('a large file that grows', () => {
     expect(run).not.toHaveBeenCalled();
   });
 
+  it('is studied again if a cell in its middle has changed too', async () => {
+    const half = 'a,100\n'.repeat(10_000);
+    write({ 'a.csv': `k,n\n${half}a,100\n${half}` });
+    await queriesOf();
+    write({ 'a.csv': `k,n\n${half}a,9.5\n${half}a,1\n` });
+    expect(await linesOf(`SELECT sum(n) FROM (${(await queriesOf()).join()})`)).toEqual(['2000010.5']);
+  });
+
   it('is sniffed again if it was written anew', async () => {
     write({ 'a.csv': rows('13/11/2025') }, 0);
     await days();
@@ -409,6 +418,7 @@ describe('kinds of files', () => {
   it('takes a file with an unknown extension for Parquet, unless the table states its format', async () => {
     write({
       'a.csv': 'n\n1\n',
+      'codes.txt': 'k,meaning\na,first\n',
       'about.json': '{"n":2}',
       'b.data': await parquet('SELECT 3 AS n'),
       'c.log': '{"n":4}\n',
@@ -449,7 +459,9 @@ describe('a file that does not fit', () => {
     ['Latin-1', Buffer.from('city,n\nKöln,1\n', 'latin1'), /line 2/, { encoding: 'latin-1' }],
     ['no header', 'Rom,1\nGraz,3\n', /shares no column/, { union_by_name: true }],
     ['a title', 'Sales,\ncity,n\nRom,1\n', /without a name/, { skip: 1 }],
-    ['a total', 'city,n\nRom,1\nGraz,3\nTotal,4\n', /labelled as a total/, { types: { city: 'VARCHAR' } }],
+    ['a comma too many in a last line', 'city,n\nRom,1\nParis, TX,2', /line 3 is Paris/, { ignore_errors: true }],
+    ['a row that may be a header', 'Rom,$1.50\nGraz,$3.10\n', /a header or a row/, { header: false }],
+    ['a header that may be a row', 'city,2024\nRom,1\nGraz,3\n', /a header or a row/, { header: true }],
   ])('fails for %s with its name, the cause and an option that helps', async (what, text, cause, options) => {
     write({ 'a.csv': clean, 'b.csv': text });
     if (what === 'no header') write({ 'c.csv': clean });
@@ -475,6 +487,24 @@ describe('a file that does not fit', () => {
   });
 });
 
+it.each([
+  ['city,2024,2025\nOslo,10,20\n', 'Oslo 10 20'],
+  ['city,2025,2024\nOslo,1.5,N/A\nRom,2.5,3\n', 'Oslo 1.5 N/A|Rom 2.5 3'],
+  ['Oslo,2024,2025\nRom,2020,2021\n', 'Oslo 2024 2025|Rom 2020 2021'],
+  ['firm,n\nShell,1\nBP,2\nTotal,3\n', 'Shell 1|BP 2|Total 3'],
+  ['id,v,\n1,2,\n2,3,check\n', '1 2 null|2 3 check'],
+  ["id,town,v\n1,'s-Hertogenbosch,5\n2,Ede,6\n3,Kings',7\n", "1 's-Hertogenbosch 5|2 Ede 6|3 Kings' 7"],
+  ["id,town\n1,'a,b'\n", '1 a,b'],
+  ['id\tt\tv\n1\t"Hi\t5\n2\tx\t6\n3\tbye"\t7\n', '1 "Hi 5|2 x 6|3 bye" 7'],
+  ['id\tt\n1\t"a\nb"\n', '1 a\nb'],
+  ['1;1,50\n2;2,50\n', '1 1.5|2 2.5'],
+  ['Name, Vorname;Betrag\nMeier;1,50\nKunz;2,50\n', 'Meier 1.5|Kunz 2.5'],
+  ['k;n;lat\na;1,250;52.52\n', 'a 1,250 52.52'],
+])('the file %j has the rows %j', async (text, rows) => {
+  write({ 'a.csv': text });
+  expect((await read()).join('|')).toBe(rows);
+});
+
 describe('the type of a column', () => {
   const last = async (): Promise<string | undefined> => (await linesOf((await queriesOf()).join())).at(-1);
 
@@ -486,6 +516,7 @@ describe('the type of a column', () => {
     ['', '5', '5'],
     ['2025-03-01', '2025-03-01 10:00', '2025-03-01 10:00:00'],
     ['x', '"a,b"', 'a,b'],
+    ['10', ' ', 'null'],
   ])('of CSV holds for %s in 30,000 rows, and then %s', async (usual, odd, value) => {
     write({ 'a.csv': `k,v\n${`a,${usual}\n`.repeat(30_000)}b,${odd}\n` });
     expect(await last()).toBe(`b ${value}`);
@@ -493,6 +524,7 @@ describe('the type of a column', () => {
 
   it.each([
     ['{"v":10}', '{"v":19.49}', '19.49'],
+    ['{"v":"2025-03-01"}', '{"v":""}', 'null'],
     ['{"v":null}', '{"v":"hot"}', 'hot'],
     ['{"v":1}', '{"v":1,"w":2}', '1 2'],
     ['{"v":{"a":1}}', '{"v":{"a":1.5,"b":2}}', "{'a': 1.5, 'b': 2}"],
@@ -524,10 +556,35 @@ describe('the type of a column', () => {
     ['31 Jan 2024|1-FEB-2024|3 March 2024', '2024-01-31|2024-02-01|2024-03-03'],
     ['Jan 31, 2024 1:05 PM|May 1, 2024', '2024-01-31 13:05:00|2024-05-01 00:00:00'],
     ['31/01/2024 08:15:00.25', '2024-01-31 08:15:00.25'],
+    ['+3.400,50|-3,20|+80', '3400.5|-3.2|80'],
+    ['9| |10', '9|null|10'],
+    ['31.01.25|03.02.25', '2025-01-31|2025-02-03'],
+    ['31/01/25|03/02/25', '2025-01-31|2025-02-03'],
+    ['01.02.2025|01.03.2025', '2025-02-01|2025-03-01'],
+    ['2025-01-31 10:00:00,123', '2025-01-31 10:00:00.123'],
     ['1:05 PM|9:30 am|14:00', '13:05:00|09:30:00|14:00:00'],
   ])('reads the cells %s as %s', async (cells, values) => {
     write({ 'a.csv': `k;v\n${cells.replaceAll(/[^|]+\|?/g, (cell) => `k;${cell.replace('|', '')}\n`)}` });
     expect((await read()).map((row) => row.slice(2)).join('|')).toBe(values);
+  });
+
+  it.each(['2025-01-31 05:00:00 -0500', '2025-01-31 10:00:00 +00:00', '2025-01-31 11:00:00 CET', '2025-01-31T10:00Z'])(
+    'is an instant for %s',
+    async (cell) => {
+      write({ 'a.csv': `k,v\na,${cell}\nb,2025-01-31T10:00:00Z\n` });
+      const query = `SELECT DISTINCT v = TIMESTAMPTZ '2025-01-31 10:00:00Z' FROM (${(await queriesOf()).join()})`;
+      expect(await linesOf(query)).toEqual(['true']);
+    },
+  );
+
+  it.each([
+    ['unclear', 600, 0],
+    ['text', 0, 600],
+  ])('is %s by all its rows, whatever the first ones are', async (verdict, pending, numbers) => {
+    const rest = Array.from({ length: 5000 }, (_, at) => (numbers > 0 ? `word ${at} x\n` : `${at}\n`));
+    write({ 'a.csv': `v\n${'pending\n'.repeat(pending)}${'7\n'.repeat(numbers)}${rest.join('')}` });
+    const { cells = [] } = await tablesOf({}).list('t');
+    expect(culpritOf(cells) ? 'unclear' : 'text').toBe(verdict);
   });
 
   it('has a comma for thousands if another column of its file has a decimal point', async () => {
@@ -652,6 +709,13 @@ describe('shares', () => {
     const content = await parquet('SELECT 1 AS n');
     for (let at = 0; at < 1000; at++) write({ [`${at}.parquet`]: content });
     expect(shareCount(await tablesOf({}).list('t'))).toBe(1);
+  });
+
+  it('asks DuckDB once about each further small file with the same header', async () => {
+    for (let at = 0; at < 20; at++) write({ [`${at}.csv`]: `k,n\na,${at}\n` });
+    const run = vi.spyOn(session, 'run');
+    await tablesOf({}).list('t');
+    expect(run.mock.calls.length).toBeLessThan(25);
   });
 
   it('asks DuckDB nothing about files that it has seen, and sniffs only one that has changed', async () => {

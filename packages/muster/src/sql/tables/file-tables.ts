@@ -220,7 +220,8 @@ export class FileTables implements Tables {
     if (list === undefined) {
       const { path, format, options: given } = this.#sourceOf(table);
       const { tmpDir, dataDir, shard } = this.#ctx;
-      const student = { session: this.#session, kind, given, table, hasFormat: format !== undefined, tmpDir };
+      const hasFormat = format !== undefined;
+      const student = { session: this.#session, kind, given, table, hasFormat, tmpDir, shapes: new Map() };
       const identity = [table, typeof path === 'function' ? shard?.id : path, kind, printed(given)];
       list = await (kind === 'parquet'
         ? parquetList(student, all, open)

@@ -1,16 +1,16 @@
 // Makes the list of a table's files, with the columns and types that hold for all their rows.
 import { badOptions } from '@muster/base';
 import type { Session } from './engine.ts';
-import { strangerError, titleError, totalError } from './file-advice.ts';
-import { byColumn, merged, spelledType, withMark } from './file-cells.ts';
-import { isUnnamed, overlap, strangerAmong } from './file-dialects.ts';
+import { headerError, strangerError, titleError } from './file-advice.ts';
+import { byColumn, isCaption, isLikeCell, merged, spelledType, withMark } from './file-cells.ts';
+import { areSuccessiveYears, isUnnamed, overlap, strangerAmong } from './file-dialects.ts';
 import { type LocalFile, textAt } from './file-ends.ts';
 import { mixOf } from './file-folders.ts';
 import { addedBy, checkType, markedLayouts, partitioning, shareBytes, sum } from './file-list.ts';
 import { recall, remember } from './file-memory.ts';
 import { escaped, type FileKind, kindOf, readerOf, type ReaderOptions } from './file-options.ts';
 import { kindIn } from './file-paths.ts';
-import { shapesOf, thoroughly } from './file-scan.ts';
+import { namesColumns, shapesOf, thoroughly } from './file-scan.ts';
 import { type Knowledge, type Student, study } from './file-study.ts';
 import { type Cells, type FileList, isFaultOfStatement, type Layout, type ListedFile, type Typed } from './messages.ts';
 import { noRows } from './schema.ts';
@@ -116,7 +116,10 @@ async function hasColumns(student: Student, path: string, names: readonly string
     // One object describes the other files, and may well have a key such as id.
     if (kind === 'json' && usual !== 'json' && (await session.value<boolean>(`SELECT count(*) < 2 FROM ${reader}`)))
       return false;
-    if (overlap(own, names) || (shape?.dialect['header'] === false && own.length === names.length)) return true;
+    const shared = own.filter((name) => overlap([name], names));
+    // A list of codes beside the table has its key too.
+    const hasMost = shared.length > Math.min(own.length, names.length) / 2;
+    if (hasMost || (shape?.dialect['header'] === false && own.length === names.length)) return true;
   } catch (error) {
     if (!isFaultOfStatement(error)) throw error;
   }
@@ -174,18 +177,22 @@ async function listOf(
   return { ...list, layouts: markedLayouts(list, given) };
 }
 
-/** @throws if a title or a sum stands where a header or a row is expected */
+/** @throws if a title or a row stands where the header is expected */
 function cellsOf({ kind, table, given }: Student, path: string, { whole }: Knowledge): Cells[] {
-  const { shape, cells, firstTotal, lastFilled } = whole;
+  const { shape, cells } = whole;
   const all = withMark(shape.dialect['delim'], cells).map((each) => ({ ...each, file: path }));
   if (kind !== 'csv') return all;
-  if (firstTotal === lastFilled && lastFilled > 2) throw totalError(table, path, cells[0]?.name ?? '');
   const unnamed = all.filter(({ name }, at) => isUnnamed(name, at));
-  const isStated = ['header', 'names', 'columns', 'null_padding'].some((option) => option in given);
-  if (isStated || unnamed.length === all.length) return all;
-  // pandas and R write the numbers of the rows in a first column without a name.
-  const hasTitle = unnamed.some((each) => each.fits && each !== all[0]);
-  if (hasTitle) throw titleError(table, path, shape.columns);
+  if (namesColumns(given) || 'null_padding' in given || unnamed.length === all.length) return all;
+  const named = all.filter((each) => !unnamed.includes(each));
+  if (!named.some(isCaption)) {
+    const numbered = named.filter(({ name }) => /\d/.test(name));
+    const value = numbered.find((each) => isLikeCell(each.name, each));
+    const numbers = numbered.map(({ name }) => name).filter((name) => /^\d/.test(name));
+    if (value && !areSuccessiveYears(numbers)) throw headerError(table, path, value.name);
+    // pandas and R write the numbers of the rows in a first column without a name.
+    if (unnamed.some((each) => each.fits && each !== all[0])) throw titleError(table, path, shape.columns);
+  }
   return all.filter((each) => each.fits || each.type || !unnamed.includes(each));
 }
 
@@ -200,7 +207,7 @@ function layoutOf(kind: FileKind, { whole }: Knowledge, cells: readonly Cells[])
     dialect: kind === 'json' ? { format: 'auto', records: 'true' } : whole.shape.dialect,
     columns,
     formats: {},
-    variants: spelled.map(({ name, fits, favoursComma: comma }) => ({ name, fits, favoursComma: comma })),
+    variants: spelled.map(({ name, fits, favoursComma, hasBlank }) => ({ name, fits, favoursComma, hasBlank })),
   };
 }
 

@@ -92,6 +92,8 @@ export interface Variant {
   readonly fits?: readonly string[] | undefined;
   /** Whether the file may use the point to group thousands. */
   readonly favoursComma?: boolean | undefined;
+  /** Some cells are empty or have only spaces. Among numbers and times they are null. */
+  readonly hasBlank?: boolean | undefined;
 }
 
 /** What the cells of a column have shown, in files that spell them alike. */
@@ -102,7 +104,8 @@ export interface Cells extends Variant {
   readonly quantities: number;
   readonly texts: number;
   readonly hasCode?: boolean | undefined;
-  readonly hasFraction?: boolean | undefined;
+  /** The length that all its whole numbers have. 0: they differ, or some have a sign or a fraction. */
+  readonly width?: number | undefined;
   /** A value that is ambiguous or has no spelling, and its file. */
   readonly example?: string | undefined;
   readonly file?: string;
