@@ -159,7 +159,6 @@ export { isLoadingNativeStrings } from './value/native-strings.ts';
 export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';
 export type { FailedMessage, FailedOrder } from './message/failed-messages.ts';
-export { viewedMark } from './value/forms.ts';
 export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';
 export { firstRows, guard } from './value/guard.ts';

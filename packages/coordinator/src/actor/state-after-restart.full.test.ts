@@ -1,5 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { randomUUID } from 'node:crypto';
+import { isDeepStrictEqual, types } from 'node:util';
+import { deserialize, serialize } from 'node:v8';
 import type { HandlerContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
@@ -49,7 +51,7 @@ describe.each([
   ['events', { apply: () => undefined }],
 ])('An actor that stores %s, and was only read,', (_, kind) => {
   it.each<[string, () => unknown]>([
-    ['a random token', () => ({ code: randomUUID(), members: [] })],
+    ['a random token', () => ({ code: randomUUID(), members: 0 })],
     ['the day', () => ({ day: new Date().toDateString() })],
     ['a token after an await', async () => new Map([['code', await Promise.resolve(randomUUID())]])],
   ])('keeps %s from init', async (_name, init) => {
@@ -60,6 +62,14 @@ describe.each([
       init: () => (isMap ? new Map() : Object.fromEntries(Object.keys(first as object).map((key) => [key, 0]))),
     });
     expect(await read()).toEqual(first);
+  });
+
+  it('calls an async init once, and keeps what it has loaded', async () => {
+    let calls = 0;
+    const { read, restart } = await started({ ...kind, init: async () => ({ price: 100 * (calls += 1) }) });
+    expect([await read(), calls]).toEqual([{ price: 100 }, 1]);
+    await restart();
+    expect(await read()).toEqual({ price: 100 });
   });
 
   it('leaves no log if init gives the same state each time, and runs its timers once', async () => {
@@ -81,6 +91,75 @@ it('The saved first state of a kind with events gets the fields that init has ga
   const code = await run((state, ctx) => (ctx.record(2), state.code));
   await restart({ init: () => ({ code: randomUUID(), sums: { all: 0, today: 0 } }) });
   expect(await read()).toEqual({ code, sums: { all: 2, today: 0 } });
+});
+
+describe('The first state of a kind with events', () => {
+  const apply = (state: Any, by: number) => void (state.n += by);
+  const add: Step = (_, ctx) => ctx.record(5);
+  class Ledger {
+    id: unknown;
+    constructor(id: unknown) {
+      this.id = id;
+    }
+  }
+
+  it('is saved with the first event if an async init has loaded only zeros', async () => {
+    const { scene, run, read, restart } = await started({ apply, init: async () => ({ n: 0 }) });
+    await read();
+    expect(await scene.shared.store.list?.('cart/')).toEqual([]);
+    await run(add);
+    await restart({ init: async () => ({ n: 70 }) });
+    expect(await read()).toEqual({ n: 5 });
+  });
+
+  it('keeps a token that a later release has added', async () => {
+    const { run, read, restart } = await started({ apply, init: () => ({ n: 1 }) });
+    await run(add);
+    const later = { init: () => ({ n: 1, secret: randomUUID() }) };
+    await restart(later);
+    const state = await read();
+    await restart(later);
+    expect([await read(), state]).toEqual([state, { n: 6, secret: expect.any(String) }]);
+  });
+
+  it('keeps a token beside an instance, and refuses one inside it', async () => {
+    const { run, restart } = await started({ apply, init: () => ({ id: randomUUID(), ledger: new Ledger(1) }) });
+    const id = await run((state) => state.id);
+    await restart();
+    expect(await run((state) => [state.id, state.ledger.id])).toEqual([id, 1]);
+    const inside = await started({ apply, init: () => ({ ledger: new Ledger(randomUUID()) }) });
+    expect(await inside.run(() => 1)).toMatch('state.ledger cannot be saved');
+  });
+
+  it('takes the shape of a later release', async () => {
+    const { run, read, restart } = await started({
+      init: () => ({ id: randomUUID(), items: [], total: 0, old: 1 }),
+      apply: (state: Any, item: number) => void state.items.push(item),
+    });
+    await run(add);
+    const id = await run((state) => state.id);
+    await restart({
+      version: 2,
+      migrateEvent: (event: unknown) => event,
+      init: () => ({ id: randomUUID(), items: new Set(), total: { cents: 0 } }),
+      apply: (state: Any, item: number) => void state.items.add(item),
+    });
+    expect(await read()).toEqual({ id, items: new Set([5]), total: { cents: 0 } });
+  });
+
+  it('goes into the objects that init holds, but not into a constant of the module', async () => {
+    const limits = { max: 10 };
+    const init = () => {
+      const seen = [randomUUID()];
+      return { deep: { seen }, limits, held: () => seen };
+    };
+    const { run, restart } = await started({ init, apply: (state: Any, n: number) => void state.deep.seen.push(n) });
+    await run(add);
+    const seen = await run((state) => [...state.held()]);
+    limits.max = 99;
+    await restart();
+    expect([await run((state) => [state.held(), state.limits.max]), limits.max]).toEqual([[seen, 10], 99]);
+  });
 });
 
 describe('Two paths to one object still lead to one after a restart', () => {
@@ -237,5 +316,95 @@ describe('In a kind with events', () => {
       ],
     ];
     for (const [use, result] of uses) expect(await run(use)).toEqual(result);
+  });
+});
+
+describe.each([
+  ['small', 2],
+  ['large', 2_000],
+])('In a %s state of a kind with events', (_, size) => {
+  const open = { name: 'open' };
+  class Game {
+    turn = { side: 'white' };
+    moves = Array.from({ length: size }, (_each, n) => n);
+    sum: number | undefined;
+    winner: string | undefined;
+    total(): number {
+      return (this.sum ??= this.moves.length);
+    }
+    tryMove(): void {
+      const turn = { ...this.turn };
+      this.turn.side = 'black';
+      this.moves.push(1);
+      this.moves.pop();
+      this.turn = turn;
+    }
+  }
+  const ids = Array.from({ length: size }, (_each, n) => n);
+  const init = () => ({
+    status: open,
+    game: new Game(),
+    tags: new Set(ids),
+    orders: new Map(ids.map((id) => [id, { id, due: new Date(id), isLate: false }])),
+  });
+  const kind = { init, apply: (state: Any, id: number) => void (state.orders.get(id).isLate = true) };
+
+  it('code that only reads gets the right results', async () => {
+    const { run } = await started(kind);
+    const uses: Step[] = [
+      ({ status }) => status === open,
+      ({ orders, tags }) => types.isMap(orders) && types.isSet(tags),
+      ({ tags }) => isDeepStrictEqual(tags, new Set(ids)) && !isDeepStrictEqual(tags, new Set(ids.map(String))),
+      ({ orders }) => deserialize(serialize(orders)).size === size,
+      ({ game }) => game.total() === size,
+      ({ game }) => game.tryMove() === undefined,
+    ];
+    for (const use of uses) expect(await run(use), String(use)).toBe(true);
+  });
+
+  it('a change fails and is undone, also before or after an event', async () => {
+    const { run } = await started(kind);
+    const changes: Record<string, Step> = {
+      'state.game.winner': ({ game }) => (game.winner = 'ada'),
+      'state.tags': ({ tags }) => tags.delete(1),
+      'state.orders.1.id': ({ orders }, ctx) => ((orders.get(1).id = 7), ctx.record(1)),
+      'state.orders.0.id': ({ orders }, ctx) => {
+        const [first] = [...orders.values()];
+        ctx.record(0);
+        first.id = 7;
+      },
+    };
+    for (const [path, change] of Object.entries(changes)) expect(await run(change)).toMatch(`${path} cannot change`);
+    const left: Step = ({ game, tags, orders }) => [game.winner, tags.size, orders.get(0).id, orders.get(1)];
+    expect(await run(left)).toEqual([undefined, size, 0, { id: 1, due: new Date(1), isLate: false }]);
+  });
+
+  it('a change fails its own message if a concurrent one begins and ends meanwhile', async () => {
+    const peek = async (state: Any) => state.orders.get(0).id;
+    let other: unknown;
+    const scene = new LivesScene('a shared store');
+    const change = async (state: Any): Promise<void> => {
+      const order = state.orders.get(1);
+      other = await cluster.actor('cart', 'ada').call('peek', undefined);
+      order.id = 7;
+    };
+    const cart = actor({ ...kind, durable: true, concurrent: ['peek'], handlers: { peek, change } } as never);
+    await scene.world.node('a', {}, { module: { cart }, logs: scene.shared.store });
+    const cluster = await scene.connect();
+    const outcome = await scene.outcome(cluster.actor('cart', 'ada').call('change', undefined));
+    expect([outcome, other]).toEqual([expect.stringContaining('state.orders.1.id cannot change'), 0]);
+  });
+
+  it('a loop of events looks at each part a bounded number of times', async () => {
+    const { run } = await started(kind);
+    let looks = 0;
+    const sweep: Step = ({ orders }, ctx) => {
+      const { due } = orders.get(0);
+      Object.defineProperty(due, 'getTime', { value: () => ((looks += 1), 0) });
+      for (const { id } of orders.values()) ctx.record(id);
+      return orders.get(size - 1).isLate;
+    };
+    expect(await run(sweep)).toBe(true);
+    expect(looks).toBeLessThan(500);
   });
 });

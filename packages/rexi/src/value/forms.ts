@@ -41,13 +41,6 @@ export const forms: ReadonlyMap<object, Form> = new Map<object, Form>([
   ...[Float32Array, Float64Array, BigInt64Array, BigUint64Array].map(typedForm),
 ]);
 
-/** The key under which a proxy for a Map or Set gives the real one, on which alone the built-in methods work. */
-export const viewedMark: unique symbol = Symbol.for('muster.viewed');
-
-function realOf<T extends object>(collection: T): T {
-  return (collection as { readonly [viewedMark]?: T })[viewedMark] ?? collection;
-}
-
 /** The prototypes that are recognised when they come from another realm. */
 export const realms: Realms = new Realms([Object.prototype, Array.prototype, ...forms.keys()]);
 
@@ -63,7 +56,7 @@ export function fitsBig(value: bigint): boolean {
 function mapForm(walk: FormWalk, value: Map<unknown, unknown>, depth: number): Map<unknown, unknown> {
   const entries: [unknown, unknown][] = [];
   // Ignores a `forEach` of the object itself.
-  Map.prototype.forEach.call(realOf(value), (item, key) => void entries.push([key, item]));
+  Map.prototype.forEach.call(value, (item, key) => void entries.push([key, item]));
   const tree = new Map<unknown, unknown>();
   if (entries.some(([key]) => needsEscape(key))) {
     walk.escapes = true;
@@ -82,7 +75,7 @@ function mapForm(walk: FormWalk, value: Map<unknown, unknown>, depth: number): M
 
 function setForm(walk: FormWalk, value: Set<unknown>, depth: number): Set<unknown> {
   const items: unknown[] = [];
-  Set.prototype.forEach.call(realOf(value), (item) => void items.push(item));
+  Set.prototype.forEach.call(value, (item) => void items.push(item));
   walk.weigh(HEAVY - 1 + items.length, 0, depth);
   const tree = new Set<unknown>();
   for (const [index, item] of items.entries()) {

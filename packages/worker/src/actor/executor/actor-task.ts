@@ -207,7 +207,15 @@ export class ActorTask extends RunningTask implements HostedActor {
   #greeting(): readonly unknown[] {
     const { onSubscribe } = this.#options;
     if (onSubscribe === undefined || this.#changes?.mayShow(undefined) === false) return [];
-    const messages: unknown = onSubscribe(this.#shownState);
+    const end = this.#durable?.guard?.begin(false);
+    let messages: unknown;
+    let fault: Error | undefined;
+    try {
+      messages = onSubscribe(this.#shownState);
+    } finally {
+      fault = end?.();
+    }
+    if (fault !== undefined) throw fault;
     // A copy, since it is packed a moment later.
     if (Array.isArray(messages)) return [...(messages as unknown[])];
     throw new ClusterError(
@@ -552,11 +560,10 @@ export class ActorTask extends RunningTask implements HostedActor {
     // An actor that has no other way may save its state there.
     const divides = (snapshot ?? this.#durable) === undefined;
     const say = (error: unknown): void => this.#log('terminate failed', { error: described(error).message });
-    // Its clean-up must not stop at a change that no event records.
-    if (this.#durable?.guard !== undefined) this.#durable.guard.refuse = say;
     const run = (): unknown => this.host.inside(this, () => this.#options.terminate?.(this.#shownState, this.#why));
+    const guarded = (): unknown => this.#durable?.guard?.watch(false, run) ?? run();
     try {
-      if (terminate !== undefined) await time.watch(this, { ...limit, divides }, run);
+      if (terminate !== undefined) await time.watch(this, { ...limit, divides }, guarded);
     } catch (error) {
       say(error);
     }

@@ -42,25 +42,29 @@ export class Changes {
   around(run: LoadedJob['run'], { stream, name, actor }: LoadedJob): LoadedJob['run'] {
     const { durable } = this.#options;
     const isReminder = name === remindOf(actor?.kind ?? '');
+    const isConcurrent = actor?.concurrent === true;
     const ended = (message: RunningTask | undefined, hasFailed: boolean): void => this.#ended(message, hasFailed);
     const messageOf = (ctx: object): RunningTask | undefined => this.#messageOf(ctx);
     if (stream)
       return async function* (args, ctx) {
+        const end = durable.guard?.begin(isConcurrent);
+        let result: unknown;
+        let fault: Error | undefined;
         try {
-          const result = yield* run(args, ctx) as AsyncGenerator;
-          durable.guard?.check();
-          return result;
+          result = yield* run(args, ctx) as AsyncGenerator;
         } finally {
+          fault = end?.();
           ended(messageOf(ctx), false);
         }
+        if (fault !== undefined) throw fault;
+        return result;
       };
     return async (args, ctx) => {
       const message = isReminder ? messageOf(ctx) : undefined;
       if (message !== undefined) durable.keyed.comesAgain(message);
       let result: unknown;
       try {
-        result = await run(args, ctx);
-        durable.guard?.check();
+        result = await (durable.guard?.watch(isConcurrent, () => run(args, ctx)) ?? run(args, ctx));
       } catch (error) {
         ended(messageOf(ctx), true);
         throw error;
@@ -115,8 +119,6 @@ export class Changes {
   #ended(message: RunningTask | undefined, hasFailed: boolean): void {
     const { durable } = this.#options;
     const isAlone = message !== undefined && this.#isAlone(message);
-    durable.guard?.undo();
-    durable.guard?.release();
     const comesAgain = hasFailed && isAlone && durable.keyed.mayUndo(message);
     if (comesAgain && this.#refusal === undefined) return this.#undo(message);
     if (this.capture(message)) return;

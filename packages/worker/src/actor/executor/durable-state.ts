@@ -16,7 +16,8 @@ import { storesState } from '../define/kind.ts';
 import { isChange } from '../agent/journal/state-change.ts';
 import { RestoredFields } from './added-field.ts';
 import { Checkpoint } from './checkpoint.ts';
-import { adoptFirstState, FirstState } from './first-state.ts';
+import { FirstState } from './first-state.ts';
+import { SavedFirstState } from './saved-first-state.ts';
 import { relink, survey } from './shared-objects.ts';
 import { StateGuard } from './state-guard.ts';
 
@@ -113,7 +114,10 @@ export class DurableState {
   readonly #options: ActorOptions<unknown, unknown>;
   #state: unknown;
   /** What `init` has made in a kind with events, if the log must get it. */
-  #firstState: Uint8Array | undefined;
+  #firstState: { readonly stored: Uint8Array; readonly waitsForEvent: boolean } | undefined;
+  /** During the replay of a user's kind with events that began with `init`. */
+  #savedFirst: SavedFirstState | undefined;
+  readonly #warn: (text: string) => void;
   /** Only for a user's kind with events that began from a snapshot. */
   #restored: RestoredFields | undefined;
   /** The state before the first event of a message that may be undone. `never`: it is too large, or has hidden parts. */
@@ -135,6 +139,7 @@ export class DurableState {
     this.stored = storesState(options) ? new StoredState(actor.host.snapshotCodec, options) : undefined;
     this.keyed = new KeyedMessages(actor, this.output, this.stored);
     this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
+    this.#warn = warn;
     this.#actor = actor;
     this.#options = options;
   }
@@ -165,7 +170,7 @@ export class DurableState {
     this.isNew = replay.isNew;
     this.#state = replay.state;
     if (stored !== undefined) await this.#beginStored(stored, key, ctx, first);
-    else if (!this.#isOwn) await this.#beginEvents(first);
+    else if (!this.#isOwn) await this.#beginEvents();
     return this.#state;
   }
 
@@ -187,22 +192,27 @@ export class DurableState {
     const { value, bytes } = stored.begin(this.#state);
     // A state that is more than data may have opened something, which a second `init` would do again.
     const isData = snapshot === undefined || orUndefined(() => snapshotCodec.pack(this.#state)) !== undefined;
-    if (await first.varies(value, bytes, isData ? (state) => stored.pack(state).bytes : undefined)) stored.keepFirst();
+    if (first.varies(value, bytes, isData ? (state) => stored.pack(state).bytes : undefined)) stored.keepFirst();
   }
 
-  async #beginEvents(first: FirstState): Promise<void> {
+  async #beginEvents(): Promise<void> {
     this.guard = new StateGuard(this.#state);
-    const packed = this.isNew ? orUndefined(() => Buffer.from(this.#packWhole(this.#state))) : undefined;
-    if (packed !== undefined && (await first.varies(this.#state, packed, (state) => this.#packWhole(state))))
-      this.#firstState = asFirstState(packed);
+    const unsaved = await this.#savedFirst?.unsaved(this.isNew);
+    this.#savedFirst = undefined;
+    if (unsaved === undefined) return;
+    this.#firstState = { stored: asFirstState(this.#packWhole(unsaved.value)), waitsForEvent: unsaved.waitsForEvent };
   }
 
   /** Saves what `init` has made, if it might make something else next time. */
   saveFirst(): void {
+    if (this.#firstState?.waitsForEvent === false) this.#saveFirstState();
+    else if (this.stored?.bytes.length === 0) this.capture(this.#actor);
+  }
+
+  #saveFirstState(): void {
     const firstState = this.#firstState;
     this.#firstState = undefined;
-    if (firstState !== undefined) this.keyed.recordFirst(firstState);
-    else if (this.stored?.bytes.length === 0) this.capture(this.#actor);
+    if (firstState !== undefined) this.keyed.recordFirst(firstState.stored);
   }
 
   #packWhole(value: unknown): Uint8Array {
@@ -212,13 +222,15 @@ export class DurableState {
 
   #fromEvents(key: string, ctx: InitContext, first: FirstState): StateFactory {
     const { snapshotCodec } = this.#actor.host;
-    const { init, restore, apply } = this.#options;
+    const { init, restore, apply, version = 1 } = this.#options;
     this.#rehearse = (snapshot) =>
       restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse, remind: refuse });
     return {
       init: () => {
         this.#restored = undefined;
-        return this.#isOwn ? init(key, ctx) : first.make();
+        if (this.#isOwn) return init(key, ctx);
+        this.#savedFirst = new SavedFirstState(first, snapshotCodec, this.#warn);
+        return this.#savedFirst.make();
       },
       restore: async (snapshot) => {
         if (restore === undefined)
@@ -233,9 +245,13 @@ export class DurableState {
       },
       apply: (state, events) => {
         this.#recorded += 1;
-        if (isFirstState(events))
-          adoptFirstState(state, unpackState(snapshotCodec, events, 'first state', this.#options));
-        else for (const event of this.#unpack(events)) apply?.(state, event as never);
+        if (isFirstState(events)) {
+          const saved = unpackState(snapshotCodec, events, 'first state', this.#options);
+          this.#savedFirst?.adopt(saved, readStored(events).version < version);
+          return;
+        }
+        this.#savedFirst?.noteEvents();
+        for (const event of this.#unpack(events)) apply?.(state, event as never);
       },
     };
   }
@@ -332,9 +348,13 @@ export class DurableState {
       );
     const { host } = this.#actor;
     const packed = withVersion(this.#pack(events), this.#options.version);
-    this.guard?.check();
-    this.#prepareUndo(by);
-    this.#apply(packed);
+    this.#saveFirstState();
+    const apply = (): void => {
+      this.#prepareUndo(by);
+      this.#apply(packed);
+    };
+    if (this.guard === undefined) apply();
+    else this.guard.allow(apply);
     this.#recorded += 1;
     if (this.keyed.record(by, packed)) return;
     host.send({ type: 'request', task: by.id, request: 0, operation: 'record', payload: packed });
@@ -343,6 +363,8 @@ export class DurableState {
   /** @throws ClusterError `closed`, `bad_options`, `not_serializable` */
   send(by: HostedTask, pack: () => Uint8Array): void {
     this.#expectOpen(by, 'send messages');
+    // Later, it would part this message from the events that belong to it.
+    this.#saveFirstState();
     try {
       if (this.#options.sends !== true)
         throw new ClusterError('bad_options', `The actor "${by.job.actor?.kind}" needs "sends: true" for ctx.send.`);
@@ -362,7 +384,10 @@ export class DurableState {
     this.#recorded += 1;
     this.#isDeleted = operation === 'delete';
     if (this.#isDeleted) this.stopWriting();
-    if (operation === 'remind') return this.keyed.remind(by, payload);
+    if (operation === 'remind') {
+      this.#saveFirstState();
+      return this.keyed.remind(by, payload);
+    }
     this.#actor.host.send({ type: 'request', task: by.id, request: 0, operation, payload });
     this.keyed.drop();
   }
@@ -463,7 +488,6 @@ export class DurableState {
     } finally {
       if (verdicts.length > 0) this.output.waitFor(Promise.all(verdicts));
     }
-    this.guard?.applied();
   }
 
   #unpack(packed: Uint8Array): readonly unknown[] {

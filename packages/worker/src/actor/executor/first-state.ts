@@ -1,7 +1,7 @@
 import { orUndefined, pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import type { ActorOptions, InitContext } from '../define/actor.ts';
-import { childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
+import { childrenOf, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
 /** An `init` that takes longer, in ms, is not called again for a comparison: the start might time out. */
@@ -22,10 +22,12 @@ export interface FirstStateOptions {
  * a name that was only read leaves nothing behind.
  */
 export class FirstState {
+  hasTimers = false;
   readonly #options: FirstStateOptions;
   #usesChance = false;
   #isAsync = false;
   #tookMs = 0;
+  #again: unknown;
 
   constructor(options: FirstStateOptions) {
     this.#options = options;
@@ -34,8 +36,13 @@ export class FirstState {
   async make(): Promise<unknown> {
     const { kind, key, ctx, clock } = this.#options;
     const began = clock.now();
+    const after: InitContext['after'] = (ms, run) => {
+      this.hasTimers = true;
+      return ctx.after(ms, run);
+    };
+    const watched = Object.defineProperties({}, Object.getOwnPropertyDescriptors(ctx)) as InitContext;
     const made = watchingChance(
-      () => kind.init(key, ctx),
+      () => kind.init(key, Object.assign(watched, { after })),
       () => (this.#usesChance = true),
     );
     this.#isAsync = made instanceof Promise;
@@ -44,35 +51,43 @@ export class FirstState {
     return state;
   }
 
-  /** `stored`: the part of the state that would be saved. `pack` packs that part of a state. */
-  async varies(
-    stored: unknown,
-    packed: Uint8Array,
-    pack: ((state: unknown) => Uint8Array) | undefined,
-  ): Promise<boolean> {
-    const { kind, key } = this.#options;
-    if (isBlank(stored, key)) return false;
+  /** An async `init` is never called twice: it may have effects, and what it has loaded may change at any time. */
+  get isAsync(): boolean {
+    return this.#isAsync;
+  }
+
+  isBlank(value: unknown): boolean {
+    return isBlank(value, this.#options.key);
+  }
+
+  /** `stored`: the part of the state that would be saved. `pack` packs that part of a state. Undefined: `init` must not be called again. */
+  varies(stored: unknown, packed: Uint8Array, pack: ((state: unknown) => Uint8Array) | undefined): boolean {
+    const { kind } = this.#options;
+    if (this.isBlank(stored)) return false;
     const found = findings.get(kind);
-    if (this.#usesChance || found === 'varies') return true;
+    if (this.#isAsync || this.#usesChance || found === 'varies') return true;
     if (found?.equals(packed) === true) return false;
-    if (pack === undefined || this.#tookMs > maxRepeatedMs) return true;
-    const again = await this.#makeAgain().then(
-      (state) => orUndefined(() => pack(state)),
-      () => undefined,
-    );
+    const second = pack && this.again();
+    if (second === undefined) return true;
+    const again = orUndefined(() => pack?.(second));
     const isSame = again !== undefined && Buffer.compare(again, packed) === 0;
     findings.set(kind, isSame ? Buffer.from(packed) : 'varies');
     return !isSame;
   }
 
-  /** Its timers and reminders have no effect. */
-  async #makeAgain(): Promise<unknown> {
-    const { kind, key, ctx, clock } = this.#options;
-    // The clock is only watched up to the first `await`.
-    if (this.#isAsync) await pause(2, { clock });
+  /** What a second call gives, whose timers and reminders have no effect. Undefined: there is no such call, or it has failed. */
+  again(): unknown {
+    if (this.#isAsync || this.#tookMs > maxRepeatedMs) return undefined;
+    const { kind, key, ctx } = this.#options;
     const ignore = (): void => undefined;
     const inert = { after: () => ({ cancel: ignore }), remind: ignore };
-    return kind.init(key, Object.assign(Object.create(ctx) as InitContext, inert));
+    this.#again ??= orUndefined(() => kind.init(key, Object.assign(Object.create(ctx) as InitContext, inert)));
+    return this.#again;
+  }
+
+  /** Lets the clock move on if `init` has read it, so that a second call shows where. */
+  async tick(): Promise<void> {
+    if (this.#usesChance) await pause(2, { clock: this.#options.clock });
   }
 }
 
@@ -114,27 +129,3 @@ function watchingChance(run: () => unknown, used: () => void): unknown {
   }
 }
 /* oxlint-enable no-restricted-properties */
-
-/**
- * Puts the saved first state into the one that `init` has just made, whose timers may hold it. Fields that a later release has added to
- * `init` stay.
- */
-export function adoptFirstState(state: unknown, saved: unknown): void {
-  if (!isObject(state) || !isObject(saved) || sortOf(state) !== sortOf(saved)) return;
-  addNewFields(saved, state);
-  refill(state, entriesOf(saved));
-}
-
-function addNewFields(saved: unknown, made: unknown): void {
-  if (!isRecord(saved) || !isRecord(made)) return;
-  const names = Object.keys(made);
-  // Records without a common field are dictionaries whose keys vary.
-  if (Object.keys(saved).length > 0 && !names.some((name) => Object.hasOwn(saved, name))) return;
-  for (const name of names)
-    if (Object.hasOwn(saved, name)) addNewFields(saved[name], made[name]);
-    else saved[name] = made[name];
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return isObject(value) && sortOf(value) === 'record';
-}

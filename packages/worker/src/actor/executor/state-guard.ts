@@ -1,88 +1,146 @@
-import { ClusterError, viewedMark } from '@muster/rexi';
-import { Checkpoint } from './checkpoint.ts';
-import { bytesOf, childrenOf, entriesOf, pathTo, refill, sortOf } from './state-objects.ts';
+import { ClusterError } from '@muster/rexi';
+import type { Change } from './loan.ts';
+import { Loan } from './loan.ts';
+import { entriesOf, pathTo, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
-// In a kind with `apply`, only events change the state. So handlers get a view of it: a proxy that refuses a change before it happens, and
-// gives views of the parts. That costs by what a handler touches, however large the state is.
+// In a kind with `apply`, only events change the state. A small part of it, and so a small state, is lent to handlers as it is, and compared
+// with a copy afterwards. A large container gets a view, which lends the parts that are read, and copies the container before it changes.
+// So the check costs by what a handler touches, however large the state is.
 //
-// Dates and binaries do not work behind a proxy. A handler gets the real ones, which are compared with copies afterwards.
-// Fields that are not enumerable, and instances with private fields, are not checked.
+// The view of a record, list or instance is a proxy. A Map or Set is its own view, since built-in code knows no proxy for one.
 
-/** Larger binaries are not checked, since each message would copy them. */
-const maxLentBytes = 64 * 1024;
+/** A part with more keys and values is large. */
+const maxSmall = 1_000;
+/** Each `ctx.record` compares and copies the loan again. That may cost so many values in all, and `creditPerValue` for each that is lent. */
+const firstCredit = 100_000;
+const creditPerValue = 4;
+/** Without credit, only so many parts stay in the loan: those that were read last. A loop would be quadratic otherwise. */
+const recentParts = 8;
+
 const targets: WeakMap<object, object> = new WeakMap();
 
-type Collection = Map<unknown, unknown> & Set<unknown>;
-type Method = (this: unknown, ...args: never[]) => unknown;
-
-/** Keeps handlers from changing the state of one actor without an event. */
+/** Finds and undoes what the handlers of one actor change without an event. */
 export class StateGuard {
-  /** Gets the error for each such change. If it returns, the change happens. */
-  refuse: (error: ClusterError) => void = (error) => {
-    throw error;
-  };
-
   readonly #state: unknown;
+  /** What was large once keeps its view, so that it is measured only once. */
   readonly #views: WeakMap<object, object> = new WeakMap();
-  readonly #lent: Set<object> = new Set();
-  #lentBefore: Checkpoint | undefined;
-  #traps: ProxyHandler<object> | undefined;
+  readonly #unchecked: WeakSet<object> = new WeakSet();
+  #loan: Loan = new Loan(this.#unchecked);
+  /** What was read from views, in that order. */
+  #parts: object[] = [];
+  #credit = firstCredit;
+  #handlers = 0;
+  #isApplying = false;
+  /** The last change that any of the running handlers may have made. */
+  #sharedFault: ClusterError | undefined;
 
   constructor(state: unknown) {
     this.#state = state;
-    letViewsBeCloned();
   }
 
-  /** The state as handlers get it. */
+  /** The state as handlers get it, after `begin`. */
   get view(): unknown {
     return this.#viewOf(this.#state);
   }
 
-  /** Undoes and refuses the changes of dates and binaries. @throws ClusterError `bad_options` */
-  check(): void {
-    const changed = this.undo();
-    if (changed !== undefined) this.#refuse(changed);
+  /** A handler begins. Call the result once at its end: it returns the error for a change, which is undone by then. */
+  begin(isConcurrent: boolean): () => ClusterError | undefined {
+    if (this.#handlers > 0) this.#sharedFault = this.#settle() ?? this.#sharedFault;
+    const known = this.#sharedFault;
+    this.#handlers += 1;
+    return () => {
+      const fault = this.#settle();
+      if (isConcurrent) this.#sharedFault = fault ?? this.#sharedFault;
+      this.#handlers -= 1;
+      if (this.#handlers === 0) {
+        this.#parts = [];
+        this.#credit = firstCredit;
+      }
+      this.#renew();
+      return fault ?? (this.#sharedFault === known ? undefined : this.#sharedFault);
+    };
   }
 
-  /** Only undoes them. Returns one that had changed. */
-  undo(): object | undefined {
-    return this.#lentBefore?.restore()[0];
+  /** Runs a handler. @throws ClusterError `bad_options` if it has changed the state; its own errors */
+  async watch(isConcurrent: boolean, run: () => unknown): Promise<unknown> {
+    const end = this.begin(isConcurrent);
+    let result: unknown;
+    let fault: ClusterError | undefined;
+    try {
+      result = await run();
+    } finally {
+      fault = end();
+    }
+    if (fault !== undefined) throw fault;
+    return result;
   }
 
-  /** Events have been applied, which may change dates and binaries too. */
-  applied(): void {
-    if (this.#lent.size > 0) this.#lentBefore = new Checkpoint(this.#lent);
+  /** Lets `apply` change the state. @throws ClusterError `bad_options` if a handler has changed it before */
+  allow(apply: () => void): void {
+    const fault = this.#settle();
+    if (fault !== undefined) throw fault;
+    this.#isApplying = true;
+    try {
+      apply();
+    } finally {
+      this.#isApplying = false;
+      this.#renew();
+    }
   }
 
-  /** A handler has ended. An open stream must not make the copies pile up. */
-  release(): void {
-    if (this.#lent.size > 0) this.#lent.clear();
-    this.#lentBefore = undefined;
+  #settle(): ClusterError | undefined {
+    const outcome = this.#loan.settle();
+    if (outcome === undefined) return undefined;
+    this.#renew();
+    return outcome.fault && this.#errorFor(outcome.fault);
+  }
+
+  /** Copies again what handlers may still hold. */
+  #renew(): void {
+    const isPaid = this.#credit >= this.#loan.size;
+    if (isPaid) this.#credit -= this.#loan.size;
+    const parts = new Set(isPaid ? this.#parts : this.#parts.slice(-recentParts));
+    const room = isPaid ? Math.max(this.#credit, maxSmall) : maxSmall;
+    this.#loan = new Loan(this.#unchecked);
+    this.#parts = [...parts].filter((part) => this.#loan.add(part, room, this.#isLarge));
+  }
+
+  readonly #isLarge = (object: object): boolean => this.#views.has(object);
+
+  get #isWatching(): boolean {
+    return this.#handlers > 0 && !this.#isApplying;
   }
 
   #viewOf(value: unknown): unknown {
-    if (!isObject(value)) return value;
+    if (!isObject(value) || !this.#isWatching) return value;
     const known = this.#views.get(value);
     if (known !== undefined) return known;
-    const sort = sortOf(value);
-    if (sort === 'date' || (sort === 'bytes' && bytesOf(value).length <= maxLentBytes)) return this.#lend(value);
+    const { size } = this.#loan;
+    if (!this.#loan.add(value, maxSmall, this.#isLarge)) return this.#newView(value);
+    this.#credit += creditPerValue * (this.#loan.size - size);
+    if (this.#parts.at(-1) !== value) this.#parts.push(value);
+    return value;
+  }
+
+  #newView(target: object): object {
+    const sort = sortOf(target);
     const isCollection = sort === 'map' || sort === 'set';
+    if (isCollection) this.#guardMethods(target, sort);
     // A proxy must give the very fields of a frozen object.
-    if (!isCollection && (!['record', 'list', 'instance'].includes(sort) || Object.isFrozen(value))) return value;
-    const view = new Proxy(value, isCollection ? this.#collectionTraps(value as Collection) : this.#fieldTraps);
-    this.#views.set(value, view);
-    targets.set(view, value);
+    const view = isCollection || Object.isFrozen(target) ? target : new Proxy(target, this.#traps());
+    this.#views.set(target, view);
+    if (view !== target) targets.set(view, target);
+    letViewsBeCloned();
     return view;
   }
 
-  #lend(object: object): object {
-    if (this.#lent.size < this.#lent.add(object).size) (this.#lentBefore ??= new Checkpoint()).add(object);
-    return object;
+  #beforeChange(target: object): void {
+    if (this.#isWatching) this.#loan.addAlone(target);
   }
 
-  get #fieldTraps(): ProxyHandler<object> {
-    return (this.#traps ??= {
+  #traps(): ProxyHandler<object> {
+    return {
       get: (target, key, view) => {
         const value: unknown = Reflect.get(target, key, view);
         if (!isObject(value) || typeof key === 'symbol') return value;
@@ -90,126 +148,62 @@ export class StateGuard {
         return enumerable === true && writable === true ? this.#viewOf(value) : value;
       },
       set: (target, key, value) => {
-        this.#allowField(target, key, value);
+        this.#beforeChange(target);
         return Reflect.set(target, key, targetOf(value));
       },
       defineProperty: (target, key, field) => {
-        if ('value' in field && (field.enumerable ?? key in target)) this.#allowField(target, key, field.value);
+        this.#beforeChange(target);
         return Reflect.defineProperty(target, key, field);
       },
       deleteProperty: (target, key) => {
-        if (Object.hasOwn(target, key)) this.#allowField(target, key, absent);
+        this.#beforeChange(target);
         return Reflect.deleteProperty(target, key);
       },
-    });
-  }
-
-  #allowField(target: object, key: string | symbol, value: unknown): void {
-    if (key === 'length' && Array.isArray(target)) {
-      for (let at = value as number; at < target.length; at += 1)
-        if (at in target) this.#allow(target, at, target[at], absent);
-      return;
-    }
-    const field = Reflect.getOwnPropertyDescriptor(target, key);
-    if (typeof key === 'symbol' || field?.enumerable === false) return;
-    this.#allow(target, key, field === undefined ? absent : Reflect.get(target, key), value);
-  }
-
-  /** The methods of a Map or Set work only on the real one. */
-  #collectionTraps(target: Collection): ProxyHandler<object> {
-    const isMap = sortOf(target) === 'map';
-    const valueAt = (key: unknown): unknown => (!target.has(key) ? absent : isMap ? target.get(key) : key);
-    const allow = (key: unknown, value: unknown): void => {
-      if (!isLive(key) || !isMap) this.#allow(target, isMap ? key : undefined, valueAt(key), value);
     };
+  }
+
+  /** Gives a Map or Set methods of its own, which are not enumerable. */
+  #guardMethods(target: object, sort: 'map' | 'set'): void {
+    const builtIn = Object.getPrototypeOf(target) as Record<string, (...all: unknown[]) => unknown>;
+    const call = (name: string, ...args: unknown[]): unknown => builtIn[name]?.apply(target, args.map(targetOf));
     const viewOf = (value: unknown): unknown => this.#viewOf(value);
-    const pairOf = ([key, value]: [unknown, unknown]): unknown[] => [viewOf(key), viewOf(value)];
-    const methods: Readonly<Record<string, Method>> = {
-      has: (key) => target.has(targetOf(key)),
-      get: (key) => viewOf(target.get(targetOf(key))),
-      keys: () => mapped(target.keys(), viewOf),
-      values: () => mapped(target.values(), viewOf),
-      entries: () => mapped(target.entries(), pairOf),
+    const entries = () => mapped(call('entries') as Iterable<unknown[]>, (entry) => entry.map(viewOf));
+    const values = () => mapped(call('values') as Iterable<unknown>, viewOf);
+    const methods: Record<string | symbol, unknown> = {
+      has: (key: unknown) => call('has', key),
+      get: (key: unknown) => viewOf(call('get', key)),
+      keys: () => mapped(call('keys') as Iterable<unknown>, viewOf),
+      values,
+      entries,
+      [Symbol.iterator]: sort === 'map' ? entries : values,
       forEach(run: (...all: unknown[]) => void, self: unknown) {
-        for (const entry of target.entries()) run.call(self, ...pairOf(entry).toReversed(), this);
-      },
-      set(key, value) {
-        allow(targetOf(key), value);
-        target.set(targetOf(key), targetOf(value));
-        return this;
-      },
-      add(value) {
-        allow(targetOf(value), value);
-        target.add(targetOf(value));
-        return this;
-      },
-      delete(key) {
-        allow(targetOf(key), absent);
-        return target.delete(targetOf(key));
-      },
-      clear() {
-        for (const key of target.keys()) allow(key, absent);
-        target.clear();
+        for (const [key, value] of entries()) run.call(self, value, key, target);
       },
     };
-    return {
-      get(_, key, view) {
-        if (key === viewedMark) return target;
-        if (key === Symbol.iterator) return methods[isMap ? 'entries' : 'values'];
-        const value: unknown = Reflect.get(target, key);
-        if (typeof value !== 'function' || key in Object.prototype) return value;
-        // The other methods of a Set, such as `union`, only read.
-        return methods[key as string] ?? (isMap ? value : value.bind(new Set(view as Set<unknown>)));
-      },
-    };
+    for (const name of ['set', 'add', 'delete', 'clear'])
+      methods[name] = (...args: unknown[]) => {
+        this.#beforeChange(target);
+        return call(name, ...args);
+      };
+    for (const name of Reflect.ownKeys(methods))
+      if (name in builtIn)
+        Reflect.defineProperty(target, name, { value: methods[name], writable: true, configurable: true });
   }
 
-  #allow(target: object, key: unknown, before: unknown, after: unknown): void {
-    if (Object.is(before, targetOf(after))) return;
-    if (!isHarmless(before, targetOf(after))) this.#refuse(target, key);
-    // The handler must find what it has put there, such as its own entry in a list of waiters.
-    else if (isObject(after) && !targets.has(after) && isLive(after)) this.#views.set(after, after);
-  }
-
-  #refuse(target: object, key?: unknown): void {
-    const owner = pathTo(this.#state, 'state', (object) => object === target) ?? 'a former part of the state';
+  #errorFor({ object, key }: Change): ClusterError {
+    const owner = pathTo(this.#state, 'state', (each) => each === object) ?? 'a former part of the state';
     const path = typeof key === 'string' || typeof key === 'number' ? `${owner}.${key}` : owner;
     const text = `${path} cannot change without an event, since that would be lost when the actor restarts. Call ctx.record, and make the change in apply.`;
-    this.refuse(new ClusterError('bad_options', text, { detail: path }));
+    return new ClusterError('bad_options', text, { detail: path });
   }
 }
-
-/** Stands for the value of a key that an object does not have. */
-const absent = Symbol('absent');
 
 function targetOf(value: unknown): unknown {
   return (isObject(value) ? targets.get(value) : undefined) ?? value;
 }
 
-function* mapped<T>(values: Iterable<T>, map: (value: T) => unknown): Generator {
+function* mapped<T, U>(values: Iterable<T>, map: (value: T) => U): Generator<U> {
   for (const value of values) yield map(value);
-}
-
-/** Listeners, timers and connections may come and go, since no event could hold them. */
-function isHarmless(before: unknown, after: unknown): boolean {
-  const both = [before, after];
-  if (both.some(isLive)) return both.every((value) => value === absent || isVacant(value) || isLive(value));
-  return isObject(before) === isObject(after) && both.every(isVacant);
-}
-
-function isVacant(value: unknown): boolean {
-  if (!isObject(value)) return value === undefined || value === null;
-  return ['list', 'map', 'set'].includes(sortOf(value)) && childrenOf(value)[Symbol.iterator]().next().done === true;
-}
-
-/** Whether it is a function or a live object, a record that has one, or a collection of those. */
-function isLive(value: unknown): boolean {
-  const isItself = (each: unknown): boolean =>
-    typeof each === 'function' || (isObject(each) && sortOf(each) === 'live');
-  const isEntry = (each: unknown): boolean =>
-    isItself(each) || (isObject(each) && sortOf(each) === 'record' && Object.values(each).some(isItself));
-  const [first] = isObject(value) && sortOf(value) !== 'record' ? childrenOf(value) : [];
-  return isEntry(value) || isEntry(first);
 }
 
 /** The value with the real objects in place of views. It is copied as far as that needs. */

@@ -47,18 +47,19 @@ function classesOf(prototype: object): unknown[] {
 
 const none: readonly never[] = [];
 
-/** The values directly in an object, in an order that packing keeps. */
+/** The values directly in an object, in an order that packing keeps. It passes by the methods that guard a large Map or Set. */
 export function childrenOf(object: object, sort: Sort = sortOf(object)): Iterable<unknown> {
   if (sort === 'record' || sort === 'instance') return Object.values(object);
-  if (sort === 'list' || sort === 'set') return object as Iterable<unknown>;
-  return sort === 'map' ? (object as Map<unknown, unknown>).values() : none;
+  if (sort === 'list') return object as unknown[];
+  if (sort === 'set') return Set.prototype.values.call(object);
+  return sort === 'map' ? Map.prototype.values.call(object) : none;
 }
 
 /** The same values with their keys. Those of a Set are positions. */
 export function entriesOf(object: object): [key: unknown, value: unknown][] {
   const sort = sortOf(object);
   if (sort === 'record' || sort === 'instance') return Object.entries(object);
-  return sort === 'map' ? [...(object as Map<unknown, unknown>)] : [...[...childrenOf(object, sort)].entries()];
+  return sort === 'map' ? [...Map.prototype.entries.call(object)] : [...[...childrenOf(object, sort)].entries()];
 }
 
 /** Replaces all that a record, list, Map or Set contains. */
@@ -77,7 +78,9 @@ export function refill(object: object, entries: readonly (readonly [key: unknown
   for (const [key, value] of entries) {
     const name = String(key);
     const getter = Object.hasOwn(fields, name) && fields[name]?.get !== undefined ? fields[name] : undefined;
-    Reflect.defineProperty(object, name, getter ?? { value, writable: true, enumerable: true, configurable: true });
+    const field = getter ?? { value, writable: true, enumerable: true, configurable: true };
+    // The fields of a sealed object can only be set.
+    if (!Reflect.defineProperty(object, name, field)) Reflect.set(object, name, value);
   }
 }
 

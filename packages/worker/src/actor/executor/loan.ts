@@ -1,0 +1,171 @@
+import { isHarmless, isLazyField, isVacant } from './passing-values.ts';
+import type { Sort } from './state-objects.ts';
+import { bytesOf, entriesOf, refill, sortOf } from './state-objects.ts';
+import { isObject } from './state-picture.ts';
+
+/** Larger binaries are not checked, since each message would copy them. */
+const maxBytes = 64 * 1024;
+/** Stands for what a getter would return. To call it could change something, or give a new object each time. */
+const computed = Symbol('computed');
+const cacheName = /cache|memoi/i;
+
+/** Keys and values by turns for records, instances and Maps. Otherwise only values. */
+type Content = readonly unknown[];
+
+export interface Change {
+  readonly object: object;
+  readonly key?: unknown;
+}
+
+/** The real objects of a state that handlers hold, and what each contained when they got it. */
+export class Loan {
+  /** The number of values in it. */
+  size = 0;
+  readonly #contents: Map<object, Content> = new Map();
+  /** Listeners and caches that handlers have put into the state. They outlast a loan. */
+  readonly #unchecked: WeakSet<object>;
+
+  constructor(unchecked: WeakSet<object>) {
+    this.#unchecked = unchecked;
+  }
+
+  /** Adds the part with all that it leads to. False: that is more than `room` values, or includes a large object. Nothing is added then. */
+  add(part: object, room: number, isLarge: (object: object) => boolean): boolean {
+    const found = [part];
+    const added: object[] = [];
+    let size = 0;
+    for (const object of found) {
+      if (this.#contents.has(object) || this.#unchecked.has(object)) continue;
+      const sort = sortOf(object);
+      const content = isLarge(object) ? undefined : contentOf(object, sort, room - size);
+      if (content === undefined) {
+        for (const each of added) this.#contents.delete(each);
+        return false;
+      }
+      size += 1 + (sort === 'bytes' ? Math.min(bytesOf(object).length, maxBytes) / 256 : content.length);
+      this.#contents.set(object, content);
+      added.push(object);
+      if (sort !== 'bytes') for (const value of content) if (isObject(value)) found.push(value);
+    }
+    this.size += size;
+    return true;
+  }
+
+  /** Adds a large object that is about to change, without its parts. */
+  addAlone(object: object): void {
+    if (!this.#contents.has(object)) this.#contents.set(object, wholeContentOf(object));
+  }
+
+  /** Undoes what has changed, but for listeners and caches. `fault`: a change that was not taken back. Undefined: all is as it was. */
+  settle(): { readonly fault: Change | undefined } | undefined {
+    const changed: object[] = [];
+    for (const [object, before] of this.#contents) if (!isUnchanged(object, before)) changed.push(object);
+    if (changed.length === 0) return undefined;
+    const replaced = new Map<object, object>();
+    const verdicts = changed.map((object) => ({ object, verdict: this.#judge(object, replaced) }));
+    for (const { object, verdict } of verdicts)
+      if (verdict !== 'kept') restore(object, this.#contents.get(object) as Content);
+    const faults = verdicts.map(({ verdict }) => verdict).filter((verdict) => typeof verdict === 'object');
+    return { fault: faults.find(({ object }) => !replaced.has(object)) };
+  }
+
+  #judge(object: object, replaced: Map<object, object>): Change | 'kept' | 'equal' {
+    const sort = sortOf(object);
+    if (sort === 'date' || sort === 'bytes') return { object };
+    const before = keyed(sort, this.#contents.get(object) as Content);
+    const now = keyed(sort, wholeContentOf(object));
+    let verdict: 'kept' | 'equal' = 'equal';
+    for (const key of new Set([...before.keys(), ...now.keys()])) {
+      const old = before.get(key);
+      const value = now.get(key);
+      const isInBoth = before.has(key) && now.has(key);
+      if (isInBoth && Object.is(old, value)) continue;
+      const sides = [before, now].filter((side) => side.has(key)).map((side) => side.get(key));
+      if (isHarmless(key, sides) || (sort === 'instance' && isLazyField(object, String(key), old))) {
+        if (isObject(value) && !isVacant(value)) this.#unchecked.add(value);
+        verdict = 'kept';
+      } else if (!isInBoth || !this.#isEqual(old, value, replaced))
+        return { object, key: sort === 'set' ? undefined : key };
+    }
+    const hasOrder = verdict === 'equal' && (sort === 'map' || sort === 'set');
+    return hasOrder && !isSame([...before.keys()], [...now.keys()]) ? { object } : verdict;
+  }
+
+  /** Code that takes a change back may put a copy in the place of an object. `replaced` gets such objects. */
+  #isEqual(old: unknown, value: unknown, replaced: Map<object, object>): boolean {
+    if (Object.is(old, value)) return true;
+    if (!isObject(old) || !isObject(value) || Object.getPrototypeOf(old) !== Object.getPrototypeOf(value)) return false;
+    if (replaced.get(old) === value) return true;
+    const sort = sortOf(old);
+    if (sort === 'bytes') return bytesOf(old).equals(bytesOf(value));
+    if (sort === 'opaque' || sort === 'ref' || sort === 'live') return false;
+    replaced.set(old, value);
+    const before = this.#contents.get(old) ?? wholeContentOf(old);
+    const now = wholeContentOf(value);
+    return before.length === now.length && before.every((each, at) => this.#isEqual(each, now[at], replaced));
+  }
+}
+
+/** Undefined: it has more than `room` values. */
+function contentOf(object: object, sort: Sort, room: number): Content | undefined {
+  switch (sort) {
+    case 'record':
+    case 'instance':
+      return fieldsOf(object, sort, room);
+    case 'list':
+      return (object as unknown[]).length > room ? undefined : [...(object as unknown[])];
+    case 'map':
+      return 2 * (object as Set<unknown>).size > room ? undefined : entriesOf(object).flat();
+    case 'set':
+      return (object as Set<unknown>).size > room ? undefined : [...Set.prototype.values.call(object)];
+    case 'date':
+      return [(object as Date).getTime()];
+    case 'bytes':
+      return bytesOf(object).length > maxBytes ? [] : [Buffer.from(bytesOf(object))];
+    default:
+      return [];
+  }
+}
+
+function wholeContentOf(object: object): Content {
+  return contentOf(object, sortOf(object), Infinity) as Content;
+}
+
+function fieldsOf(object: object, sort: Sort, room: number): Content | undefined {
+  const names = Object.keys(object);
+  if (2 * names.length > room) return undefined;
+  const content: unknown[] = [];
+  for (const name of names) {
+    if (sort === 'instance' && cacheName.test(name)) continue;
+    const field = Object.getOwnPropertyDescriptor(object, name);
+    content.push(name, field?.get === undefined ? field?.value : computed);
+  }
+  return content;
+}
+
+function isUnchanged(object: object, before: Content): boolean {
+  if (sortOf(object) !== 'bytes') return isSame(before, wholeContentOf(object));
+  return before.length === 0 || bytesOf(object).equals(before[0] as Buffer);
+}
+
+function isSame(before: Content, now: Content): boolean {
+  return before.length === now.length && before.every((value, at) => Object.is(value, now[at]));
+}
+
+function keyed(sort: Sort, content: Content): Map<unknown, unknown> {
+  if (sort === 'list') return new Map(content.entries());
+  if (sort === 'set') return new Map(content.map((value) => [value, value]));
+  const entries = new Map<unknown, unknown>();
+  for (let at = 0; at < content.length; at += 2) entries.set(content[at], content[at + 1]);
+  return entries;
+}
+
+function restore(object: object, content: Content): void {
+  const sort = sortOf(object);
+  if (sort === 'date') (object as Date).setTime(content[0] as number);
+  else if (sort === 'bytes') (content[0] as Buffer).copy(bytesOf(object));
+  else {
+    const caches = sort === 'instance' ? Object.entries(object).filter(([name]) => cacheName.test(name)) : [];
+    refill(object, [...keyed(sort, content), ...caches]);
+  }
+}
