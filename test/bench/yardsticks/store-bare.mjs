@@ -2,7 +2,7 @@
 // What a connector stands on, by itself. What the contract asks for is done here as well: keys that nobody can guess, promises, files
 // that are there whole or not at all.
 import { createHash, randomUUID } from 'node:crypto';
-import { access, mkdir, readFile, rename, unlink, writeFile } from 'node:fs/promises';
+import { access, mkdir, open as openFile, readFile, rename, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { roleOf } from './store-common.mjs';
 
@@ -41,17 +41,19 @@ async function memory() {
 async function file({ directory }) {
   const at = (/** @type {string} */ key) => join(`${directory}-bare`, key);
   await mkdir(`${directory}-bare`, { recursive: true });
+  const folder = await openFile(`${directory}-bare`);
   return oneByOne({
     put: async (bytes) => {
       const key = randomUUID();
-      await writeFile(at(`new-${key}`), bytes);
+      await writeFile(at(`new-${key}`), bytes, { flush: true });
       await rename(at(`new-${key}`), at(key));
+      await folder.sync();
       return key;
     },
     get: (key) => readFile(at(key)),
     exists: (key) => access(at(key)).then(() => true),
     evict: (key) => unlink(at(key)),
-    close: async () => undefined,
+    close: () => folder.close(),
   });
 }
 

@@ -105,8 +105,7 @@ export class LargeValues {
 
 async function openLasting(store: LargeValuesOptions['store']): Promise<Connector> {
   if (store === undefined) throw new Error('the value is in a store, and the queue no longer has the option "store"');
-  // The log names a value only when that is on the disk.
-  const config = { name: 'queue', ...(store['kind'] === 'file' && { fsync: true }), ...store };
+  const config = { name: 'queue', ...store };
   const connector = await openConnector(config as ConnectorConfig, { entropy: systemEntropy });
   if (connector.capabilities.durable) return connector;
   await connector.close();

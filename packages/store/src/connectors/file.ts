@@ -15,6 +15,7 @@ import { IdSource } from '../id-source.ts';
 import { CheckedFiles } from './checked-files.ts';
 import { limitTo } from '../backend/backend.ts';
 import { checksumTime, fits, latestTime, timeOf, timesWith, writtenAt } from './checksum-time.ts';
+import { sharedFlush } from './shared-flush.ts';
 import {
   called,
   callsFor,
@@ -32,7 +33,7 @@ export interface FileConnectorOptions extends ConnectorSeams {
   readonly directory: string;
   /** Named in keys and errors. Default `file`. */
   readonly name?: string;
-  /** Whether a put has reached the disk when it returns; otherwise it survives the process but not the power. Default false. */
+  /** Whether a put has reached the disk when it returns; otherwise it survives the process but not the power. Default true. */
   readonly fsync?: boolean;
   /**
    * Whether each object gets a checksum, as a time of its file, by which damage is found after a power failure.
@@ -56,7 +57,7 @@ const maxOpenFiles = 32;
  */
 export async function fileConnector(options: FileConnectorOptions): Promise<Connector> {
   checkConnector('file', options, { directory: aText, fsync: aSwitch, checksums: aSwitch }, ['directory']);
-  const { name = 'file', fsync = false, checksums = true, directory: given, clock, entropy, report } = options;
+  const { name = 'file', fsync = true, checksums = true, directory: given, clock, entropy, report } = options;
   const directory = resolve(given);
   await prepare(directory, fsync);
   const calls = await callsFor(directory);
@@ -95,6 +96,7 @@ class FileBackend implements Backend {
   /** Whatever the connector's ids are made from: no other process may guess the name of an unfinished file. */
   readonly #unfinished = new IdSource(systemEntropy);
   readonly #limited = limitTo(maxOpenFiles);
+  readonly #flushDirectory = sharedFlush(() => flush(this.#directory));
   readonly #checked: CheckedFiles | undefined;
   /** The ends of writes that wait for the readers of their file, by ID. */
   readonly #replacing = new Map<string, Promise<unknown>>();
@@ -149,7 +151,7 @@ class FileBackend implements Backend {
         if (!os.files.isBusy(error)) throw error;
         await this.#afterReaders(id, replace, signal);
       }
-      if (this.#fsync) await flush(this.#directory);
+      if (this.#fsync) await this.#flushDirectory();
     } catch (error) {
       await rm(unfinished, { force: true }).catch(() => {}); // The next connector collects it.
       throw error;
@@ -253,7 +255,7 @@ class FileBackend implements Backend {
     const probe = this.#newPath();
     const isKept = await this.#keepsTime(probe).catch(({ code }: NodeJS.ErrnoException) => !withoutTimes.has(code));
     await rm(probe, { force: true }).catch(() => {});
-    const text = `The file system of ${this.#directory} does not keep the times that are the checksums of objects, so damage is not found. Set checksums: false, and fsync: true against power failures.`;
+    const text = `The file system of ${this.#directory} does not keep the times that are the checksums of objects, so damage to raw bytes is not found. Set checksums: false to accept that.`;
     if (!isKept) warnOnce(`times of ${this.#directory}`, text, 'MUSTER_CHECKSUMS');
   }
 

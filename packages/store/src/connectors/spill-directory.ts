@@ -38,8 +38,8 @@ class SpillDirectory implements ServerSpill {
     await privateDirectory(runs);
     for (const earlier of await readdir(runs)) await remove(join(runs, earlier));
     const path = await mkdtemp(join(runs, 'run-'));
-    // Spilled objects never outlive a power failure, so they need no checksums.
-    const more = this.#config.kind === 'file' ? { checksums: false } : {};
+    // Spilled objects never outlive a power failure, so they need neither checksums nor flushes.
+    const more = this.#config.kind === 'file' ? { checksums: false, fsync: false } : {};
     this.#own = { path, connector: await openConnector({ ...this.#config, ...more, directory: path }) };
   }
 
