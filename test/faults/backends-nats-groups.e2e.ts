@@ -105,11 +105,13 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
     await expect(opening).rejects.not.toThrow('secret');
   });
 
-  it('warns of a stream for its producers that forgets the ends of topics', async () => {
+  it('publishes nothing while the stream for its producers forgets the ends of topics', async () => {
     const server = await natsServer();
     const config = { name: 'muster-producers', subjects: ['muster.producers.>'], max_age: 3_600e9 };
     await manage([server], ({ streams }) => streams.add(config));
-    expect((await open(server.url)).said).toEqual([expect.stringMatching(/muster-producers has the limit max_age/)]);
+    const producer = new StreamProducer({ publisher: (await open(server.url)).events, groups: ['g'] });
+    const sent = producer.send('t', 1).finally(() => producer.close());
+    await expect(sent).rejects.toThrow(/muster-producers has the limit max_age/);
   });
 
   it('shows no token in the query of an address', async () => {

@@ -318,13 +318,17 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
     });
   });
 
-  it('logs and topics warn once of a stream that deletes messages', async () => {
-    const [said, server] = [warnings(), await natsServer()];
+  it('logs and topics refuse to write to a stream that deletes messages, unless the user trusts it', async () => {
+    const server = await natsServer();
     await expectAllWork({ servers: [server.url] });
     for (const name of ['MUSTER_LOG', 'muster-events-faults'])
       await manage([server], ({ streams }) => streams.update(name, { max_msgs_per_subject: 1_000 }));
-    await (await FaultSuite.open(natsSubjects({ servers: [server.url] }))).expectWrites();
-    expect(said().match(/max_msgs_per_subject/g)).toHaveLength(2);
+    const open = (options: object): Promise<FaultSuite> => {
+      const { connector: _, ...subjects } = natsSubjects({ servers: [server.url], ...options });
+      return FaultSuite.open(subjects);
+    };
+    await (await open({})).expectRefusal(/max_msgs_per_subject.*trustServer: true/);
+    await (await open({ trustServer: true })).expectWrites();
   });
 
   it('topics and groups with long names work, and stay apart', async () => {

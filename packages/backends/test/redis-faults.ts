@@ -23,7 +23,12 @@ export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
   commonFaults({
     subjects: (port, timeout) => subjects({ url: `redis://127.0.0.1:${port}`, timeout }),
     server: () => lab.server(),
-    forgetful: () => lab.server('appendonly no'),
+    // The setting lasts only until the restart, at which Redis ignores its file.
+    async forgetful() {
+      const server = await lab.server('appendonly no');
+      await command(server, 'CONFIG', 'SET', 'appendonly', 'yes');
+      return server;
+    },
     setFull: (server, is) => command(server, 'CONFIG', 'SET', 'maxmemory', Number(is)),
     setRestricted: (server, is) => command(server, 'ACL', 'SETUSER', 'default', is ? '-@write' : '+@all'),
     causes: { full: /OOM.*maxmemory/, restricted: /permissions that/ },
@@ -72,7 +77,7 @@ export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
   });
 
   it('read large items in answers that the server can hold', async () => {
-    const server = await lab.server('appendonly no', 'client-output-buffer-limit normal 16mb 0 0');
+    const server = await lab.server('appendfsync no', 'client-output-buffer-limit normal 16mb 0 0');
     const suite = (await FaultSuite.open(subjects({ url: server.url }, 900_000))).only('redisLogs', 'redisStreams');
     await suite.expectWrites(30);
     await suite.expectNothingLost();

@@ -10,7 +10,7 @@ export const logCodes = {
   too_large: { says: 'the values are too large for one append', todo: 'Append less at a time.' },
   full: { says: 'there is no room for the entries', todo: 'Trim logs, or give the store more room.' },
   unavailable: {
-    says: 'the store of the log cannot be reached, or did not answer in time',
+    says: 'the store of the log cannot be used, or did not answer in time',
     todo: 'Check that it runs. The entries of a failed append may be there: read before you append again.',
   },
   cancelled: { says: 'the reader cancelled', todo: 'Nothing: this was asked for.' },

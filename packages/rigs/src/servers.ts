@@ -19,13 +19,14 @@ export function lacks(command: string, install: string = `apt-get install ${comm
 export async function startRedis(options: readonly string[] = [], given?: number): Promise<TestServer> {
   const port = given ?? (await freePort());
   const dir = newFolder('redis');
-  const own = ['--port', port, '--bind', '127.0.0.1', '--dir', dir, '--save', '', '--appendonly', 'no', ...options];
+  const saving = ['--appendonly', 'yes', '--appendfsync', 'always'];
+  const own = ['--port', port, '--bind', '127.0.0.1', '--dir', dir, '--save', '', ...saving, ...options];
   return start({ command: 'redis-server', args: own, dir, port, scheme: 'redis' });
 }
 
 /** Brokers for events. Redis writes each command to its disk before it answers; JetStream does so anyway. */
 export const startBroker: Readonly<Record<'nats-server' | 'redis-server', () => Promise<TestServer>>> = {
-  'redis-server': () => startRedis(['--appendonly', 'yes', '--appendfsync', 'always']),
+  'redis-server': startRedis,
   'nats-server': startNats,
 };
 

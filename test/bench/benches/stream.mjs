@@ -166,7 +166,12 @@ async function brokerOf(kind) {
     : ['--addr', '127.0.0.1', '--port', `${port}`, '--jetstream', '--store_dir', '.'];
   const ready = isRedis ? 'eady to accept connections' : 'Server is ready';
   const { close } = await startChild(module('../yardsticks/store-servers.mjs'), 'server', { program, args, ready });
-  return { options: isRedis ? { url: `redis://127.0.0.1:${port}` } : { servers: [`nats://127.0.0.1:${port}`] }, close };
+  return {
+    options: isRedis
+      ? { url: `redis://127.0.0.1:${port}`, trustServer: true }
+      : { servers: [`nats://127.0.0.1:${port}`] },
+    close,
+  };
 }
 
 /** @param {string} path */

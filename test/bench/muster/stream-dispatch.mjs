@@ -19,7 +19,7 @@ export async function client(options) {
     verbs: {
       /** A job for each value, which travels by reference or in its event. @param {{ url: string, size: number, count: number, by: 'size' | 'reference' | 'value' }} order */
       async measure({ url, size, count, by }) {
-        events ??= await redisStreams({ url });
+        events ??= await redisStreams({ url, trustServer: true });
         topics += 1;
         const topic = `dispatch-${process.pid}-${topics}`;
         const stream = await StreamConsumer.open({ subscriber: events, topic, group: 'bench', store });

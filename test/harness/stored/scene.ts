@@ -69,7 +69,7 @@ export class Scene {
   /** Returns the URL of a server on this folder, which may be a new one. */
   async redis(folder = 'redis'): Promise<string> {
     mkdirSync(this.path(folder), { recursive: true });
-    const { url, port } = this.#own(await startRedis(['--dir', this.path(folder)]));
+    const { url, port } = this.#own(await startRedis(['--dir', this.path(folder), '--appendonly', 'no']));
     // Logs need this setting. With it at its start, Redis would not load the dump.
     await until('Redis persists', () => {
       const words = ['-p', String(port), 'config', 'set', 'appendonly', 'yes'];

@@ -60,14 +60,22 @@ export function roomIn(
   throw new BackendError('refused', `${limit} is ${most} bytes: raise it to ${2 * headroom} or more`);
 }
 
-/** A warning if the stream can lose what it has acknowledged. `version`: of the server. `storage`: what the user has asked for. */
-export function riskOf({ config }: StreamInfo, version: string, storage: string = 'file'): string | undefined {
+/** Why nothing is written to the stream: it would lose what it has acknowledged. `storage`: what the user has asked for. */
+export function lossIn(config: StreamConfig, storage: string = 'file'): string | undefined {
   const { name, discard } = config;
+  const otherwise = 'or pass trustServer: true';
   if (config.storage === 'memory' && storage !== 'memory')
-    return `The NATS stream ${name} is in memory, so a restart of its servers empties it. Make it anew with file storage.`;
+    return `the NATS stream ${name} is in memory, so a restart of its servers empties it. Make it anew with file storage, ${otherwise}`;
   const limits = ['max_age', 'max_msgs_per_subject', ...(discard === 'old' ? ['max_msgs', 'max_bytes'] : [])];
   const limit = limits.find((each) => (config[each as keyof StreamConfig] as number) > 0);
-  if (limit) return `The NATS stream ${name} has the limit ${limit}, at which it deletes messages. Remove that limit.`;
+  return (
+    limit &&
+    `the NATS stream ${name} has the limit ${limit}, at which it deletes messages. Remove that limit, ${otherwise}`
+  );
+}
+
+/** A warning if servers of this version can lose what the stream has acknowledged. */
+export function riskOf({ config }: StreamInfo, version: string): string | undefined {
   // Without the stream's name, so that many topics give one warning.
   if (config.num_replicas > 1 && version.startsWith('2.9.'))
     return `Replicas on nats-server ${version} can lose acknowledged messages when a server continues after it was frozen, and when their account is full. Restart such a server instead, set a "budget" that is reached before the limit of the account, and upgrade NATS.`;

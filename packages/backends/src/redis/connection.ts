@@ -5,7 +5,6 @@ import { timeoutOf } from '../timeout.ts';
 import { loadClient } from './client.ts';
 import { checkCombination, type RedisOptions } from './options.ts';
 import { isRefusal } from './refusals.ts';
-import { risksIn } from './safety.ts';
 import type { Script } from './script.ts';
 import { closed, Lane, notCluster, RedisServers } from './servers.ts';
 import type { Argument, RedisSocket } from './socket.ts';
@@ -53,8 +52,7 @@ const maxRedirections = 5;
 /** Maximum time between two requests of a connection that only listens, in ms. */
 const beatMs = 2_000;
 const backoff = { first: 50, max: 1_000 };
-/** The warnings about settings that this process has given, since it may open the same server again and again. */
-const warned = new Set<string>();
+const questions = ['INFO memory', 'INFO persistence', 'CONFIG GET appendfsync', 'CONFIG GET no-appendfsync-on-rewrite'];
 
 /**
  * The connection to Redis or Valkey: one server, a primary that sentinels watch, or a cluster. Every request ends, with its answer or a
@@ -101,23 +99,12 @@ export class RedisConnection {
     return new RedisConnection(shared, lane, 0, new RedisConnection(shared, lane.twin, replicas));
   }
 
-  /** Warns if the server's settings can lose data, and it lets this user ask. `expires`: the feature needs keys with a time limit. */
-  async warnIfUnsafe(expires: boolean): Promise<void> {
-    const { servers, user } = this.#shared;
-    const socket = this.#socket(servers.topology.addressOf(''));
-    const questions = [
-      'INFO memory',
-      'INFO persistence',
-      'CONFIG GET appendfsync',
-      'CONFIG GET no-appendfsync-on-rewrite',
-    ];
-    const info = await Promise.all(questions.map((words) => socket.send(words.split(' ')).catch(() => '')));
-    const risks = risksIn(info.join('\n'), expires);
-    if (risks.length === 0) return;
-    const text = `The ${user.kind} can lose acknowledged data: its Redis ${risks.join(', and ')}.`;
-    if (user.report) user.report(text);
-    else if (!warned.has(text)) warn(text);
-    warned.add(text);
+  /** The server's answers to questions about its settings, without those that this user may not ask. @throws BackendError */
+  async settings(): Promise<string> {
+    const socket = this.#socket(this.#shared.servers.topology.addressOf(''));
+    const ask = (words: string): Promise<unknown> =>
+      socket.send(words.split(' ')).catch((error: BackendError) => (error.retryable ? Promise.reject(error) : ''));
+    return (await Promise.all(questions.map(ask))).join('\n');
   }
 
   /** The same servers over other sockets, for requests that block for up to so many milliseconds, or for listening. */

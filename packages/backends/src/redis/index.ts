@@ -6,3 +6,4 @@ export { isRefusal } from './refusals.ts';
 export { redisScript } from './script.ts';
 export type { Script } from './script.ts';
 export type { Argument } from './socket.ts';
+export { WriteGuard } from './write-guard.ts';

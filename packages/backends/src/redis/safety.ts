@@ -1,19 +1,26 @@
-/**
- * How a server's settings can lose what it has acknowledged, by its answers to INFO and to CONFIG GET. `expires`: the
- * feature needs keys with a time limit.
- */
-export function risksIn(info: string, expires: boolean): string[] {
-  const [, policy, keys] = /^maxmemory_policy:((allkeys|volatile)\S*)/m.exec(info) ?? [];
-  const evicts = (keys === 'allkeys' || (keys === 'volatile' && expires)) && !/^maxmemory:0\s/m.test(info);
-  const [, flushes] = /^appendfsync,(everysec|no)$/m.exec(info) ?? [];
-  const unsaved = /^aof_enabled:0/m.test(info)
-    ? 'does not persist each write (set appendonly yes and appendfsync always)'
-    : flushes && `answers before it has saved a write (appendfsync is ${flushes}; set always)`;
-  return [
-    ...(evicts ? [`may evict it (maxmemory-policy is ${policy}; set noeviction)`] : []),
-    ...(unsaved ? [unsaved] : []),
-    ...(/^no-appendfsync-on-rewrite,yes$/m.test(info)
-      ? ['flushes no write while it saves in the background (set no-appendfsync-on-rewrite no)']
-      : []),
-  ];
+/** How a server's settings can lose what it has acknowledged. Each risk continues the sentence "Its Redis …". */
+export interface Risks {
+  /** Any of its data can go, or nobody can tell. */
+  readonly grave: readonly string[];
+  /** A crash takes its last writes. */
+  readonly slight: readonly string[];
+}
+
+/** Reads a server's answers to INFO and to CONFIG GET. `expires`: the feature needs keys with a time limit. */
+export function risksIn(info: string, expires: boolean): Risks {
+  const grave: string[] = [];
+  const slight: string[] = [];
+  const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1];
+  const hasFile = /^aof_enabled:(\d)/m.exec(info)?.[1];
+  const flushes = /^appendfsync,(everysec|no)$/m.exec(info)?.[1];
+  const evicts = policy?.startsWith('allkeys') === true || (expires && policy?.startsWith('volatile') === true);
+  if (policy === undefined || hasFile === undefined)
+    grave.push('does not show whether it persists and keeps writes (allow INFO)');
+  if (evicts && !/^maxmemory:0\s/m.test(info))
+    grave.push(`may evict it (maxmemory-policy is ${policy}; set noeviction)`);
+  if (hasFile === '0') grave.push('does not persist each write (set appendonly yes and appendfsync always)');
+  if (flushes) slight.push(`answers before it has saved a write (appendfsync is ${flushes}; set always)`);
+  if (/^no-appendfsync-on-rewrite,yes$/m.test(info))
+    slight.push('flushes no write while it saves in the background (set no-appendfsync-on-rewrite no)');
+  return { grave, slight };
 }

@@ -11,13 +11,14 @@ import {
   natsRules,
   Padding,
   ReplicaCheck,
+  lossIn,
   riskOf,
   roomIn,
   type Newest,
   type StoredMessage,
   type WantedStream,
 } from '@muster/backends/nats';
-import { aFunction, ClusterError, warn as warnAs, type Rules, type Timer } from '@muster/base';
+import { aFunction, aSwitch, ClusterError, warn as warnAs, type Rules, type Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs, logErrorOf } from '../backend/backed-logs.ts';
@@ -28,6 +29,8 @@ import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
 
 export interface NatsLogsOptions extends LogSeams, NatsOptions, JetStreamOptions {
+  /** Writes although the stream is unexpectedly in memory, or deletes messages at a limit. Default false: such writes fail. */
+  readonly trustServer?: boolean | undefined;
   /** Named in errors. Default `nats`. */
   readonly name?: string;
   /** The JetStream stream that holds the logs; made if it is not there. Default `MUSTER_LOG`. */
@@ -40,6 +43,7 @@ const rules: Rules<Omit<NatsLogsOptions, 'name' | keyof LogSeams>> = {
   ...natsRules,
   ...jetStreamRules,
   stream: aStreamName,
+  trustServer: aSwitch,
   report: aFunction,
 };
 
@@ -128,7 +132,7 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
     nats.reportOutages(`The log store "${name}"`, report);
     const { bytes, limit } = roomIn(nats, found, headroom);
     const bound = bytes < 1_000_000 && { maxBytes: bytes, limit };
-    const backend = new NatsBackend(nats, found, wanted);
+    const backend = new NatsBackend(nats, found, wanted, options.trustServer ? undefined : lossIn(found.config));
     return new BackedLogs({ ...options, name, reach: 'network', timeout: nats.timeout, ...bound, backend });
   } catch (cause) {
     await nats?.close();
@@ -148,6 +152,8 @@ class NatsBackend implements LogBackend {
   readonly #nats: NatsConnection;
   readonly #messages: Messages;
   readonly #wanted: WantedStream;
+  /** Why appends are refused. */
+  readonly #loss: string | undefined;
   readonly #replicas: ReplicaCheck;
   readonly #mayHaveReplicas: boolean;
   readonly #watchers: Watchers = new Watchers();
@@ -162,12 +168,13 @@ class NatsBackend implements LogBackend {
   #firstLook: Promise<void> | undefined;
   #looking: Timer | undefined;
 
-  constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream) {
+  constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream, loss: string | undefined) {
     this.#nats = nats;
     this.#messages = new Messages(nats, stream);
     this.answers = this.#messages.answers;
     this.#mayHaveReplicas = nats.isInCluster || stream.config.num_replicas > 1;
     this.#wanted = wanted;
+    this.#loss = loss;
     this.#replicas = new ReplicaCheck(nats, wanted);
     nats.hold(false);
     nats.observe({
@@ -179,6 +186,7 @@ class NatsBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind, isGivenUp }: Span): Promise<boolean> {
+    if (this.#loss !== undefined) throw new BackendError('refused', this.#loss);
     if (this.#replicas.isDue) await this.#replicas.run();
     let end = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));
     while (end !== undefined) {

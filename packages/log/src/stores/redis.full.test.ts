@@ -126,23 +126,39 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     expect(await log.end()).toBe(0);
   });
 
-  it('warns when it opens on a server that may evict or does not persist, if it may ask', async () => {
-    const own = await lab.server('appendonly no', 'maxmemory 1gb', 'maxmemory-policy allkeys-lru');
+  it.each([
+    [['appendonly', 'no'], /appendonly yes.*trustServer: true/],
+    [['maxmemory-policy', 'allkeys-lru'], /allkeys-lru; set noeviction/],
+  ])('only reads from a server with %s, until that is mended or the user trusts it', async (setting, remedy) => {
+    const own = await lab.server('maxmemory 1gb', setting.join(' '));
+    const entry = [Buffer.from('x')];
+    expect(await (await opened({ url: own.url, trustServer: true })).open('a').append(entry)).toBe(1);
+    const store = await opened({ url: own.url });
+    await expect(store.open('a').append(entry)).rejects.toThrow(remedy);
+    expect(await store.open('a').end()).toBe(1);
+    await command(own, 'CONFIG', 'SET', 'appendonly', 'yes');
+    await command(own, 'CONFIG', 'SET', 'maxmemory-policy', 'noeviction');
+    expect(await store.open('a').append(entry)).toBe(2);
+  });
+
+  it('does not write to a server that hides its settings', async () => {
+    const store = await opened({ url: await userFor(server, ['+@all', '-info', '~*', '&*']) });
+    await expect(store.open('hidden').append([Buffer.from('x')])).rejects.toThrow(/allow INFO/);
+  });
+
+  it('warns when it opens on a server whose crash can take the last writes', async () => {
     const reports: string[] = [];
     const report = (text: string): void => void reports.push(text);
     const safe = await lab.server();
     await opened({ url: safe.url, report });
-    await opened({ url: await userFor(own, ['redisLogs']), report });
     expect(reports).toEqual([]);
-    await opened({ url: own.url, report });
-    expect(reports).toEqual([expect.stringMatching(/allkeys-lru.*appendonly yes/)]);
     await command(safe, 'CONFIG', 'SET', 'appendfsync', 'everysec');
     await opened({ url: safe.url, report });
-    expect(reports.slice(1)).toEqual([expect.stringMatching(/appendfsync is everysec; set always/)]);
+    expect(reports).toEqual([expect.stringMatching(/appendfsync is everysec; set always/)]);
     await command(safe, 'CONFIG', 'SET', 'appendfsync', 'always');
     await command(safe, 'CONFIG', 'SET', 'no-appendfsync-on-rewrite', 'yes');
     await opened({ url: safe.url, report });
-    expect(reports.slice(2)).toEqual([expect.stringContaining('no-appendfsync-on-rewrite')]);
+    expect(reports.slice(1)).toEqual([expect.stringContaining('no-appendfsync-on-rewrite')]);
   });
 
   it('keeps apart names that are the same in UTF-8, and gives the first what an earlier build stored', async () => {
@@ -192,7 +208,7 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
   });
 
   it('takes little of the memory of Redis for many readers, and no further socket that could fall silent', async () => {
-    const own = await lab.server('appendonly no');
+    const own = await lab.server('appendfsync no');
     const log = (await opened({ url: own.url })).open('a');
     await fill(log, 100, 20_000);
     expect(new Set(await Promise.all(Array.from({ length: 60 }, () => countOf(log))))).toEqual(new Set([100]));

@@ -1,7 +1,7 @@
 import { BackendError } from '@muster/backends';
-import { RedisConnection, redisRules, redisScript } from '@muster/backends/redis';
+import { RedisConnection, redisRules, redisScript, WriteGuard } from '@muster/backends/redis';
 import type { Argument, RedisOptions } from '@muster/backends/redis';
-import { aFunction, encodeName, systemClock, type Clock, type Rules, type Timer } from '@muster/base';
+import { aFunction, aSwitch, encodeName, systemClock, type Clock, type Rules, type Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import { BackedLogs, logErrorOf, type LogSeams } from '../backend/backed-logs.ts';
 import { idOf } from '../backend/record.ts';
@@ -14,13 +14,16 @@ export interface RedisLogsOptions extends RedisOptions, LogSeams {
   readonly name?: string;
   /** Begins the key and the channel of each log. Default `muster:log:`. */
   readonly prefix?: string;
-  /** Called once per outage, and if the server's settings can lose entries. Default: a warning of the process. */
+  /** Writes although the server's settings could lose data, or are hidden. Default false: such writes fail. */
+  readonly trustServer?: boolean | undefined;
+  /** Called once per outage, and if a crash of the server can lose the last entries. Default: a warning of the process. */
   readonly report?: ((text: string) => void) | undefined;
 }
 
 const rules: Rules<Omit<RedisLogsOptions, 'name' | keyof LogSeams>> = {
   ...redisRules,
   prefix: { holds: (value) => typeof value === 'string', is: 'a text' },
+  trustServer: aSwitch,
   report: aFunction,
 };
 
@@ -124,13 +127,14 @@ export async function redisLogs(options: RedisLogsOptions = {}): Promise<LogStor
   const connection = await RedisConnection.open(options, { kind, clock, report }).catch((error: unknown) => {
     throw error instanceof BackendError ? logErrorOf(error, name) : error;
   });
-  await connection.warnIfUnsafe(false);
+  const guard = await WriteGuard.of(connection, { kind, report, expires: false, trustServer: options.trustServer });
   connection.hold(false);
-  const backend = new RedisBackend(connection, { prefix, replicas, clock, timeout });
+  const backend = new RedisBackend(connection, { guard, prefix, replicas, clock, timeout });
   return new BackedLogs({ ...options, name, reach: 'network', timeout, backend });
 }
 
 interface Settings {
+  readonly guard: WriteGuard;
   readonly prefix: string;
   readonly replicas: number;
   readonly clock: Clock;
@@ -142,6 +146,7 @@ class RedisBackend implements LogBackend {
   readonly #listener: RedisConnection;
   readonly #small: RedisConnection;
   readonly #large: RedisConnection;
+  readonly #guard: WriteGuard;
   readonly #prefix: string;
   readonly #replicas: number;
   readonly #clock: Clock;
@@ -149,11 +154,12 @@ class RedisBackend implements LogBackend {
   /** The timer of each follower. */
   readonly #looks: Map<object, Timer> = new Map();
 
-  constructor(connection: RedisConnection, { prefix, replicas, clock, timeout }: Settings) {
+  constructor(connection: RedisConnection, { guard, prefix, replicas, clock, timeout }: Settings) {
     this.#connection = connection;
     this.#listener = connection.another();
     this.#small = connection.bounded(small.underWay);
     this.#large = connection.bounded(large.underWay);
+    this.#guard = guard;
     this.#prefix = prefix;
     this.#replicas = replicas;
     this.#clock = clock;
@@ -161,6 +167,7 @@ class RedisBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
+    if (!this.#guard.isOpen) await this.#guard.check();
     const value = Buffer.from(record.buffer, record.byteOffset, record.length);
     const args = [`${first - 1}`, `${last}`, value, this.#prefix + log, `${this.#replicas}`, Buffer.from(behind ?? [])];
     return (await this.#connection.confirmed.run(append, [await this.#key(log)], ...args)) === 1;

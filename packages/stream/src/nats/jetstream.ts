@@ -1,7 +1,7 @@
 import type { JetStreamOptions } from '@muster/backends';
-import { hasLeader, jetStreamRules, riskOf } from '@muster/backends/nats';
+import { hasLeader, jetStreamRules, lossIn, riskOf } from '@muster/backends/nats';
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
-import { checkOptions, oneOf, systemEntropy, type Rules, type Timer } from '@muster/base';
+import { aSwitch, badOptions, checkOptions, oneOf, systemEntropy, type Rules, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
 import { inTime, limitsOf, Openings, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
 import type {
@@ -29,12 +29,15 @@ import { Trimmer } from './trimmer.ts';
 export interface JetStreamEventsOptions extends NatsEventsOptions, JetStreamOptions {
   /** Where events are stored, when a topic is made. Default `file`. */
   readonly storage?: 'file' | 'memory' | undefined;
+  /** Writes although the stream is unexpectedly in memory, or deletes messages at a limit. Default false: such writes fail. */
+  readonly trustServer?: boolean | undefined;
 }
 
 const rules: Rules<JetStreamEventsOptions> = {
   ...connectionRules,
   ...jetStreamRules,
   storage: oneOf('file', 'memory'),
+  trustServer: aSwitch,
 };
 
 /** A topic as this process knows it. */
@@ -104,17 +107,12 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
   const nats = await Nats.open(options, true);
   try {
     const places = new Places(nats, options);
-    const registry = await places.haveProducers();
-    const { config } = registry;
-    // One record for each subject is all that it needs, and topics tell of the risks of replicas.
-    const limits = { ...config, max_msgs_per_subject: -1, num_replicas: 1 };
-    const risk = riskOf({ ...registry, config: limits }, nats.connection.version, config.storage);
-    if (risk) nats.warn(risk);
-    if (config.storage === 'memory' && options.storage !== 'memory')
-      nats.warn(
-        `The NATS stream ${config.name} is in memory, so a restart forgets attempts and the ends of topics. Make it anew with file storage.`,
-      );
-    return new JetStream(nats, places, options.storage);
+    const { config } = await places.haveProducers();
+    // It keeps attempts and the ends of topics. One record for each subject is all that it needs.
+    const lossOfAll = lossIn({ ...config, max_msgs_per_subject: -1 }, options.storage);
+    const lossOf = (topic: StreamInfo): string | undefined =>
+      options.trustServer ? undefined : (lossOfAll ?? lossIn(topic.config, options.storage));
+    return new JetStream(nats, places, lossOf);
   } catch (error) {
     await nats.close();
     throw error;
@@ -125,14 +123,15 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
 export async function jetStreamTopics(options: NatsEventsOptions): Promise<Topics> {
   checkOptions(options, connectionRules, { of: 'a JetStream event system' });
   const nats = await Nats.open(options, true);
-  return new JetStream(nats, new Places(nats, {}), undefined);
+  return new JetStream(nats, new Places(nats, {}), () => undefined);
 }
 
 class JetStream implements Topics {
   readonly name: string;
   readonly #nats: Nats;
   readonly #places: Places;
-  readonly #storage: string | undefined;
+  /** Why nothing is published to a topic. */
+  readonly #lossOf: (topic: StreamInfo) => string | undefined;
   readonly #ids = new IdSource(systemEntropy);
   readonly #topics = new Map<string, Promise<Known>>();
   readonly #readers = new Set<JetStreamReader>();
@@ -147,11 +146,11 @@ class JetStream implements Topics {
   /** How often the connection was lost. */
   #losses = 0;
 
-  constructor(nats: Nats, places: Places, storage: string | undefined) {
+  constructor(nats: Nats, places: Places, lossOf: (topic: StreamInfo) => string | undefined) {
     this.name = nats.name;
     this.#nats = nats;
     this.#places = places;
-    this.#storage = storage;
+    this.#lossOf = lossOf;
     nats.connection.observe({ lost: () => void (this.#losses += 1) });
   }
 
@@ -206,6 +205,8 @@ class JetStream implements Topics {
 
   async publish(topic: string, messages: readonly Message[], options: PublishOptions): Promise<readonly Message[]> {
     const known = await this.#topic(topic);
+    const loss = this.#lossOf(known.stream);
+    if (loss !== undefined) throw badOptions(`Events of "${topic}" could be lost: ${loss}.`);
     const earlier = this.#interrupted.get(messages);
     // The server knows a repeated message only for two minutes, and after a restart only if it was not deleted. Its object may be gone.
     const progress =
@@ -428,7 +429,7 @@ class JetStream implements Topics {
   async #haveTopic(topic: string): Promise<StreamInfo> {
     const stream = await this.#places.haveTopic(topic);
     const { retention } = stream.config;
-    const risk = riskOf(stream, this.#nats.connection.version, this.#storage);
+    const risk = riskOf(stream, this.#nats.connection.version);
     if (risk) this.#nats.warn(risk);
     if (!isLog(stream))
       this.#nats.warn(

@@ -1,6 +1,13 @@
 import { BackendError, type BackendErrorCode } from '@muster/backends';
-import { RedisConnection, redisRules, type Argument, type RedisOptions, type Script } from '@muster/backends/redis';
-import { aFunction, anything, aText, checkOptions, ClusterError, systemClock } from '@muster/base';
+import {
+  RedisConnection,
+  redisRules,
+  WriteGuard,
+  type Argument,
+  type RedisOptions,
+  type Script,
+} from '@muster/backends/redis';
+import { aFunction, anything, aSwitch, aText, checkOptions, ClusterError, systemClock } from '@muster/base';
 import type { Clock, ErrorCode, Rules } from '@muster/base';
 import { warn } from '../warning.ts';
 import * as scripts from './scripts.ts';
@@ -11,7 +18,9 @@ export interface RedisEventsOptions extends RedisOptions {
   /** Begins each key and channel. Default `muster:`. */
   readonly prefix?: string | undefined;
   readonly clock?: Clock | undefined;
-  /** Called once per outage, and if the server's settings can lose events. Default: a warning of the process. */
+  /** `redisStreams` writes although the server's settings could lose data, or are hidden. Default false: such writes fail. */
+  readonly trustServer?: boolean | undefined;
+  /** Called once per outage, and if a crash of the server can lose the last events. Default: a warning of the process. */
   readonly report?: ((text: string) => void) | undefined;
 }
 
@@ -20,6 +29,7 @@ const rules: Rules<RedisEventsOptions> = {
   name: aText,
   prefix: aText,
   clock: anything,
+  trustServer: aSwitch,
   report: aFunction,
 };
 
@@ -73,8 +83,16 @@ export class EventsConnection {
     return new EventsConnection(options, await opening.catch((error: unknown) => Promise.reject(told(error, name))));
   }
 
-  warnIfUnsafe(): Promise<void> {
-    return this.#redis.warnIfUnsafe(true);
+  /** Returns a check for each publication. It has nothing to wait for once the server's settings were found safe. */
+  async guard(): Promise<() => Promise<void> | undefined> {
+    const { report, trustServer } = this.#options;
+    const guard = await WriteGuard.of(this.#redis, {
+      kind: `event system "${this.name}"`,
+      report,
+      expires: true,
+      trustServer,
+    });
+    return () => (guard.isOpen ? undefined : guard.check().catch(this.#fail));
   }
 
   /** For calls that block, or for listening. */

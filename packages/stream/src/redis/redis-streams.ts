@@ -56,22 +56,23 @@ export async function redisTopics(options: RedisEventsOptions): Promise<Topics> 
       return `In a Redis Cluster, the prefix "${prefix}" would spread the keys of a topic: leave out "{}".`;
     return undefined;
   });
-  await connection.warnIfUnsafe();
-  return new RedisStreams(connection);
+  return new RedisStreams(connection, await connection.guard());
 }
 
 class RedisStreams implements Topics {
   readonly name: string;
   readonly largest: number = 2 ** 29 - 2 ** 16;
   readonly #connection: EventsConnection;
+  readonly #expectSafe: () => Promise<void> | undefined;
   readonly #ids = new IdSource(systemEntropy);
   readonly #readers = new Set<RedisReader>();
   readonly #openings = new Openings();
   readonly #opened = new Map<string, Opened>();
 
-  constructor(connection: EventsConnection) {
+  constructor(connection: EventsConnection, expectSafe: () => Promise<void> | undefined) {
     this.name = connection.name;
     this.#connection = connection;
+    this.#expectSafe = expectSafe;
   }
 
   open(topic: string, options: OpenOptions = {}): Promise<void> {
@@ -108,6 +109,7 @@ class RedisStreams implements Topics {
     messages: readonly Message[],
     { producer, signal, onProgress, onFull, onUnread, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
+    await this.#expectSafe();
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
     const unread: Message[] = [];

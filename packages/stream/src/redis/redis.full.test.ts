@@ -3,6 +3,7 @@ import { closing } from '@muster/rigs/cleanup';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
 import { lacks, poll, startRedis, type TestServer } from '@muster/rigs/servers';
+import { StreamProducer } from '../index.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { EventsConnection } from './connection.ts';
@@ -303,11 +304,15 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     expect(await reader.behind?.()).toBe(0);
   });
 
-  it('warns of a policy that evicts keys with a time limit', async () => {
+  it('publishes nothing under a policy that evicts keys with a time limit, unless the user trusts the server', async () => {
     const own = await lab.server('maxmemory 1gb', 'maxmemory-policy volatile-lru');
-    const reports: string[] = [];
-    await closing(redisStreams({ url: own.url, report: (text) => reports.push(text) }));
-    expect(reports).toEqual([expect.stringContaining('volatile-lru')]);
+    const send = async (options: object): Promise<void> => {
+      const publisher = await closing(redisStreams({ url: own.url, ...options }));
+      const sender = new StreamProducer({ publisher, groups: ['g'] });
+      await sender.send('t', 1).finally(() => sender.close());
+    };
+    await expect(send({})).rejects.toThrow(/volatile-lru.*trustServer: true/);
+    await expect(send({ trustServer: true })).resolves.toBeUndefined();
   });
 
   it('confirms no new group that the replicas lack', async () => {
