@@ -1,6 +1,7 @@
-import { lacksPostgres, newDatabase } from '@muster/rigs/postgres';
+import { holding, lacksPostgres, newDatabase } from '@muster/rigs/postgres';
 import { freePort } from '@muster/rigs/servers';
 import { chaosSweep, isAlive, processesWith } from '@muster/testkit/chaos';
+import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { lazyServer } from '../harness/postgres-subjects.ts';
@@ -27,6 +28,11 @@ const stateful = `${jobs}
 const constants = { lease: 1_500, heartbeat: 300, vouch: 600_000 };
 
 const pidsIn = (text: string): number[] => text.trim().split(' ').map(Number);
+
+const isSuspended = (pid: number): boolean =>
+  spawnSync('ps', ['-o', 'stat=', '-p', String(pid)], { encoding: 'utf8' })
+    .stdout?.trim()
+    .startsWith('T');
 
 /** Starts a call, a queued job and two actors, blocks until `wake` is there, and prints how they have ended. */
 const block = `
@@ -160,13 +166,76 @@ describe('A service on Cluster.start', slow, () => {
       ).flatMap(pidsIn);
       const other = project.start("await whenThere('end');", { options });
       await until('the other copy runs the job', async () => pidsIn(await project.read('queued')).length === 2, 90_000);
-      expect([durable, queued, plain, call].map((pid) => isAlive(pid ?? 0))).toEqual([false, false, false, true]);
+      expect([durable, queued, call].map((pid) => isAlive(pid ?? 0))).toEqual([false, false, true]);
+      expect(isSuspended(plain ?? 0) || !isAlive(plain ?? 0)).toBe(true);
       project.write('go');
       project.write('wake');
       await blocked.ended;
       expect(blocked.output).toBe('done done false false\n');
       project.write('end');
       expect([(await other.ended).code, existsSync(project.path('.muster'))]).toEqual([0, false]);
+    },
+  );
+
+  describe.skipIf(lacksPostgres() || process.platform === 'win32')(
+    'that is the only copy, and has lost its lease,',
+    () => {
+      const tally = `${stateful}
+      export const tally = actor({
+        init: () => ({ count: 0 }),
+        handlers: {
+          async add(state) {
+            state.count += 1;
+            const program = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' });
+            writeFileSync('adds', process.pid + ' ' + program.pid);
+            await whenThere('go');
+            program.kill();
+            return state.count;
+          },
+        },
+      });`;
+
+      async function adding(meanwhile: string) {
+        const database = await newDatabase(await lazyServer());
+        const project = new Project(tally);
+        const service = project.start(
+          `const add = () => cluster.actor('tally', 'a').call('add');
+        const first = add();
+        await whenThere('adds');
+        ${meanwhile}
+        console.log(await first, await add());
+        await cluster.close();`,
+          { options: { database, constants } },
+        );
+        const pids = pidsIn(await project.read('adds'));
+        const suspended = () => until('the actor and its program stand still', () => pids.every(isSuspended));
+        return { database, project, service, suspended };
+      }
+
+      it('keeps a busy plain actor through a block', async () => {
+        const { project, service, suspended } = await adding("blockUntil('go');");
+        await suspended();
+        project.write('go');
+        await service.ended;
+        expect(service.output).toBe('1 2\n');
+      });
+
+      it('keeps it while the database does not answer', async () => {
+        const { database, project, service, suspended } = await adding('');
+        const release = await holding({ url: database }, 'lock muster.records');
+        await suspended();
+        project.write('go');
+        await release();
+        await service.ended;
+        expect(service.output).toBe('1 2\n');
+      });
+
+      it('leaves nothing suspended when it is killed', async () => {
+        const { project, service, suspended } = await adding("blockUntil('go');");
+        await suspended();
+        service.signal('SIGKILL');
+        await until('nothing is left', () => project.processes.length === 0);
+      });
     },
   );
 

@@ -243,7 +243,7 @@ class EmbeddedNode {
 
   /** `seams`: those of its runner of queues. */
   #startNode(
-    { executors, metrics }: Pool,
+    { executors, metrics, renewed }: Pool,
     state: State,
     seams: Inside['seams'] & { transport: Transport },
   ): Promise<WorkerNode> {
@@ -270,7 +270,7 @@ class EmbeddedNode {
         savesAtClose: true,
         polling: false,
         seams: { transport: seams.transport },
-        ...(database !== undefined && { copies: { work, plainActors, left } }),
+        ...(database !== undefined && { copies: { work, plainActors, left, renewed } }),
         ...(!this.#runsQueues && { copies: { work: false } }),
         embedding: { executors, metrics, startRunner: () => new InsideRunner(inside) },
       },

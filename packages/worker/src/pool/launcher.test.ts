@@ -10,7 +10,16 @@ import * as spawning from './spawn.ts';
 
 async function openLauncher() {
   const [watch, close] = [vi.fn(async () => undefined), async () => undefined];
-  const reaper = { pid: undefined, watch, setLeased: vi.fn(), forget: vi.fn(), hasLapsed: () => false, close };
+  const reaper = {
+    pid: undefined,
+    watch,
+    setLeased: vi.fn(),
+    setSuspendable: vi.fn(),
+    renewed: vi.fn(),
+    forget: vi.fn(),
+    hasLapsed: () => false,
+    close,
+  };
   vi.spyOn(reapers, 'startReaper').mockReturnValue(reaper);
   onTestFinished(() => void vi.restoreAllMocks());
   const dataDir = mkdtempSync(join(tmpdir(), 'muster-launcher-'));

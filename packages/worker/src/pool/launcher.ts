@@ -73,6 +73,15 @@ export interface ServiceOptions {
   readonly graceMs: number;
   /** Whether another copy may take over a task of a blocked service, so that it must end with the lease. Undefined: there is no copy. */
   readonly isLeased: ((task: RunMessage) => boolean) | undefined;
+  /** Undefined: nothing is suspended. */
+  readonly suspension?: Suspension | undefined;
+}
+
+/** Executors of plain actors stand still while the copy's lease has lapsed. Mostly nobody takes over, and a kill would lose their state. @internal */
+export interface Suspension {
+  readonly concerns: (task: RunMessage) => boolean;
+  /** The listener learns for how many more ms the lease holds. */
+  readonly onRenewal: (listener: (ms: number) => void) => void;
 }
 
 interface Around {
@@ -135,6 +144,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       scratch: options.dataDir,
     };
     this.#reaperOptions = { ...around, lease, ...life, ...ofService, addon, pathOf };
+    service?.suspension?.onRenewal((ms) => this.#reaper().renewed(ms));
   }
 
   /** It starts behind the first executor, which takes longer and gets no jobs module before the reaper watches it. */
@@ -203,6 +213,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   #noteLease(pid: number, task: RunMessage): void {
     const isLeased = this.#options.service?.isLeased?.(task) === true;
     if (isLeased || (task.alone && task.ahead !== true)) this.#reaper().setLeased(pid, isLeased);
+    const suspension = this.#options.service?.suspension;
+    if (suspension !== undefined && task.actor === undefined)
+      this.#reaper().setSuspendable(pid, suspension.concerns(task));
   }
 
   wasReplaced(): boolean {

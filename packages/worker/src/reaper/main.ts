@@ -14,6 +14,7 @@ import { interval, newReaper, reap } from './reaper-core.ts';
 import type { ToReaper } from './messages.ts';
 import { lines } from './messages.ts';
 import { removeTree } from './remove-tree.ts';
+import { signalTrees } from './suspend.ts';
 
 const clock: Clock = {
   now: () => performance.now(),
@@ -41,10 +42,16 @@ function handle(event: ReaperEvent): void {
 
 function perform(effect: ReaperEffect): void {
   if (effect.do === 'answer') pipe.write(`${JSON.stringify(effect.message)}\n`);
-  else void (effect.do === 'kill' ? kill(effect) : finish(effect));
+  else if (effect.do === 'kill') void kill(effect);
+  else if (effect.do === 'reap') void finish(effect);
+  else
+    signalTrees(
+      effect.trees.map(({ prey }) => prey),
+      effect.do === 'suspend' ? 'SIGSTOP' : 'SIGCONT',
+    );
 }
 
-async function kill({ trees, why }: Exclude<ReaperEffect, { readonly do: 'answer' }>): Promise<void> {
+async function kill({ trees, why }: Extract<ReaperEffect, { readonly why: string }>): Promise<void> {
   await Promise.all(trees.map(({ prey }) => treeKiller.kill(prey)));
   await Promise.all(trees.map(({ prey }) => removeGroups(prey, clock)));
   // A service need not close its cluster before it ends.

@@ -21,7 +21,10 @@ export type ToReaper =
       readonly prey: ProcessTree;
       readonly dir: string;
       readonly isLeased?: boolean | undefined;
+      readonly isSuspendable?: boolean | undefined;
     }
+  /** No other copy can take over for so long. Then suspendable trees stand still, until the next such message. */
+  | { readonly type: 'renewed'; readonly ms: number }
   /** Another directory that goes when the agent has ended. */
   | { readonly type: 'tidy'; readonly dir: string }
   | { readonly type: 'forget'; readonly pid: number }

@@ -163,6 +163,19 @@ describe('the reaper of an agent inside a service', () => {
     expect(deeds(rig)).toEqual(['kill 43', 'reap 42']);
   });
 
+  it('suspends plain actors when the lease of their copy lapses, and only a renewal continues them', () => {
+    const rig = patient();
+    rig.beat(lease / 5);
+    rig.tell({ type: 'watch', prey, dir: '/data/executors/1', isSuspendable: true });
+    rig.tell({ type: 'renewed', ms: lease });
+    rig.clock.advance(lease - 1);
+    expect(deeds(rig)).toEqual([]);
+    rig.clock.advance(10 * lease);
+    expect(deeds(rig)).toEqual(['suspend 42']);
+    rig.tell({ type: 'renewed', ms: lease });
+    expect(deeds(rig)).toEqual(['suspend 42', 'continue 42']);
+  });
+
   it('spares an executor whose lease was taken back', () => {
     const rig = patient();
     rig.tell({ type: 'watch', ...leased, isLeased: false });

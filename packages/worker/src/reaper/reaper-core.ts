@@ -7,6 +7,8 @@ export interface WatchedTree {
   readonly dir: string;
   /** Another copy of the service may take its work over. */
   readonly isLeased?: boolean | undefined;
+  /** The same, but it has a state that a kill would lose. */
+  readonly isSuspendable?: boolean | undefined;
 }
 
 /** The state of a reaper. Times are ms of its own monotonic clock. */
@@ -19,6 +21,9 @@ export interface ReaperState extends Watch {
   /** See `tidy`. */
   readonly lock?: string;
   readonly trees: ReadonlyMap<number, WatchedTree>;
+  /** See `renewed`. */
+  readonly heldUntil?: number;
+  readonly isLapsed?: boolean;
   readonly over: boolean;
 }
 
@@ -31,6 +36,7 @@ export type ReaperEvent =
 
 export type ReaperEffect =
   | { readonly do: 'answer'; readonly message: FromReaper }
+  | { readonly do: 'suspend' | 'continue'; readonly trees: readonly WatchedTree[] }
   /** Kill only these, and go on. */
   | { readonly do: 'kill'; readonly trees: readonly WatchedTree[]; readonly why: string }
   /** Kill the watched process trees, remove these directories, and exit. */
@@ -72,6 +78,31 @@ function silence({ heardAt, checkedAt }: Watch, { max, every }: { max: number; e
 /** Handles an event. The reaper acts once, and ignores later events. */
 export function reap(state: ReaperState, event: ReaperEvent): [ReaperState, readonly ReaperEffect[]] {
   if (state.over) return [state, []];
+  const [next, effects] = decide(state, event);
+  if (event.type === 'closed' || next.over) return [next, effects];
+  // Only a renewal ends a lapse. A check begins it.
+  const isLapsed = (event.type === 'tick' || state.isLapsed === true) && event.now >= (next.heldUntil ?? Infinity);
+  const after = { ...next, isLapsed };
+  return [after, [...signalsBetween(state, after), ...effects]];
+}
+
+function signalsBetween(before: ReaperState, after: ReaperState): ReaperEffect[] {
+  if (before.isLapsed !== true && after.isLapsed !== true) return [];
+  const trees = [...after.trees.values()];
+  const stopping = trees.filter(({ prey }) => isSuspended(after, prey) && !isSuspended(before, prey));
+  const continuing = trees.filter(({ prey }) => isSuspended(before, prey) && !isSuspended(after, prey));
+  const signals = [
+    { do: 'suspend', trees: stopping },
+    { do: 'continue', trees: continuing },
+  ] as const;
+  return signals.filter((signal) => signal.trees.length > 0);
+}
+
+function isSuspended({ isLapsed, trees }: ReaperState, { pid }: ProcessTree): boolean {
+  return isLapsed === true && trees.get(pid)?.isSuspendable === true;
+}
+
+function decide(state: ReaperState, event: ReaperEvent): [ReaperState, readonly ReaperEffect[]] {
   switch (event.type) {
     case 'message':
       return handleMessage({ ...state, heardAt: event.now }, event.message);
@@ -90,14 +121,18 @@ function handleMessage(state: ReaperState, message: ToReaper): [ReaperState, rea
       return [{ ...state, lease: message.lease, patience: message.patience, scratch: message.scratch }, []];
     case 'beat':
       return [state, [{ do: 'answer', message: { type: 'beat' } }]];
+    case 'renewed':
+      return [{ ...state, heldUntil: state.heardAt + message.ms }, []];
     case 'tidy':
       return [{ ...state, lock: message.dir }, []];
     case 'forget':
       trees.delete(message.pid);
       return [{ ...state, trees }, []];
-    case 'watch':
-      trees.set(message.prey.pid, { prey: message.prey, dir: message.dir, isLeased: message.isLeased });
-      return [{ ...state, trees }, [{ do: 'answer', message: { type: 'watching', pid: message.prey.pid } }]];
+    case 'watch': {
+      const { prey, dir, isLeased, isSuspendable } = message;
+      trees.set(prey.pid, { prey, dir, isLeased, isSuspendable });
+      return [{ ...state, trees }, [{ do: 'answer', message: { type: 'watching', pid: prey.pid } }]];
+    }
   }
 }
 

@@ -10,6 +10,7 @@ import { processes } from './processes.ts';
 import type { WatchedTree } from './reaper-core.ts';
 import type { FromReaper, ToReaper } from './messages.ts';
 import { lines } from './messages.ts';
+import { signalTrees } from './suspend.ts';
 
 export interface ReaperOptions {
   readonly clock: Clock;
@@ -44,6 +45,10 @@ export interface Reaper {
   watch(prey: ProcessTree, dir: string): Promise<void>;
   /** Whether another copy of the service may take over the work of a watched process, from now on. */
   setLeased(pid: number, isLeased: boolean): void;
+  /** Whether a watched process stands still while the copy's lease has lapsed, from now on. */
+  setSuspendable(pid: number, isSuspendable: boolean): void;
+  /** The copy's lease holds for so many more ms. */
+  renewed(ms: number): void;
   /** The process and its descendants have ended. */
   forget(pid: number): void;
   /** Whether this process has stood still for a lease since that time, so that the reaper may have killed what it watched. */
@@ -81,6 +86,9 @@ class ReaperClient implements Reaper {
   /** Maximum silence of the current reaper in ms. */
   #maxSilenceMs: number = startTimeoutMs;
   #lapsedAt = -Infinity;
+  #heldUntil: number | undefined;
+  /** Whether a reaper has ended since the last renewal. */
+  #mayHaveSuspended = false;
 
   constructor(options: ReaperOptions) {
     const { clock, lease, warn } = options;
@@ -110,10 +118,38 @@ class ReaperClient implements Reaper {
   }
 
   setLeased(pid: number, isLeased: boolean): void {
+    this.#mark(pid, 'isLeased', isLeased);
+  }
+
+  setSuspendable(pid: number, isSuspendable: boolean): void {
+    this.#mark(pid, 'isSuspendable', isSuspendable);
+  }
+
+  #mark(pid: number, mark: 'isLeased' | 'isSuspendable', value: boolean): void {
     const watched = this.#watched.get(pid);
-    if (watched === undefined || (watched.isLeased ?? false) === isLeased) return;
-    this.#watched.set(pid, { ...watched, isLeased });
-    this.#send({ type: 'watch', prey: watched.prey, dir: watched.dir, isLeased });
+    if (watched === undefined || (watched[mark] ?? false) === value) return;
+    const marked = { ...watched, [mark]: value };
+    this.#watched.set(pid, marked);
+    this.#sendTree(marked);
+  }
+
+  #sendTree({ prey, dir, isLeased, isSuspendable }: WatchedTree): void {
+    this.#send({ type: 'watch', prey, dir, isLeased, isSuspendable });
+  }
+
+  renewed(ms: number): void {
+    this.#heldUntil = this.#options.clock.now() + ms;
+    if (this.#mayHaveSuspended) this.#continueAll();
+    this.#send({ type: 'renewed', ms });
+  }
+
+  /** A reaper does not know what the one before it has suspended. */
+  #continueAll(): void {
+    this.#mayHaveSuspended = false;
+    const trees = [...this.#watched.values()].flatMap(({ prey, isSuspendable }) =>
+      isSuspendable === true ? prey : [],
+    );
+    signalTrees(trees, 'SIGCONT');
   }
 
   forget(pid: number): void {
@@ -174,7 +210,11 @@ class ReaperClient implements Reaper {
   #sendState(): void {
     const { lease, patience, graceMs, scratch } = this.#options;
     this.#send({ type: 'hello', lease, patience, graceMs, scratch });
-    for (const { prey, dir, isLeased } of this.#watched.values()) this.#send({ type: 'watch', prey, dir, isLeased });
+    for (const tree of this.#watched.values()) this.#sendTree(tree);
+    if (this.#heldUntil !== undefined) {
+      this.#mayHaveSuspended = true;
+      this.#send({ type: 'renewed', ms: this.#heldUntil - this.#options.clock.now() });
+    }
     this.#send({ type: 'beat' });
     void this.#options.lock?.then((dir) => this.#send({ type: 'tidy', dir }));
   }

@@ -1,10 +1,11 @@
 import { systemClock as clock } from '@muster/base';
 import { ownFile } from '@muster/base/files';
+import { os } from '@muster/base/os';
 import { Registry } from '@muster/metrics';
 import { isQueuedPart } from '@muster/rexi';
 import type { JobEntry } from '../contract/executor.ts';
 import { beginLife } from '../pool/life.ts';
-import type { ServiceOptions } from '../pool/launcher.ts';
+import type { ServiceOptions, Suspension } from '../pool/launcher.ts';
 import type { PoolOptions } from '../pool/pool-options.ts';
 import { startPool } from '../pool/pool.ts';
 import { executorModule } from '../pool/spawn.ts';
@@ -18,7 +19,7 @@ import type * as Start from './start.ts';
 export { tidy, truncate } from '../log/tidy.ts';
 
 export interface ServicePoolOptions extends Omit<PoolOptions, 'service'> {
-  readonly service: Omit<ServiceOptions, 'isLeased' | 'lock'>;
+  readonly service: Omit<ServiceOptions, 'isLeased' | 'lock' | 'suspension'>;
   readonly warn: (line: string) => void;
   /** Whether other copies of the service may take over its queued jobs and durable actors. */
   readonly hasCopies: boolean;
@@ -27,6 +28,8 @@ export interface ServicePoolOptions extends Omit<PoolOptions, 'service'> {
 }
 
 export interface ServicePool extends Pick<Embedding, 'executors' | 'metrics'> {
+  /** Lets plain actors run for so many more ms. Undefined: they are not suspended when the lease lapses. */
+  readonly renewed: ((ms: number) => void) | undefined;
   /**
    * Takes a data directory as a node with its executors there would. Returns a function that gives it back.
    * @throws ClusterError `bad_options` if a running node uses it; the system's error if it cannot be written
@@ -43,16 +46,24 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
   await findJobFiles(options.jobs, options.directory);
   const metrics = new Registry();
   let known: { readonly of: ReadonlyMap<string, JobEntry>; readonly names: ReadonlyMap<string, boolean> } | undefined;
-  const isLeased = ({ job, shard, ofQueue }: RunMessage): boolean => {
+  const isDurable = ({ job }: RunMessage): boolean | undefined => {
     if (known?.of !== executors.jobs) known = { of: executors.jobs, names: actorTasks(executors.jobs) };
-    const isDurable = known.names.get(job);
-    return (
-      ofQueue === true || isQueuedPart(shard) || isDurable === true || (isDurable === false && options.sharesAllActors)
-    );
+    return known.names.get(job);
   };
+  const isPlain = (task: RunMessage): boolean => options.sharesAllActors && isDurable(task) === false;
+  const suspends = options.hasCopies && options.sharesAllActors && os.name !== 'windows';
+  const isLeased = (task: RunMessage): boolean =>
+    isPlain(task) ? !suspends : task.ofQueue === true || isQueuedPart(task.shard) || isDurable(task) === true;
+  let renewed: ServicePool['renewed'];
+  const suspension: Suspension = { concerns: isPlain, onRenewal: (listener) => (renewed = listener) };
   let locked: (dir: string) => void = () => undefined;
   const held = new Promise<string>((resolve) => (locked = resolve));
-  const service = { ...options.service, lock: held, isLeased: options.hasCopies ? isLeased : undefined };
+  const service = {
+    ...options.service,
+    lock: held,
+    isLeased: options.hasCopies ? isLeased : undefined,
+    suspension: suspends ? suspension : undefined,
+  };
   const executors = await startPool({ ...options, service, metrics });
   const lock: ServicePool['lock'] = async (dataDir) => {
     const { node, warn } = options;
@@ -60,7 +71,7 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
     locked(scratch);
     return () => removeTree(scratch).finally(end);
   };
-  return { executors, metrics, lock };
+  return { executors, metrics, lock, renewed };
 }
 
 /** The tasks that start actors, and their messages, with whether those are durable. */

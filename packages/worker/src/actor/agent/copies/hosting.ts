@@ -21,6 +21,8 @@ export interface HostingOptions
   readonly plainActors: 'shared' | 'separate' | undefined;
   /** A node has left the roll, or was struck off. */
   readonly left: (() => void) | undefined;
+  /** Lets plain actors run for so many more ms, after which they are suspended. Undefined: the node cannot suspend them. */
+  readonly renewed: MembershipOptions['renewed'];
   /** A message may have another place now. */
   readonly changed: () => void;
   /** The others have given up all messages from and to this node. */
@@ -253,19 +255,26 @@ export class Hosting {
   }
 
   /**
-   * A plain actor that is idle has only its memory, and the others may be cut off too. So it stays until they have struck this node off.
+   * A plain actor has only its memory, and the others may be cut off too. So it stays until they have struck this node off, if it is
+   * suspended or idle.
    * A copy that is alone leaves its durable actors to their logs.
    */
   #lapsed(isStruckOff: boolean): void {
-    const { residents, note } = this.#options;
+    const { residents, note, renewed } = this.#options;
+    const why = 'its copy of the service was cut off from the database, or blocked';
     const names = this.#shared().filter(
       (name) => !this.membership.isAlone || this.#kinds.get(kindOf(name))?.durable === false,
     );
     const actors = names.flatMap((name) => residents.live.get(name) ?? []);
     if (actors.length > 0) note(isStruckOff ? 'copy-struck-off' : 'copy-lapsed', { actors: actors.length });
     for (const actor of actors) {
-      if (isStruckOff || actor.isActive || this.#kinds.get(actor.info.kind)?.durable === true) void actor.end('moved');
-      actor.halt('its copy of the service was cut off from the database, or blocked');
+      const isDurable = this.#kinds.get(actor.info.kind)?.durable === true;
+      const isSuspended = !isDurable && renewed !== undefined;
+      if (isSuspended && !isStruckOff) continue;
+      if (isStruckOff || actor.isActive || isDurable) void actor.end('moved');
+      // The next renewal would let its timers and its `terminate` run beside its successor.
+      if (isSuspended) actor.kill(why);
+      else actor.halt(why);
     }
     if (isStruckOff) this.#options.struckOff();
   }

@@ -18,6 +18,8 @@ export interface MembershipOptions {
   readonly waits: () => Claims['waits'];
   /** Called after each entry. `hasMoved`: actors may have other homes. */
   readonly changed: (hasMoved: boolean) => void;
+  /** The lease holds for so many more ms. Called before `changed`. */
+  readonly renewed?: ((ms: number) => void) | undefined;
   /** The lease is over, or with `isStruckOff`, others may have run its actors since. */
   readonly lapsed: (isStruckOff: boolean) => void;
 }
@@ -145,7 +147,7 @@ export class Membership {
 
   /** The lease counts from before the write, and the others count from when they have read it. */
   async #renew(): Promise<void> {
-    const { self, claims, clock, wallClock, leaseMs, lapsed, changed } = this.#options;
+    const { self, claims, clock, wallClock, leaseMs, lapsed, changed, renewed } = this.#options;
     const sentAt = clock.now();
     const wasAwaited = this.#isAwaited;
     this.#isAwaited = false;
@@ -155,7 +157,9 @@ export class Membership {
     }
     this.#renewedAt = sentAt;
     this.#lapse?.cancel();
-    this.#lapse = clock.after(Math.max(0, sentAt + leaseMs - clock.now()), () => lapsed(false));
+    const leftMs = Math.max(0, sentAt + leaseMs - clock.now());
+    this.#lapse = clock.after(leftMs, () => lapsed(false));
+    if (leftMs > 0) renewed?.(leftMs);
     changed(false);
   }
 

@@ -5,21 +5,29 @@ import { renewalsPerLease } from './claim-log.ts';
 import type { HostingOptions } from './hosting.ts';
 
 /** What a service has chosen for its copies. */
-export interface CopyChoices extends Partial<Pick<HostingOptions, 'plainActors' | 'left'>> {
+export interface CopyChoices extends Partial<Pick<HostingOptions, 'plainActors' | 'left' | 'renewed'>> {
   readonly work?: boolean | undefined;
   readonly constants: Partial<Constants> | undefined;
 }
 
-interface Sharing extends Pick<HostingOptions, 'works' | 'plainActors' | 'left' | 'leaseMs' | 'hasEnded'> {
+interface Sharing extends Pick<HostingOptions, 'works' | 'plainActors' | 'left' | 'renewed' | 'leaseMs' | 'hasEnded'> {
   readonly self: Pick<HostingOptions['self'], 'ms' | 'machine' | 'pid'>;
 }
 
 /** How this node shares actors with other copies. */
-export function sharingOf({ work = true, plainActors, left, constants }: CopyChoices): Sharing {
+export function sharingOf({ work = true, plainActors, left, renewed, constants }: CopyChoices): Sharing {
   const { lease, kill } = tableOf(constants);
   // A node may block just before a renewal. The reaper then needs a lease and a kill.
   const ms = lease + lease / renewalsPerLease + 2 * kill;
   // oxlint-disable-next-line no-restricted-globals -- this shell says which process the node is
   const self = { ms, machine: machineMark(), pid: process.pid };
-  return { works: work, plainActors, left, leaseMs: lease, self, hasEnded: (pid) => livenessOf(pid) === 'ended' };
+  return {
+    works: work,
+    plainActors,
+    left,
+    renewed,
+    leaseMs: lease,
+    self,
+    hasEnded: (pid) => livenessOf(pid) === 'ended',
+  };
 }

@@ -180,7 +180,11 @@ export class LiveActor {
 
   /** Kills its running handlers, since it may start elsewhere now. Endless streams only listen. */
   halt(why: string): void {
-    if (this.#running().some((job) => !job.hasReturned && !mayBeEndless(job))) void this.#instance?.executor.kill(why);
+    if (this.#running().some((job) => !job.hasReturned && !mayBeEndless(job))) this.kill(why);
+  }
+
+  kill(why: string): void {
+    void this.#instance?.executor.kill(why);
   }
 
   /** Whether it is not running at all. */
