@@ -46,7 +46,7 @@ async function keyAt(cluster: Cluster, kind: string, copy: string): Promise<stri
 
 describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
   it('actors go to the new code with their subscribers, and an old copy that starts again takes none that it cannot read', async () => {
-    const { start, said } = await service();
+    const { start } = await service();
     const a = await start('a', { plainActors: 'shared' });
     for (const kind of ['cart', 'card', 'pass']) await callAll(a, kind, 'add');
     const rooms = a.actors as Record<string, { subscribe(key: string): Promise<AsyncIterable<unknown>> }>;
@@ -61,15 +61,9 @@ describe.skipIf(lacksPostgres())('In a deployment of copies', () => {
     expect(await callAll(b, 'cart', 'add')).toEqual(keys.map(() => 2));
 
     await expect(b.actor('card', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
-    await callAll(b, 'pass', 'add');
+    await expect(b.actor('pass', keys[0]!).call('add')).rejects.toThrow(/state\.points cannot be saved/);
     const again = await start('a', { plainActors: 'shared' });
     expect(await callAll(again, 'cart', 'add')).toEqual(keys.map(() => 3));
-
-    // A snapshot has no message that could fail.
-    await b.close();
-    expect(said.filter((line) => line.includes('NaN'))).toEqual([
-      expect.stringMatching(/migrate.*"pass\/.*state\.points/),
-    ]);
   });
 });
 

@@ -108,6 +108,34 @@ describe.each([
     expect(await call('ada', 'items')).toEqual(['sent']);
   });
 
+  it.each<[string, (ctx: Context) => void, unknown[]]>([
+    ['cancels itself', (ctx) => ctx.cancelReminder('mail'), ['old']],
+    ['deletes its actor', (ctx) => ctx.delete(), []],
+  ])('a recurring reminder that %s and then fails runs again, until it succeeds', async (_what, end, left) => {
+    const ends: Step = (_add, ctx) => end(ctx);
+    const endsAndFails: Step = async (_add, ctx) => {
+      end(ctx);
+      await ctx.saved();
+      busy();
+    };
+    const { scene, call, runs } = await started(hasEvents, [endsAndFails, ends]);
+    await call('ada', 'add', 'old');
+    await call('ada', 'remind', { every: 3_000 });
+    await scene.pass(15_000);
+    expect([runs, await call('ada', 'items')]).toEqual([['mail', 'mail'], left]);
+  });
+
+  it('a reminder that deletes its actor and fails after it has saved is kept as failed', async () => {
+    const deletes: Step = (add, ctx) => {
+      ctx.delete();
+      return savesAndFails(add, ctx);
+    };
+    const { scene, call, failed } = await started(hasEvents, [deletes]);
+    await call('ada', 'remind', 100);
+    await scene.pass(3_000);
+    expect([(await failed()).length > 0, await call('ada', 'items')]).toEqual([true, ['sending']]);
+  });
+
   it('a sent message that fails is undone, and runs again before later ones', async () => {
     const { scene, call, restart } = await started(hasEvents, [fails, fails, succeeds]);
     await call('ada', 'post');

@@ -226,6 +226,7 @@ describe('NaN in a field that the stored state lacked', () => {
   ])('fails the message %s, which is undone without a crash', async (_, last) => {
     const { scene, run, read, restart, noted } = await started({ init, sends: true });
     await run((state) => (state.balance += 1));
+    await restart();
     const deposit: Step = (state, ctx) => (state.lines.push(5), (state.points += 5), last(state, ctx));
     for (let n = 0; n < 5; n += 1)
       expect(await run(deposit, { idempotencyKey: 'same' })).toMatch(/^not_serializable: state\.points .*"migrate"/);
@@ -233,6 +234,25 @@ describe('NaN in a field that the stored state lacked', () => {
     expect([await read(), noted('actor-crashed')]).toEqual([{ balance: 1, lines: [] }, []]);
     await restart();
     expect([await read(), await scene.shared.store.list?.('cart/')]).toEqual([{ balance: 1, lines: [] }, ['cart/ada']]);
+  });
+
+  it('is not blamed on an older state in a new actor', async () => {
+    const { run } = await started({ init });
+    expect(await run((state) => (state.mean = 0 / 0))).toMatch(
+      /state\.mean cannot be saved: it is NaN, and had no value/,
+    );
+    expect(await run((state) => (state.balance = 0 / 0))).toBeNaN();
+  });
+
+  it('fails the message of a plain actor that was restored, and never gets into its snapshot', async () => {
+    const { scene, run, read, noted } = await started({ init, ...snapshots, durable: false, idleMs: 300 });
+    await run((state) => state.lines.push({}));
+    await scene.pass(2_000);
+    expect(await run((state) => (state.points += 5))).toMatch(/^not_serializable: state\.points .*"migrate"/);
+    expect(await read()).toEqual({ balance: 0, lines: [{}] });
+    await run((state) => (state.lines[0].tax += 1));
+    await scene.pass(2_000);
+    expect([await read(), noted('actor-crashed')]).toEqual([{ balance: 0, lines: [{}] }, []]);
   });
 
   it('fails the event that makes it after a snapshot', async () => {

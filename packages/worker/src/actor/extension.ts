@@ -49,7 +49,10 @@ const logged: EventTexts = new Map([
   ],
   ['reminder-failed', ['warn', 'a reminder of an actor has failed']],
   ['relay-stuck', ['warn', 'this copy cannot reach the others through the table relay, and keeps trying']],
-  ['copy-lapsed', ['warn', 'this copy could not tell the others that it lives, and stops the handlers of its actors']],
+  [
+    'copy-lapsed',
+    ['warn', 'this copy could not tell the others that it lives, and stops or suspends the handlers of its actors'],
+  ],
   [
     'copy-struck-off',
     ['warn', 'other copies have taken over the actors of this one; changes since their last snapshots are lost'],
@@ -58,7 +61,7 @@ const logged: EventTexts = new Map([
     'field-lacked',
     [
       'warn',
-      'a snapshot has NaN in a field that the stored state lacked: `init` is only for new actors, so give the field a default where it is read, as in `(state.points ?? 0) + 1`, or raise `version` and use `migrate`',
+      'an actor has made NaN in a field that its stored state lacked: `init` is only for new actors, so give the field a default where it is read, as in `(state.points ?? 0) + 1`, or raise `version` and use `migrate`',
     ],
   ],
   ['actor-said', ['warn', 'an actor reported a problem']],

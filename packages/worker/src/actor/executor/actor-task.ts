@@ -7,9 +7,9 @@ import type { LoadedJob } from '../../job/load.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import { packCancellation, packOutgoing, packReminder } from './reminders.ts';
 import { storingCodec } from './storing-codec.ts';
-import { addedNaN } from './added-field.ts';
+import { followedBy, lackedField, RestoredFields } from './added-field.ts';
 import { DurableState, unpackState } from './durable-state.ts';
-import { asError, described, failure, thrown } from '../../executor/tasks/failure.ts';
+import { asError, described, failure, notSerializable, thrown } from '../../executor/tasks/failure.ts';
 import { madeDataDir } from '../../executor/working-directory.ts';
 import { authorOf, Changes } from './changes.ts';
 import { Gate } from './gate.ts';
@@ -94,6 +94,8 @@ export class ActorTask extends RunningTask implements HostedActor {
   readonly #changes: Changes | undefined;
   #publications: Publications | undefined;
   #hasAddedNaN = false;
+  /** Only for a plain actor that has begun with a snapshot. */
+  #restored: RestoredFields | undefined;
   /** The reminders that `init` or `restore` has set. */
   readonly #firstReminders: Uint8Array[] = [];
 
@@ -164,7 +166,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     const plain: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#shownState, args, ctx]);
     const follow: LoadedJob['run'] = (from, { signal }) =>
       handler(this.#published.follow(from as SubscriptionPlace | undefined, () => this.#greeting(), signal));
-    const run = isSubscription(job) ? follow : (this.#changes?.around(plain, job) ?? plain);
+    const run = isSubscription(job) ? follow : this.#checked(plain, job);
     const remind: LoadedJob['run'] = (args, ctx) => {
       const reminder = args as { readonly message: Uint8Array };
       return run({ ...reminder, message: this.host.plainCodec.unpack(reminder.message) }, ctx);
@@ -172,6 +174,18 @@ export class ActorTask extends RunningTask implements HostedActor {
     const made = { ...job, run: job.name === remindOf(job.actor?.kind ?? '') ? remind : run };
     this.#bound.set(job.name, made);
     return made;
+  }
+
+  #checked(run: LoadedJob['run'], job: LoadedJob): LoadedJob['run'] {
+    if (this.#changes !== undefined) return this.#changes.around(run, job);
+    return this.#restored === undefined ? run : followedBy((ctx) => this.#refuseAddedNaN(ctx), run, job);
+  }
+
+  #refuseAddedNaN(ctx: object): void {
+    const path = this.#restored?.undo();
+    if (path === undefined) return;
+    for (const message of this.#messages.values())
+      if (message.context === ctx) message.lose(notSerializable(lackedField(path)));
   }
 
   /** The handler may change the state in its next line, so subscribers get the message when it awaits or returns. */
@@ -261,7 +275,9 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   delete(by: HostedTask): void {
-    this.#change(by, 'delete', empty);
+    const erase = (): void => this.#change(by, 'delete', empty);
+    if (this.#changes === undefined) erase();
+    else this.#changes.delete(by, erase);
   }
 
   #change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
@@ -416,6 +432,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   readonly #initiated = (state: unknown): void => {
     this.#state = state;
     this.#made = true;
+    if ((this.args as ActorArgs).snapshot !== undefined) this.#restored = new RestoredFields(state);
     if (this.state === 'open') {
       const { snapshot } = this.#options;
       if ((this.args as ActorArgs).checks === true)
@@ -524,9 +541,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       this.#sentSnapshot = number;
       isAnnounced = this.state === 'aborting' || this.#isOffered;
       if (isAnnounced) reportPacking(this, true);
-      const sent = sendSnapshot(this, value);
-      const { snapshot: restored } = this.args as ActorArgs;
-      if (restored !== undefined) this.#warnOfNaN(restored, sent);
+      this.#warnOfNaN(sendSnapshot(this, value, (this.args as ActorArgs).snapshot));
       return true;
     } catch (error) {
       if (isAnnounced) reportPacking(this, false);
@@ -577,10 +592,9 @@ export class ActorTask extends RunningTask implements HostedActor {
     return atMost(this, { ms: this.#stopMs / 2, divides: false }, entered);
   }
 
-  /** A snapshot belongs to no message that could fail. */
-  #warnOfNaN(before: Uint8Array, after: Uint8Array): void {
-    const lacked = this.#hasAddedNaN ? undefined : addedNaN(this.host.snapshotCodec, before, after);
-    if (lacked === undefined) return;
+  /** A snapshot or a timer belongs to no message that could fail. */
+  #warnOfNaN(lacked: string | undefined): void {
+    if (lacked === undefined || this.#hasAddedNaN) return;
     this.#hasAddedNaN = true;
     this.#log('the stored state lacked a field', { lacked });
   }
@@ -640,6 +654,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     try {
       await this.host.inside(this, run);
       this.#changes?.capture(this);
+      this.#warnOfNaN(this.#restored?.undo());
     } catch (error) {
       this.blame(asError(error));
     }

@@ -27,6 +27,8 @@ export class Changes {
   readonly #options: ChangesOptions;
   /** Why the changes of this running message cannot be saved. It fails when its handler has ended. */
   #refusal: { readonly of: RunningTask; readonly error: unknown } | undefined;
+  /** By the contexts of the running handlers that are repeated or kept if they fail: the deletion that each has asked for. */
+  readonly #deletions: WeakMap<object, (() => void) | undefined> = new WeakMap();
 
   constructor(options: ChangesOptions) {
     this.#options = options;
@@ -60,20 +62,30 @@ export class Changes {
         return result;
       };
     return async (args, ctx) => {
-      const message = isReminder ? messageOf(ctx) : undefined;
-      if (message !== undefined) durable.keyed.comesAgain(message);
+      const message = messageOf(ctx);
+      if (isReminder && message !== undefined) durable.keyed.comesAgain(message);
+      if (message !== undefined && durable.keyed.isRepeatable(message)) this.#deletions.set(ctx, undefined);
       let result: unknown;
       try {
         result = await (durable.guard?.watch(isConcurrent, () => run(args, ctx)) ?? run(args, ctx));
+        this.#deletions.get(ctx)?.();
       } catch (error) {
         ended(messageOf(ctx), true);
         throw error;
+      } finally {
+        this.#deletions.delete(ctx);
       }
       ended(messageOf(ctx), false);
-      if (message !== undefined && message.state !== 'ended') durable.handled(message);
+      if (isReminder && message !== undefined && message.state !== 'ended') durable.handled(message);
       // Packing through views would be slow.
       return durable.guard === undefined ? result : unviewed(result);
     };
+  }
+
+  /** A reminder or a sent message deletes its actor only when its handler has returned, or nothing would be left to repeat. */
+  delete({ context }: HostedTask, erase: () => void): void {
+    if (this.#deletions.has(context)) this.#deletions.set(context, erase);
+    else erase();
   }
 
   /** Records what has changed. False: that is impossible, so its message fails, or else the actor continues with its saved state after a crash. */

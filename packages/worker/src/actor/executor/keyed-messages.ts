@@ -150,6 +150,10 @@ export class KeyedMessages {
     (this.#repeatable ??= new WeakMap()).set(by, false);
   }
 
+  isRepeatable(by: HostedTask): boolean {
+    return this.#repeatable?.has(by) === true;
+  }
+
   /** Whether it is such a message, and has saved nothing. */
   mayUndo(by: HostedTask): boolean {
     return this.#repeatable?.get(by) === false;

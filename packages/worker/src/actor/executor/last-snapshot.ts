@@ -2,6 +2,7 @@ import { ClusterError } from '@muster/rexi';
 import { withVersion } from '../agent/journal/state-version.ts';
 import { maxObjectBytes } from '../../wire/inbox.ts';
 import { described } from '../../executor/tasks/failure.ts';
+import { withoutAddedNaN } from './added-field.ts';
 import type { Gate } from './gate.ts';
 import type { HostedTask } from '../../executor/host.ts';
 import type { StepLimit } from './shared-time.ts';
@@ -16,11 +17,15 @@ export function reportPacking(actor: HostedTask, begins: boolean): void {
   actor.host.flush();
 }
 
-/** Sends a snapshot to be stored. Without a value, it is removed. Returns it as packed. @throws ClusterError `not_serializable` */
-export function sendSnapshot(actor: HostedTask, value: unknown): Uint8Array {
+/**
+ * Sends a snapshot to be stored. Without a value, it is removed. NaN in a field that the `restored` one lacked is left out, and its path
+ * returned. @throws ClusterError `not_serializable`
+ */
+export function sendSnapshot(actor: HostedTask, value: unknown, restored: Uint8Array = empty): string | undefined {
   const bytes = packed(actor, value);
-  tell(actor, 'snapshot', bytes);
-  return bytes;
+  const mended = withoutAddedNaN(actor.host.snapshotCodec, restored, bytes);
+  tell(actor, 'snapshot', mended === undefined ? bytes : packed(actor, mended.value));
+  return mended?.path;
 }
 
 function packed(actor: HostedTask, value: unknown): Uint8Array {

@@ -5,7 +5,7 @@ import { maxListBytes } from '../agent/journal/journal-entry.ts';
 import { applyChange, changeBetween, isChange } from '../agent/journal/state-change.ts';
 import { withLinks, withVersion } from '../agent/journal/state-version.ts';
 import type { ActorOptions } from '../define/actor.ts';
-import { addedNaN, lackedField } from './added-field.ts';
+import { addedNaN, fieldWithoutFirstValue, lackedField } from './added-field.ts';
 import { Checkpoint } from './checkpoint.ts';
 import { survey } from './shared-objects.ts';
 import { packWithRefs, passingRef } from './storing-codec.ts';
@@ -39,6 +39,8 @@ export class StoredState {
   /** When a change last left for the log. */
   #saved: Stage = this.#now;
   #keepsFirst = false;
+  /** Whether this run has begun with `init`. */
+  #isNew = false;
   /** Earlier releases have stored references that a restart ends. Those must not fail later messages. */
   #oldRefs: ReadonlySet<string> | undefined;
   readonly #codec: ValueCodec;
@@ -70,6 +72,7 @@ export class StoredState {
   /** The actor begins with this state. @throws ClusterError `not_serializable` */
   begin(state: unknown): Pick<Packed, 'bytes' | 'value'> {
     const { bytes } = this;
+    this.#isNew = bytes.length === 0;
     const packed = this.pack(state);
     if (packed.passing.length > 0) this.#oldRefs = new Set(packed.passing);
     const seen = packed.bytes.equals(bytes) ? bytes : packed.bytes;
@@ -90,7 +93,7 @@ export class StoredState {
     const ref = packed.passing.find((key) => this.#oldRefs?.has(key) !== true);
     if (ref !== undefined) throw passingRef(packed.value, 'state', ref);
     const lacked = addedNaN(this.#codec, seen, packed.bytes);
-    if (lacked !== undefined) throw lackedField(lacked);
+    if (lacked !== undefined) throw this.#isNew ? fieldWithoutFirstValue(lacked) : lackedField(lacked);
     this.#now = { bytes: packed.bytes, seen: packed.bytes, checkpoint: this.#checkpoint(state, packed) };
     return changeBetween(bytes, packed.bytes);
   }

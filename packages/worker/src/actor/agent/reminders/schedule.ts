@@ -44,8 +44,8 @@ export interface ReminderRun {
   readonly reminder: Reminder;
   /** Its handler has returned, although its last events may still come. */
   isHandled?: boolean;
-  /** The reminder that its handler has set under the same name. */
-  successor?: Reminder;
+  /** The reminder that its handler has set under the same name, or that it has cancelled its own. */
+  successor?: Reminder | 'none';
   /** What the log has in its place, since its handler has saved something. */
   kept?: Failed;
 }
@@ -250,7 +250,7 @@ export class Schedule {
   }
 
   /**
-   * Sets or cancels a reminder. Returns why not, if there is no room. The one that the message delivers is replaced only when it
+   * Sets or cancels a reminder. Returns why not, if there is no room. The one that the message delivers is replaced or removed only when it
    * is used up, because it must come again if its handler fails.
    */
   remind(payload: Uint8Array, run?: ReminderRun): ClusterError | undefined {
@@ -264,7 +264,9 @@ export class Schedule {
     } = readChange(payload) as Wish;
     const { reminders, bytes } = journal.agenda;
     const before = reminders.get(name);
-    if (at === undefined && before !== undefined) {
+    const isRunning = run !== undefined && run.reminder === before;
+    if (at === undefined && isRunning) run.successor = 'none';
+    else if (at === undefined && before !== undefined) {
       journal.change({ removed: name });
       // The expiry may come before the reminder that has held it off.
       if (reminders.size === 0) this.#cover(journal.agenda.nextAt(this.#options.expireMs));
@@ -276,7 +278,7 @@ export class Schedule {
       return new ClusterError('overloaded', text, { detail: 'reminders' });
     }
     const reminder = { name, at, attempts: 0, dueAt: at, message, ...(every !== undefined && { every }) };
-    if (run !== undefined && run.reminder === before) run.successor = reminder;
+    if (isRunning) run.successor = reminder;
     else this.#change(reminder, at);
     return undefined;
   }
@@ -305,7 +307,7 @@ export class Schedule {
     const { journal, now } = this.#options;
     const { reminder } = run;
     const isOpen = journal.agenda.reminders.get(reminder.name) === reminder;
-    const successor = isOpen ? (run.successor ?? recurrenceOf(reminder, now())) : undefined;
+    const successor = isOpen && run.successor !== 'none' ? (run.successor ?? recurrenceOf(reminder, now())) : undefined;
     write([...(isOpen ? [successor ?? { removed: reminder.name }] : []), ...this.#keeping(run)]);
     if (successor !== undefined) this.#cover(successor.dueAt);
   }
