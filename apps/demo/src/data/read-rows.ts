@@ -27,7 +27,7 @@ export async function readRows(file: string, options: object, warn: (text: strin
   for (const { name } of result.columns.filter(({ type }) => type === 'VARCHAR'))
     await query(cluster, sql.raw(`FROM data ORDER BY "${name.replaceAll('"', '""')}" LIMIT 0`))
       .toArray()
-      .catch((error: ClusterError) => warn(inOneLine(error).replace(/ A statement can.*/, '')));
+      .catch((error: ClusterError) => warn(inOneLine(error).replace(/ (A statement can|To compare it).*/, '')));
   return rows.map(plain) as Row[];
 }
 

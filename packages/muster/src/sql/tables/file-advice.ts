@@ -117,8 +117,9 @@ function whyUnclear(table: string, kind: FileKind, cells: Cells): string {
     return `${cell} can be read in several ways. If it is ${example.replace(groupsWith, '')}: ${optionsFor(table, `decimal_separator: '${other}'`)}. If it has decimals, give '${groupsWith}'.`;
   }
   if (!/\d/.test(example)) {
-    const asNull = kind === 'csv' ? optionsFor(table, `nullstr: ['', ${JSON.stringify(example)}]`) : undefined;
-    return `${cell} is not like its other numbers or times. TRY_CAST(${column} AS DOUBLE), or AS DATE, makes it null.${asNull ? ` If it stands for a missing value: ${asNull}.` : ''}`;
+    const nullstr = optionsFor(table, `nullstr: ['', ${JSON.stringify(example)}]`);
+    const asNull = kind === 'csv' ? ` If it stands for a missing value: ${nullstr}.` : '';
+    return `${cell} is not like its other numbers or times.${asNull} A statement can make it null, as in TRY_CAST(${column} AS DOUBLE), or AS DATE.`;
   }
   if (isLikeTime(example)) {
     const option = /\d:\d|\d\.\d\d\.\d\d\./.test(example) ? 'timestampformat' : 'dateformat';
