@@ -511,8 +511,9 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
     beforeAll(() =>
       shop.write(
         (at) => `CREATE EXTENSION citext; CREATE TYPE size AS ENUM ('small', 'large'); CREATE DOMAIN mail AS citext;
+          CREATE COLLATION numbers (provider = icu, locale = 'en-u-kn');
           CREATE TABLE typed (id int, city text COLLATE "en-x-icu", email mail, address inet, span int4range, code char(3), size size,
-            doc jsonb, founded timestamp);
+            doc jsonb, founded timestamp, plain text COLLATE "C", "natural" text COLLATE numbers);
           ${
             [
               `INSERT INTO typed VALUES (1, 'Zug', 'Ada@x.org', '192.0.2.7', '[9,10)', 'CH', 'large', '{"n": 1}', '0044-03-15 BC')`,
@@ -532,11 +533,13 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
       ['email', 'SELECT email FROM typed UNION SELECT city FROM typed'],
       ['email', 'SELECT email, count(*) FROM typed GROUP BY ALL'],
       ['span', 'SELECT lower(span) FROM typed'],
-      ['city', 'SELECT * FROM typed ORDER BY 2 LIMIT 1'],
-      ['city', 'WITH t(a, b) AS (SELECT id, upper(city) FROM typed) SELECT max(b) FROM t'],
-      ['city', "SELECT id FROM (SELECT id, coalesce(city, '') AS place FROM typed) WHERE place < 'f'"],
-      ['city', 'SELECT rank() OVER (ORDER BY t.city) FROM typed t'],
-      ['city', "SELECT string_agg(city, ',' ORDER BY city) FROM typed"],
+      ['city', 'SELECT greatest(city, city) FROM typed'],
+      ['city', 'SELECT max(COLUMNS(*)) FROM (SELECT city FROM typed)'],
+      ['city', 'SELECT id FROM typed WHERE city < plain'],
+      ['city', 'SELECT list(city) AS cities FROM typed GROUP BY id ORDER BY 1'],
+      ['city', "SELECT id FROM typed ORDER BY city || '’'"],
+      ['city', "SELECT rank() OVER (ORDER BY city || '’') FROM typed"],
+      ['natural', 'SELECT id FROM typed ORDER BY "natural"'],
       ['code', "SELECT id FROM typed WHERE code = 'CH '"],
       ['code', "SELECT id FROM typed WHERE code LIKE '%H'"],
       ['size', "SELECT id FROM typed WHERE size > 'small'"],
@@ -555,6 +558,15 @@ describe.skipIf(lacksPostgres())('A statement over shards in PostgreSQL', () => 
         'Zug,de Bilt',
       ],
       ['SELECT city FROM typed ORDER BY city COLLATE en', 'de Bilt,Zug'],
+      ['SELECT city FROM (SELECT * FROM (SELECT id, city FROM typed) ORDER BY 2 LIMIT 1)', 'de Bilt'],
+      ['SELECT DISTINCT city FROM typed ORDER BY city DESC', 'Zug,de Bilt'],
+      ['SELECT city AS c, count(*) AS n FROM typed GROUP BY city ORDER BY n, c', 'de Bilt,1,Zug,1'],
+      ["WITH t(a, b) AS (SELECT id, split_part(city, ' ', 1) FROM typed) SELECT min(b), max(b) FROM t", 'de,Zug'],
+      ["SELECT id FROM (SELECT id, coalesce(city, '') AS place FROM typed) WHERE place < 'f'", '2'],
+      ["SELECT id FROM typed WHERE city BETWEEN 'Zug\u0001' AND 'zz' OR city = 'de Bilt'", '2'],
+      ['SELECT rank() OVER (ORDER BY t.city) FROM typed t ORDER BY id', '2,1'],
+      ["SELECT string_agg(city, '/' ORDER BY city) FROM typed", 'de Bilt/Zug'],
+      ['SELECT count(DISTINCT address) FROM (SELECT address FROM typed GROUP BY address)', '2'],
       ['SELECT id AS city FROM typed ORDER BY city', '1,2'],
       ['SELECT arg_max(city, id) FROM typed', 'de Bilt'],
       ["SELECT code FROM typed WHERE code = 'CH' AND code LIKE 'C%' AND size = 'large'", 'CH'],

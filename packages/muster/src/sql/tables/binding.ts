@@ -5,12 +5,13 @@ import { bindingOf, hasDate } from '../duckdb-parameters.ts';
 import { numbered, Sql } from '../statement.ts';
 import { Binder } from './binder.ts';
 import { readsClock } from './clock.ts';
+import { checkColumnUses } from './column-uses.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
-import { doubtsOf, withCommonTypes } from './file-columns.ts';
-import { checkDoubts, type Output } from './file-doubts.ts';
+import { restrictionsOfFiles, withCommonTypes } from './file-columns.ts';
 import { unorderedCalls } from './functions.ts';
 import { check } from './guard.ts';
+import { sortedByLanguage } from './language-order.ts';
 import type { Bound, Description, LastRequest, TableFacts, Typed } from './messages.ts';
 import { type Table, unified } from './schema.ts';
 import type { Query } from './tree.ts';
@@ -59,17 +60,18 @@ export async function bind(asked: Asked, described: readonly Description[], sess
   const { declaration, request, parsed, ctx } = asked;
   const binder = new Binder(session, [declaration.settings, described[0]?.settings], parsed.tree, request.values);
   const tables = new Map<string, Table>();
-  const doubts = new Map<string, readonly Output[]>();
   for (const [at, name] of parsed.tables.entries()) {
     const own = described.map(({ shard, tables: all }) => [shard, all[at] as TableFacts] as const);
     const facts = withCommonTypes(name, own, declaration.files.get(name)?.options);
     const table = await unified(session, name, declaration.tables.get(name), facts);
     binder.declare(name, table.columns);
-    tables.set(name, table);
-    doubts.set(name, doubtsOf(table, facts));
+    tables.set(name, { ...table, restrictions: [...(table.restrictions ?? []), ...restrictionsOfFiles(table, facts)] });
   }
-  if ([...doubts.values()].flat().some(({ doubt }) => doubt))
-    checkDoubts(check(parsed.tree, [...declaration.tables.keys()]), doubts, request.values);
+  const isRestricted = [...tables.values()].some(({ restrictions }) => restrictions?.length);
+  const tree = isRestricted ? check(parsed.tree, [...declaration.tables.keys()]).tree : undefined;
+  const hasCollation = declaration.settings['default_collation'] !== undefined;
+  // This comes before DuckDB's own errors, which do not say why a column is text.
+  const sortings = tree && checkColumnUses(tree, request.values, tables, hasCollation);
   const exact = await withInstants(request, session, binder);
   if (exact)
     return bind(
@@ -78,7 +80,10 @@ export async function bind(asked: Asked, described: readonly Description[], sess
       session,
     );
   const statement = { text: numbered(request), values: request.values };
-  return { ...statement, parsed, binder, tables, columns: await binder.describe(statement) };
+  const columns = await binder.describe(statement);
+  if (!tree || !sortings) return { ...statement, parsed, binder, tables, columns };
+  const sorted = await sortedByLanguage(session, tree, statement, sortings, (each) => binder.tryDescribe(each));
+  return { ...sorted, parsed: await parse(declaration, sorted.text, ctx), binder, tables, columns };
 }
 
 /** A Date is bound as a timestamp in UTC. Where the session's zone would shift that, it becomes a text with a cast. Undefined: none does. */

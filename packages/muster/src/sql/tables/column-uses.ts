@@ -1,11 +1,10 @@
-// Follows the restricted columns of SQLite and PostgreSQL through a statement, and checks each use of them.
+// Follows the restricted columns of databases and files through a statement, and checks each use of them.
 // Where it cannot tell which column a name or a position means, it assumes all that may be meant.
-import type { Checked } from './guard.ts';
-import type { Bound } from './messages.ts';
+import { commonLanguage, type Sorted, type Sortings } from './language-order.ts';
 import { checkUse, type Origins, type Use } from './restrictions.ts';
 import type { Table } from './schema.ts';
 import type { Expression, From, Join, Node, Query, Select } from './tree.ts';
-import { folded, isJoin, isQuery, isSelect, isTable, nodesIn } from './tree.ts';
+import { column, folded, isJoin, isQuery, isSelect, isTable, nodesIn } from './tree.ts';
 
 /** A column of a table or a result. Without a name, it stands for any number of columns. */
 interface Field {
@@ -13,6 +12,10 @@ interface Field {
   readonly origins: Origins;
   /** The alias of its table. */
   readonly source?: string;
+  /** Of a result: what its own ORDER BY can write for it. */
+  readonly value?: Expression | undefined;
+  /** It is known to be no text. */
+  readonly isTyped?: boolean | undefined;
   /** USING has merged it with another column, so `*` leaves it out. */
   readonly isMerged?: boolean;
 }
@@ -37,6 +40,11 @@ const carries =
 const sorts =
   names(`min max greatest least median mode mad \\w*quantile\\w* percentile\\w* histogram\\w* \\w*sort \\w*grade_up
   (list|array)_(min|max|median|mode|aggr\\w*|transform|apply|filter|reduce) apply filter reduce aggregate`);
+const computes = names(String.raw`[-+*/%^] // \*\* sum avg mean product round abs floor ceil(ing)? stddev\w* var_\w+`);
+/** They cut a text or take a part of it, which is then no longer the number or time of a cell. */
+const cuts = names(
+  'substr substring\\w* left right \\w*split\\w* string_to_array regexp_extract\\w* array_slice md5 sha\\d+ typeof',
+);
 const picksByOrder = names('arg_?(min|max)\\w* (min|max)_by');
 const compares = names(`nullif contains approx_count_distinct approx_top_k entropy
   (list|array)_(contains|has\\w*|position|indexof|distinct|unique|intersect) && @> <@`);
@@ -50,14 +58,39 @@ const measures =
   !?~~[~*]? \\w*like_escape regexp_(matches|full_match) approx_count_distinct entropy hash (try_)?strptime levenshtein \\w+_similarity
   (json_)?array_length json_(valid|exists|contains) (list|array)_(contains|has\\w*|position|indexof|unique)`);
 
-const originsIn = (fields: readonly Field[]): Origins => fields.flatMap(({ origins }) => origins);
+/** Of a value that may also be of another column, which must not be sorted by their language. */
+const unsure = (origins: Origins): Origins => origins.map((each) => ({ ...each, language: undefined }));
+
+const originsIn = (fields: readonly Field[]): Origins =>
+  fields.flatMap(({ name, origins }) => (name === undefined ? unsure(origins) : origins));
+
+const collated: Origins = [{ kind: 'stated', table: '', column: '', has: 'COLLATE' }];
 
 /** A text that is computed from another one has its collation. */
-const inherited = (origins: Origins): Origins => origins.filter(({ kind }) => kind === 'order');
+const inherited = (origins: Origins): Origins => origins.filter(({ kind }) => kind === 'order' || kind === 'stated');
 
 function originsAt(fields: readonly Field[], index: number): Origins {
   const open = fields.findIndex(({ name }) => name === undefined);
-  return originsIn(open >= 0 && open <= index ? fields.slice(open) : fields.slice(index, index + 1));
+  return open >= 0 && open <= index ? unsure(originsIn(fields.slice(open))) : originsIn(fields.slice(index, index + 1));
+}
+
+/** What a term of ORDER BY stands for. Undefined: that is not certain. */
+function valueOfTerm(term: Expression, results: readonly Field[]): Expression | undefined {
+  if (term.class === 'STAR' || term.class === 'POSITIONAL_REFERENCE') return undefined;
+  if (term.literal) return results[Number(term.literal.text) - 1]?.value;
+  const [first, second] = results.filter(({ name }) => isName(term) && name === folded(term.column_names?.[0] ?? ''));
+  if (first === undefined) return term;
+  return second ? undefined : first.value;
+}
+
+const isName = (node: Expression): boolean => node.column_names?.length === 1;
+
+/** Names a column that `*` or `table.*` stands for. Undefined: no name tells it from the others. */
+function referenceTo({ name, source }: Field, all: readonly Field[], table: string): Expression | undefined {
+  const namesakes = all.filter((field) => field.name === name);
+  if (!name || namesakes.filter((field) => field.source === source).length > 1) return undefined;
+  const isShared = !table && namesakes.some(({ isMerged }) => isMerged);
+  return isShared || !source ? column(name) : { ...column(name), column_names: [source, name] };
 }
 
 function renamed(fields: readonly Field[], aliases: readonly string[] = []): Field[] {
@@ -65,7 +98,9 @@ function renamed(fields: readonly Field[], aliases: readonly string[] = []): Fie
   return [...aliases.map((alias, at) => ({ name: folded(alias), origins: originsAt(fields, at) })), ...others];
 }
 
-function lookUp(scope: Scope | undefined, path: readonly string[]): Origins {
+const lookUp = (scope: Scope | undefined, path: readonly string[]): Origins => originsIn(fieldsAt(scope, path));
+
+function fieldsAt(scope: Scope | undefined, path: readonly string[]): readonly Field[] {
   if (scope === undefined) return [];
   const [first, second] = path.map(folded);
   const ofTable = scope.fields.filter(({ source }) => source === first);
@@ -74,36 +109,53 @@ function lookUp(scope: Scope | undefined, path: readonly string[]): Origins {
     scope.fields.filter(({ name }) => name === first),
     ofTable,
   ].find((fields) => fields.length > 0);
-  if (found) return originsIn(found);
+  if (found) return found;
   // The path may begin with the schema.
-  const further = first === 'main' ? lookUp(scope, path.slice(1)) : lookUp(scope.outer, path);
-  return [...originsIn(scope.fields.filter(({ name }) => name === undefined)), ...further];
+  const further = first === 'main' ? fieldsAt(scope, path.slice(1)) : fieldsAt(scope.outer, path);
+  return [...scope.fields.filter(({ name }) => name === undefined), ...further];
 }
 
+const operandsOf = ({ left, right, input, lower, upper, child, children = [] }: Expression): Expression[] =>
+  [left, right, input, lower, upper, child, ...children].flatMap((each) => each ?? []);
+
+const isTextType = (cast: Expression): boolean =>
+  /^(text|varchar|string|(bp)?char\w*)$/i.test(cast.type_expr?.type_name ?? '');
+
+const unclearAmong = (origins: Origins): Origins => origins.filter(({ kind }) => kind === 'unclear');
+
+/** Beside a number or time, DuckDB would cast the cells, and read 1.200 in its own way. */
+const checkUnclear = (origins: Origins): void => checkUse(unclearAmong(origins), 'number');
+
 /**
- * `hasCollation`: the user has chosen one for all texts.
- * @throws ClusterError `bad_options` if the statement might treat a column in another way than its database
+ * `tree` has passed the guard. `hasCollation`: the user has chosen one for all texts. Returns where the statement sorts by language, if it does.
+ * @throws ClusterError `bad_options` if the statement might treat a column in another way than its database, or misread the cells of a file
  */
 export function checkColumnUses(
-  { tree, values }: Checked & Bound,
+  tree: Query,
+  values: readonly unknown[],
   tables: ReadonlyMap<string, Table>,
   hasCollation: boolean,
-): void {
+): Sortings | undefined {
   const fields = new Map([...tables].map(([name, table]) => [name, fieldsOf(table, hasCollation)]));
-  if (originsIn([...fields.values()].flat()).length > 0) new Uses(fields, values).ofQuery(tree);
+  const uses = new Uses(fields, values);
+  uses.ofQuery(tree);
+  return uses.terms.size + uses.extremes.size > 0 ? uses : undefined;
 }
 
 function fieldsOf({ name: table, columns, restrictions = [] }: Table, hasCollation: boolean): readonly Field[] {
   const all = restrictions
     .filter(({ kind }) => !(hasCollation && (kind === 'order' || kind === 'comparison')))
     .map((each) => ({ ...each, table }));
-  return columns.map(({ name }) => ({
+  return columns.map(({ name, type }) => ({
     name: folded(name),
+    isTyped: !/^(VARCHAR|JSON|ENUM|"NULL")/.test(type),
     origins: all.filter(({ column }) => folded(column) === folded(name)),
   }));
 }
 
-class Uses {
+class Uses implements Sortings {
+  readonly terms = new Map<Expression, Sorted>();
+  readonly extremes = new Map<Expression, Sorted>();
   /** Of tables, and of the entries of WITH, whose names are unique. */
   readonly #fields: Map<string, readonly Field[]>;
   readonly #values: readonly unknown[];
@@ -117,14 +169,27 @@ class Uses {
     for (const { key, value } of query.cte_map.map)
       this.#fields.set(key, renamed(this.ofQuery(value.query_node, outer), value.aliases));
     const [results, scope] = isSelect(query) ? this.#ofSelect(query, outer) : [this.#ofSet(query, outer), outer];
-    const termOf = (node: Expression): Origins => this.#ofTerm(node, results, { fields: results, outer: scope });
+    // Only a bare name prefers the select list.
+    const termOf = (node: Expression): Origins =>
+      this.#ofTerm(
+        node,
+        results,
+        scope && isSelect(query) && !isName(node) ? scope : { fields: results, outer: scope },
+      );
     for (const { type, orders = [], distinct_on_targets: targets = [], limit, offset } of query.modifiers) {
-      for (const { expression } of orders) checkUse(termOf(expression), 'order');
+      for (const { expression } of orders)
+        this.#sort(expression, termOf(expression), isSelect(query) ? valueOfTerm(expression, results) : undefined);
       if (type === 'DISTINCT_MODIFIER')
-        checkUse(targets.length > 0 ? targets.flatMap(termOf) : originsIn(results), 'equality');
+        checkUse(targets.length > 0 ? targets.flatMap(termOf) : originsIn(results), 'group');
       this.#ofAll([limit, offset], outer);
     }
     return results;
+  }
+
+  /** `value`: what the term stands for, if a key may take its place. */
+  #sort(term: Expression, origins: Origins, value: Expression | undefined): void {
+    if (value && commonLanguage(origins)) this.terms.set(term, { value, origins });
+    else checkUse(origins, 'order');
   }
 
   /** A term of ORDER BY, GROUP BY or DISTINCT ON. */
@@ -141,10 +206,10 @@ class Uses {
       const fields = this.#ofItem(item, scope);
       // GROUP BY ALL takes the items without an aggregate.
       const mayBeKey = !nodesIn(item).some(({ function_name: name = '' }) => carries.test(name) || sorts.test(name));
-      if (query.aggregate_handling === 'FORCE_AGGREGATES' && mayBeKey) checkUse(originsIn(fields), 'equality');
+      if (query.aggregate_handling === 'FORCE_AGGREGATES' && mayBeKey) checkUse(originsIn(fields), 'group');
       results.push(...fields);
     }
-    for (const key of query.group_expressions) checkUse(this.#ofTerm(key, results, scope), 'equality');
+    for (const key of query.group_expressions) checkUse(this.#ofTerm(key, results, scope), 'group');
     this.#ofAll([query.where_clause, query.having, query.qualify], scope);
     return [results, scope];
   }
@@ -153,7 +218,7 @@ class Uses {
     if (item.class !== 'STAR') {
       const expands = nodesIn(item, (node) => !isQuery(node)).some((node) => node.class === 'STAR');
       const name = expands ? undefined : folded(item.alias || (item.column_names?.at(-1) ?? ''));
-      return [{ name, origins: this.#of(item, scope) }];
+      return [{ name, origins: this.#of(item, scope), isTyped: this.#isTyped(item, scope), value: item }];
     }
     const table = folded(item.relation_name ?? '');
     const excluded = item.exclude_list?.map(folded) ?? [];
@@ -161,9 +226,11 @@ class Uses {
     const fields = scope.fields
       .filter(({ source, isMerged }) => (table ? source === table : !isMerged))
       .filter(({ name }) => name === undefined || !excluded.includes(name))
-      .map(({ name, origins }) => {
+      .map((field) => {
+        const { name, origins, isTyped } = field;
         const replacement = replacements.find(({ key }) => folded(key) === name);
-        return { name, origins: replacement ? this.#of(replacement.value, scope) : origins };
+        if (replacement) return { name, origins: this.#of(replacement.value, scope) };
+        return { name, origins, isTyped, value: referenceTo(field, scope.fields, table) };
       });
     const isPlain = !item.columns && !item.rename_list?.length && !item.qualified_exclude_list?.length;
     if (isPlain && fields.length > 0) return fields;
@@ -209,7 +276,7 @@ class Uses {
     const { source, ...rest } = from as From & { readonly source?: From };
     const fields = source ? this.#ofFrom(source, outer) : [];
     // PIVOT groups by the columns that it does not name.
-    checkUse(originsIn(fields), 'equality');
+    checkUse(originsIn(fields), 'group');
     return [
       { name: undefined, origins: [...originsIn(fields), ...this.#ofAll(Object.values(rest), { fields, outer })] },
     ];
@@ -221,7 +288,10 @@ class Uses {
     const scope = { fields: [...left, ...right], outer };
     const common = left.flatMap(({ name = '' }) => (right.some((field) => field.name === name) ? name : []));
     const used = join.ref_type === 'NATURAL' ? common : join.using_columns.map(folded);
-    for (const name of used) checkUse(lookUp(scope, [name]), join.ref_type === 'ASOF' ? 'order' : 'equality');
+    for (const fields of used.map((name) => fieldsAt(scope, [name]))) {
+      checkUse(originsIn(fields), join.ref_type === 'ASOF' ? 'order' : 'equality');
+      if (fields.some(({ isTyped }) => isTyped)) checkUnclear(originsIn(fields));
+    }
     this.#ofAll(join.condition, scope);
     if (/^(SEMI|ANTI)$/.test(join.join_type)) return left;
     return [...left, ...right.map((field) => (used.includes(field.name ?? '') ? { ...field, isMerged: true } : field))];
@@ -237,11 +307,16 @@ class Uses {
 
   #of(node: Expression & Parts, scope: Scope | undefined): Origins {
     if (node.column_names) return lookUp(scope, node.column_names);
-    if (node.class === 'STAR' || node.class === 'POSITIONAL_REFERENCE') return originsIn(scope?.fields ?? []);
+    if (node.class === 'STAR' || node.class === 'POSITIONAL_REFERENCE') return unsure(originsIn(scope?.fields ?? []));
     if (node.class === 'FUNCTION' || node.class === 'WINDOW') return this.#ofCall(node, scope);
     if (node.subquery) {
-      const results = originsIn(this.ofQuery(node.subquery.node, scope));
-      if (node.subquery_type === 'ANY') this.#compare(node, [...results, ...this.#ofAll(node.child, scope)]);
+      const fields = this.ofQuery(node.subquery.node, scope);
+      const results = originsIn(fields);
+      if (node.subquery_type === 'ANY') {
+        const origins = [...results, ...this.#ofAll(node.child, scope)];
+        this.#compare(node, origins);
+        if (fields.some(({ isTyped }) => isTyped) || this.#isTyped(node.child, scope)) checkUnclear(origins);
+      }
       return node.subquery_type === 'SCALAR' ? results : [];
     }
     if (node.case_checks) {
@@ -253,21 +328,27 @@ class Uses {
     }
     const origins = this.#ofAll(Object.values(node), scope);
     if (node.class === 'CAST') {
-      const isText = /^(text|varchar|string|(bp)?char\w*)$/i.test(node.type_expr?.type_name ?? '');
       checkUse(origins, 'cast');
-      return isText ? inherited(origins) : [];
+      return isTextType(node) ? inherited(origins) : [];
     }
-    if (node.type?.startsWith('COMPARE_')) this.#compare(node, origins);
-    return /^(COMPARE_|CONJUNCTION_|COLLATE$|OPERATOR_(IS_|NOT$)|GROUPING)/.test(node.type ?? '') ? [] : origins;
+    if (node.type?.startsWith('COMPARE_')) {
+      this.#compare(node, origins);
+      if (operandsOf(node).some((each) => this.#isTyped(each, scope))) checkUnclear(origins);
+    }
+    if (node.class === 'COLLATE') return collated;
+    return /^(COMPARE_|CONJUNCTION_|OPERATOR_(IS_|NOT$)|GROUPING)/.test(node.type ?? '') ? [] : origins;
   }
 
   #compare(node: Expression, origins: Origins): void {
-    const { left, right, input, lower, upper, child, children = [] } = node;
-    const operands = [left, right, input, lower, upper, child, ...children].flatMap((each) => each ?? []);
+    const operands = operandsOf(node);
     if (operands.some((each) => each.class === 'COLLATE')) return;
     if (nodesIn(node).some((each) => [this.#valueOf(each)].flat().some((value) => String(value).endsWith(' '))))
       checkUse(origins, 'spaces');
     if (!/THAN|BETWEEN/.test(node.comparison_type ?? node.type ?? '')) return checkUse(origins, 'equality');
+    if (!node.subquery && commonLanguage(origins)) {
+      for (const value of operands) this.terms.set(value, { value, origins });
+      return;
+    }
     // DuckDB compares an enum with a text as text.
     const enums = origins.filter(({ kind }) => kind === 'enum');
     const typed = enums.length + operands.filter((each) => folded(each.type_expr?.type_name ?? '') === 'enum').length;
@@ -283,28 +364,51 @@ class Uses {
       order_bys: order,
       arg_orders: inner,
       ...rest
-    } = node as Expression & { arg_orders?: unknown };
+    } = node as Expression & { arg_orders?: Expression['orders'] };
     // In `x.f()`, x is the first argument.
     const receiver = node.qualified_name?.path.slice(0, -1) ?? [];
     const each = given.map(({ expression }) => this.#of(expression, scope));
     const all = [...(receiver.length > 0 ? lookUp(scope, receiver) : []), ...each.flat()];
-    checkUse(this.#ofAll([orders, order, inner], scope), 'order');
-    checkUse([...this.#ofAll(partitions, scope), ...(node.distinct ? all : [])], 'equality');
+    // With DISTINCT or WITHIN GROUP, a term is also an argument.
+    const isArgument = node.class === 'FUNCTION' && (node.distinct || sorts.test(name));
+    for (const { expression } of [...(orders ?? []), ...(order?.orders ?? []), ...(inner ?? [])])
+      this.#sort(expression, this.#of(expression, scope), isArgument ? undefined : expression);
+    checkUse([...this.#ofAll(partitions, scope), ...(node.distinct ? all : [])], 'group');
     this.#ofAll(Object.values(rest), scope);
     if (name === 'count') return [];
     if (carries.test(name)) return all;
-    if (picksByOrder.test(name)) {
-      checkUse(each[1] ?? [], 'order');
+    const [first, second] = given.map(({ expression }) => expression);
+    if (picksByOrder.test(name) && second && receiver.length === 0) {
+      this.#sort(second, each[1] ?? [], second);
       return each[0] ?? [];
     }
-    const use = this.#useOf(name, given[1]?.expression);
+    if (/^(min|max)$/.test(name) && first && !second && receiver.length === 0 && commonLanguage(all)) {
+      this.extremes.set(node, { value: first, origins: all });
+      return all;
+    }
+    const use = this.#useOf(name, second);
     checkUse(all, use);
+    if (use === 'equality' && given.some(({ expression }) => this.#isTyped(expression, scope))) checkUnclear(all);
     if (measures.test(name)) return [];
-    return use === 'order' || use === 'equality' || name === 'json_extract' ? all : inherited(all);
+    if (use === 'order' || use === 'equality' || name === 'json_extract') return all;
+    return [...inherited(all), ...(cuts.test(name) ? [] : unclearAmong(all))];
+  }
+
+  /** Whether it is plain to see that the value is no text. */
+  #isTyped(node: Expression | null | undefined, scope: Scope | undefined): boolean {
+    if (!node) return false;
+    if (node.column_names) return fieldsAt(scope, node.column_names).some(({ isTyped }) => isTyped);
+    if (node.class === 'CAST') return !isTextType(node);
+    if (node.function_name === 'list_value')
+      return node.arguments?.some((each) => this.#isTyped(each.expression, scope)) ?? false;
+    if (node.literal) return !/STRING|NULL/.test(node.literal.kind);
+    const values = [this.#valueOf(node) ?? ''].flat();
+    return computes.test(folded(node.function_name ?? '')) || values.some((value) => typeof (value ?? '') !== 'string');
   }
 
   #useOf(name: string, second: Expression | undefined): Use {
-    if (sorts.test(name)) return 'order';
+    if (sorts.test(name) || picksByOrder.test(name)) return 'order';
+    if (computes.test(name)) return 'number';
     if (compares.test(name)) return 'equality';
     if (copiesText.test(name)) return 'text';
     // Such a pattern does not see the padding of char(n).

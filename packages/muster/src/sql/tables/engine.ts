@@ -167,6 +167,15 @@ export class Session {
     return { text, values: Array.from(numbers.keys(), (at) => all[at]) };
   }
 
+  async printsAsMeant(tree: Query, values: readonly unknown[]): Promise<boolean> {
+    const again = await this.print(tree, values)
+      .then(({ text }) => this.parse(text))
+      .catch(() => undefined);
+    const spelled = (query: unknown): string =>
+      JSON.stringify(query, (key, part: unknown) => (/^(identifier|named_param_map)$/.test(key) ? undefined : part));
+    return spelled(again) === spelled(tree);
+  }
+
   async #convert(call: string, input: string): Promise<string> {
     const output = converted.get(call + input) ?? (await this.value<string>(call, [input]));
     converted.set(call + input, output, input.length + output.length);

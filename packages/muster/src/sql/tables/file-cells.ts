@@ -29,7 +29,7 @@ const anyQuantity = [
   ...spellings.flatMap((each) => (each.family === 'boolean' ? [] : each.pattern)),
 ].join('|');
 
-export const isQuantity = (value: string): boolean => /[\d０-９]/.test(value) && matches(anyQuantity, value);
+const isQuantity = (value: string): boolean => /[\d０-９]/.test(value) && matches(anyQuantity, value);
 
 /** Whether it is spelled like a cell of this column of numbers or times. */
 export function isLikeCell(value: string, { fits = [] }: Cells): boolean {

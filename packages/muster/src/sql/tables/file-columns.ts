@@ -2,9 +2,8 @@
 import { doubtAbout, strangerError } from './file-advice.ts';
 import { byColumn, culpritOf, isText, spelledType } from './file-cells.ts';
 import { strangerAmong } from './file-dialects.ts';
-import type { Output } from './file-doubts.ts';
 import type { ReaderOptions } from './file-options.ts';
-import type { Cells, ShardId, TableFacts } from './messages.ts';
+import type { Cells, Restriction, ShardId, TableFacts } from './messages.ts';
 import type { Table } from './schema.ts';
 import { folded } from './tree.ts';
 
@@ -36,12 +35,12 @@ export function withCommonTypes(table: string, shards: Facts, given: ReaderOptio
   ]);
 }
 
-/** The columns of a table, with a doubt for each that is text although it holds numbers or times. */
-export function doubtsOf({ name: table, columns }: Table, shards: Facts): Output[] {
+/** For the columns that are text although they hold numbers or times. */
+export function restrictionsOfFiles({ name: table, columns }: Table, shards: Facts): Restriction[] {
   const cells = cellsOf(shards);
   const kind = shards.find(([, { reading }]) => reading?.cells)?.[1].reading?.kind ?? 'csv';
-  return columns.map(({ name, type }) => {
+  return columns.flatMap(({ name, type }) => {
     const culprit = isText(type) ? culpritOf(cells.get(folded(name)) ?? []) : undefined;
-    return { name: folded(name), doubt: culprit && doubtAbout(table, kind, culprit) };
+    return culprit ? { column: name, kind: 'unclear', has: doubtAbout(table, kind, culprit) } : [];
   });
 }

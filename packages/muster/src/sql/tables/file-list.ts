@@ -74,14 +74,20 @@ export type PlacedPiece = Piece & {
 };
 
 /** The query that reads these pieces in order, with the columns of the list. */
-export function queryOf(table: string, list: FileList, pieces: readonly PlacedPiece[], given: ReaderOptions): string {
+export function queryOf(
+  table: string,
+  list: FileList,
+  pieces: readonly PlacedPiece[],
+  given: ReaderOptions,
+  isRead: (column: string) => boolean,
+): string {
   const { kind, columns } = list;
   if (columns.length === 0) return 'SELECT NULL WHERE false';
   for (const { type } of columns) checkType(type);
   const isWhole = pieces.filter(({ rows }) => !rows).length === list.files.filter(({ length }) => length > 0).length;
   const options = { ...given, ...partitioning(list.partitions) };
   const filename = given['filename'] === true ? 'filename' : given['filename'];
-  const byLayout = list.layouts.map((layout) => readingFor(table, list, layout, options));
+  const byLayout = list.layouts.map((layout) => readingFor(table, list, layout, options, isRead));
   const texts = byLayout.map((each) => [...printed(each.options), ...each.conversions].join());
   const isRenamed = ({ copy }: PlacedPiece): boolean => copy !== undefined && typeof filename === 'string';
   // Neighbours share a reader if they can.
@@ -122,7 +128,13 @@ interface LayoutReading {
 }
 
 /** Cells are read with the type of the whole table. A number that became text afterwards would have lost its zeros. */
-function readingFor(table: string, list: FileList, layout: Layout, given: ReaderOptions): LayoutReading {
+function readingFor(
+  table: string,
+  list: FileList,
+  layout: Layout,
+  given: ReaderOptions,
+  isRead: (column: string) => boolean = () => true,
+): LayoutReading {
   const options = { ...formatsOf(layout, list.layouts), ...given };
   const added = new Set(addedBy(given, list.partitions).map(({ name }) => folded(name)));
   const wanted = new Map(list.columns.map(({ name, type }) => [folded(name), type]));
@@ -146,7 +158,8 @@ function readingFor(table: string, list: FileList, layout: Layout, given: Reader
     const value = spelling
       ? (spelling.read?.(cell) ?? `trim(${cell})`)
       : `CASE WHEN ${quoted(name)} IS NOT NULL THEN error(${literal(ambiguousDates(table, culprit))}) END`;
-    conversions.push(`CAST(${value} AS ${type}) AS ${quoted(name)}`);
+    // To count the rows of a union, DuckDB computes its first column.
+    conversions.push(`CAST(${spelling || isRead(name) ? value : 'NULL'} AS ${type}) AS ${quoted(name)}`);
     return { name, type: 'VARCHAR' };
   });
   // The list of version 0.6 has only the fields of a sample, and a field of other files may appear in this one later.

@@ -309,6 +309,14 @@ describe('dates', () => {
   });
 });
 
+it('counts the rows of a file whose first column has ambiguous dates', async () => {
+  write({ 'a.csv': 'd,n\n03/01/2025,1\n04/01/2025,2\n' });
+  const tables = tablesOf({});
+  await tables.describe('t', undefined);
+  const query = await tables.provide('t', [{ table: 't', columns: [], conditions: [] }], [0, 1]);
+  expect(await linesOf(`SELECT count(*) FROM (${query})`)).toEqual(['2']);
+});
+
 describe('a large file that grows', () => {
   const rows = (day: string): string => `d,text\n${`${day},${'x'.repeat(200)}\n`.repeat(85_000)}`;
   const days = async (): Promise<string[]> =>

@@ -166,7 +166,8 @@ export class FileTables implements Tables {
     const widened = list.columns.map(({ name, type }) => ({ name, type: wanted.get(folded(name)) ?? type }));
     const columns = list.kind === 'parquet' ? list.columns : widened;
     const cells = [...(list.cells ?? []), ...(known?.cells ?? [])];
-    return queryOf(table, { ...list, columns, cells }, placed, this.#sourceOf(table).options);
+    const isRead = (name: string): boolean => reads.length === 0 || wanted.has(folded(name));
+    return queryOf(table, { ...list, columns, cells }, placed, this.#sourceOf(table).options, isRead);
   }
 
   /** The files that `describe` has found. */

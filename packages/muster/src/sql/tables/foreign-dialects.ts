@@ -5,6 +5,7 @@ import type { Connection } from '../driver.ts';
 import { identifier, sql, type Sql } from '../statement.ts';
 import { maxDigits, needsPlaces, type Places, wideDecimal } from './decimal-places.ts';
 import type { Dialect, ForeignColumn } from './foreign-tables.ts';
+import { languageOf } from './language-order.ts';
 import { literal } from './tree.ts';
 
 /** Equal texts are equal in every collation. The database may find more of them, which DuckDB drops. */
@@ -192,6 +193,10 @@ interface PostgresColumn {
   /** That of its texts, or of those that are made from it. Null: it sorts by code point. */
   readonly collation: string | null;
   readonly deterministic: boolean;
+  /** Whether the column or its type names a collation. */
+  readonly stated: boolean;
+  /** If the collation is ICU's, and has no rules of its own. */
+  readonly locale: string | null;
 }
 
 /** NOT NULL holds only in plain tables, and only once it is validated. Children and partitions may lack it, or be foreign. */
@@ -205,12 +210,19 @@ const mayHaveNull = sql`NOT a.attnotnull OR EXISTS (
 const sortsByCodePoint = sql`CASE c.collprovider WHEN 'd' THEN 'B' < 'a' AND 'a-c' < 'ab' AND '10' < '2' AND 'Z' < '_'
   ELSE c.collprovider = 'b' OR (c.collprovider = 'c' AND c.collcollate ~* '^(C|POSIX|C[.]UTF-?8)$') END`;
 
+/** The columns that tell it have other names in each version. */
+const icuLocale = sql`CASE c.collprovider
+  WHEN 'i' THEN (SELECT coalesce(j->>'colllocale', j->>'colliculocale', j->>'collcollate') FROM to_jsonb(c) j WHERE j->>'collicurules' IS NULL)
+  WHEN 'd' THEN (SELECT coalesce(j->>'datlocale', j->>'daticulocale') FROM pg_database d, to_jsonb(d) j
+    WHERE datname = current_database() AND j->>'datlocprovider' = 'i' AND j->>'daticurules' IS NULL) END`;
+
 export const postgresDialect: Dialect = async (connection, table) => {
   const { rows } = await connection.run(sql`SELECT a.attname::text AS name, item.oid <> own.oid AS list,
       CASE WHEN item.typnamespace = 'pg_catalog'::regnamespace OR item.typname = 'citext' THEN item.typname::text
         ELSE concat(item.typnamespace::regnamespace, '.', item.typname) END AS base,
       greatest(a.atttypmod, named.typtypmod) AS modifier, ${mayHaveNull} AS nullable,
       getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') AS utf8, c.collisdeterministic AS deterministic,
+      c.collprovider <> 'd' AS stated, ${icuLocale} AS locale,
       CASE WHEN NOT (${sortsByCodePoint} AND getdatabaseencoding() IN ('UTF8', 'SQL_ASCII', 'LATIN1')) THEN c.collname::text END AS collation,
       (SELECT json_agg(enumlabel ORDER BY enumsortorder)::text FROM pg_enum WHERE enumtypid = item.oid) AS labels
     FROM pg_attribute a JOIN pg_type named ON named.oid = a.atttypid
@@ -227,19 +239,23 @@ function postgresRestrictions({
   labels,
   collation,
   deterministic,
+  stated,
+  locale,
 }: PostgresColumn): ForeignColumn['restrictions'] {
   const collated = collation === 'default' ? 'the collation of the database' : `the collation ${collation}`;
   if (!deterministic) return [{ kind: 'opaque', has: collated }];
   const has = `the type ${base}${list ? '[]' : ''}`;
-  const ordered = collation === null ? [] : [{ kind: 'order', has: collated } as const];
+  const language = locale === null ? undefined : languageOf(locale);
+  const plain = stated ? [{ kind: 'stated', has } as const] : [];
+  const ordered = collation === null ? plain : [{ kind: 'order', has: collated, language } as const];
   if (labels) return [{ kind: 'enum', has }];
   if (/^(text|varchar|name)$/.test(base)) return ordered;
   if (base === 'bpchar') return [{ kind: list ? 'opaque' : 'padding', has: 'the type char(n)' }, ...ordered];
   if (base === 'citext') return [{ kind: 'citext', has }, ...ordered];
   if (base === 'json' || base === 'jsonb') return [{ kind: 'json', has }, ...ordered];
   if (postgresTypes.has(base) && !(list && /^(bytea|interval)$/.test(base))) return [];
-  // Its cast to text adds a mask that it is not printed with.
-  return [{ kind: base === 'inet' ? 'opaque' : 'printed', has }, ...ordered];
+  // Equal addresses are printed alike, but a cast to text adds a mask, and a statement may spell them in other ways.
+  return [{ kind: base === 'inet' ? 'address' : 'printed', has }, ...ordered];
 }
 
 /** What PostgreSQL does with a column as DuckDB would. */

@@ -1,8 +1,9 @@
 // What the rewrites must know about DuckDB's own functions.
 import { type Expression, folded, nodesIn, type Query } from './tree.ts';
 
+/** `error` is volatile only so that DuckDB does not call it early. */
 export const functionsQuery = `SELECT DISTINCT function_name AS name, function_type AS type, macro_definition AS definition,
-  coalesce(stability <> 'CONSISTENT', false) AS varies FROM duckdb_functions()`;
+  coalesce(stability <> 'CONSISTENT' AND function_name <> 'error', false) AS varies FROM duckdb_functions()`;
 
 export interface FunctionRow {
   readonly name: string;

@@ -7,7 +7,6 @@ import type { JobContext } from '@muster/worker/jobs';
 import { numbered } from '../statement.ts';
 import { type Asked, bind, parse } from './binding.ts';
 import { withTime } from './clock.ts';
-import { checkColumnUses } from './column-uses.ts';
 import { type Places, placesIn, withPlaces } from './decimal-places.ts';
 import type { Declaration } from './declaration.ts';
 import { reasonOf } from './declined.ts';
@@ -259,7 +258,6 @@ async function makePlan(situation: Situation): Promise<Planned> {
     );
   }
   const statement = { text, values, ...check(tree, [...declaration.tables.keys()]) };
-  checkColumnUses(statement, tables, declaration.settings['default_collation'] !== undefined);
   const isForeign = declaration.connections?.driver.dialect !== 'duckdb';
   const planning = {
     session,

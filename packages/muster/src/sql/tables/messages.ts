@@ -250,12 +250,25 @@ export interface Typed {
   readonly collation?: string | undefined;
 }
 
-/** A column of SQLite or PostgreSQL that DuckDB would treat in another way. `restrictions.ts` says what each kind allows. */
+/** A column that DuckDB would misread. `restrictions.ts` says what each kind allows. */
 export interface Restriction {
   readonly column: string;
-  readonly kind: 'order' | 'comparison' | 'citext' | 'padding' | 'enum' | 'json' | 'printed' | 'opaque';
-  /** For the error, such as `the type inet`. */
+  readonly kind:
+    | 'order'
+    | 'comparison'
+    | 'citext'
+    | 'padding'
+    | 'enum'
+    | 'json'
+    | 'printed'
+    | 'address'
+    | 'opaque'
+    | 'unclear'
+    | 'stated';
+  /** For the error, such as `the type inet`. For a column of files, the whole message. */
   readonly has: string;
+  /** Of an `order` that `language-order.ts` can follow. */
+  readonly language?: string | undefined;
 }
 
 /** A table on one shard. */

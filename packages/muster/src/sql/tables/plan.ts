@@ -171,13 +171,7 @@ export class Planner {
       ![text, ...columns.map(({ name }) => name)].some((each) => /muster_(\d|with_|rows_|input_)/i.test(each)),
       'a name begins with muster_',
     );
-    const again = await this.#session
-      .print(whole, values)
-      .then((printed) => this.#session.parse(printed.text))
-      .catch(() => undefined);
-    const spelled = (query: unknown): string =>
-      JSON.stringify(query, (key, part: unknown) => (/^(identifier|named_param_map)$/.test(key) ? undefined : part));
-    need(spelled(again) === spelled(whole), 'DuckDB does not print the statement as it was meant');
+    need(await this.#session.printsAsMeant(whole, values), 'DuckDB does not print the statement as it was meant');
   }
 
   /** Returns undefined if `work` declines, and keeps the reason. */

@@ -116,10 +116,14 @@ export async function unified(
 /** Enums whose labels differ between shards become texts, and so lose their order. */
 function restrictionsOf(columns: readonly Typed[], shards: readonly TableFacts[]): Restriction[] {
   const all = shards.flatMap(({ restrictions = [] }) => restrictions);
-  return [...new Map(all.map((each) => [`${each.kind} ${each.column}`, each])).values()].map((each) => {
-    const isText = columns.some(({ name, type }) => name === each.column && type.startsWith('VARCHAR'));
-    return each.kind === 'enum' && isText ? { ...each, kind: 'order', has: 'enums that differ between shards' } : each;
-  });
+  return [...new Map(all.map((each) => [`${each.kind} ${each.language} ${each.column}`, each])).values()].map(
+    (each) => {
+      const isText = columns.some(({ name, type }) => name === each.column && type.startsWith('VARCHAR'));
+      return each.kind === 'enum' && isText
+        ? { ...each, kind: 'order', has: 'enums that differ between shards' }
+        : each;
+    },
+  );
 }
 
 async function commonType(

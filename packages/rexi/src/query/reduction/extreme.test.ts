@@ -22,6 +22,10 @@ it('max fails if prices have another order as texts, and names both ways to choo
   expect(reduced(prices, max, { compare: 'codepoint' })).toEqual({ rows: 2, extreme: '99.90' });
 });
 
+it('max takes an empty string for no proof that prices are texts', () => {
+  expect(() => reduced([['99.90', ''], ['100.00']], max)).toThrow("compare: 'number'");
+});
+
 it('min and max fail exactly if all strings are numbers and the two orders disagree, however the rows are spread', () => {
   const texts = fc.constantFrom('9', '10', '99', '-1', '-2', '1.5', '1.50', '', 'n/a', '#');
   const shards = fc.array(fc.array(texts, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 3 });
@@ -29,8 +33,8 @@ it('min and max fail exactly if all strings are numbers and the two orders disag
     fc.property(shards, fc.boolean(), (some, isMax) => {
       const all = some.flat();
       const extreme = all.toSorted().at(isMax ? -1 : 0);
-      const byNumber = (isMax ? Math.max : Math.min)(...all.map(Number));
-      const isClear = all.some((text) => !/\d/.test(text)) || Number(extreme) === byNumber;
+      const byNumber = (isMax ? Math.max : Math.min)(...all.filter(Boolean).map(Number));
+      const isClear = extreme === '' || all.some((text) => /^\D+$/.test(text)) || Number(extreme) === byNumber;
       let outcome: unknown = 'refused';
       try {
         outcome = reduced(some, isMax ? max : min);

@@ -49,7 +49,12 @@ export function extremeOfBoth(a: Extreme, b: Extreme, way: Way): Extreme {
 }
 
 const valueOf = (state: Extreme): Ordered | undefined => (state instanceof Contested ? state.value : state);
-const rivalOf = (state: Extreme): Ordered | undefined => (state instanceof Contested ? state.rival : state);
+
+function rivalOf(state: Extreme): Ordered | undefined {
+  if (state instanceof Contested) return state.rival;
+  // An empty cell is as common among numbers as among texts.
+  return state === '' ? undefined : state;
+}
 
 function rivalOfBoth(a: Ordered | undefined, b: Ordered | undefined, way: Way): Ordered | undefined {
   if (a !== undefined && a !== null && !isNumber(a)) return a;

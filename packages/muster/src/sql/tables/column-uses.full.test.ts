@@ -1,8 +1,9 @@
 import * as api from '@duckdb/node-api';
 import { afterAll, expect, it } from 'vitest';
+import { checkColumnUses } from './column-uses.ts';
 import { Session } from './engine.ts';
-import { checkDoubts } from './file-doubts.ts';
 import { check } from './guard.ts';
+import type { Table } from './schema.ts';
 
 const instance = await api.DuckDBInstance.create(':memory:', { threads: '1' });
 const session = new Session(api, await instance.connect());
@@ -11,13 +12,18 @@ afterAll(() => {
   instance.closeSync();
 });
 
-const tables = new Map([
-  ['t', [{ name: 'city' }, { name: 'price', doubt: 'price is unclear' }]],
-  ['u', [{ name: 'price' }]],
-]);
+const texts = (...names: string[]) => names.map((name) => ({ name, type: 'VARCHAR' }));
+const unclear = { column: 'price', kind: 'unclear', has: 'price is unclear' };
+const tables = new Map(
+  [
+    { name: 't', columns: texts('city', 'price'), restrictions: [unclear] },
+    { name: 'u', columns: [{ name: 'price', type: 'DOUBLE' }] },
+    { name: 'labels', columns: texts('price') },
+  ].map((table) => [table.name, table as unknown as Table]),
+);
 
 async function run(text: string): Promise<void> {
-  checkDoubts(check(await session.parse(text), [...tables.keys()]), tables, []);
+  checkColumnUses(check(await session.parse(text), [...tables.keys()]).tree, [100, '100'], tables, false);
 }
 
 it.each([
@@ -32,7 +38,16 @@ it.each([
   'SELECT rank() OVER (ORDER BY price) FROM t',
   'SELECT max(price) OVER () FROM t',
   "FROM t WHERE price > '100'",
-  "FROM t WHERE price = '100'",
+  'FROM t WHERE price = 100',
+  'FROM t WHERE price = $1',
+  "FROM t WHERE price IN ('M', 1.5)",
+  'FROM t WHERE price IN [1, 2]',
+  "FROM t WHERE price = DATE '2025-01-31'",
+  'SELECT sum(price) FROM t',
+  'SELECT max(p) FROM (SELECT * RENAME (price AS p) FROM t)',
+  'SELECT max(#2) FROM t',
+  'SELECT price.max() FROM t',
+  'SELECT count(*) AS t FROM t GROUP BY price ORDER BY t.price',
   "FROM t WHERE price BETWEEN 'a' AND 'b'",
   "SELECT city FROM t GROUP BY city HAVING max(price) = 'x'",
   'FROM u WHERE price IN (SELECT price FROM t)',
@@ -48,6 +63,10 @@ it.each([
 
 it.each([
   'FROM t ORDER BY city',
+  "FROM t WHERE price = '100' OR price IN ('M', '38') OR price = $2",
+  'FROM t JOIN labels USING (price)',
+  'FROM t WHERE price IN (FROM labels)',
+  "FROM t WHERE strpos(price, '%') > 0 ORDER BY substr(price, 1, 4), split_part(price, '-', 1)",
   'SELECT price, count(*) AS n FROM t GROUP BY price ORDER BY n',
   'SELECT count(price) AS n FROM t ORDER BY n',
   "FROM t WHERE price <> 'n/a' AND price IS NOT NULL AND price LIKE '1%'",
@@ -56,6 +75,6 @@ it.each([
   'SELECT arg_max(price, city) FROM t',
   'FROM t ORDER BY price::VARCHAR',
   'FROM t, u ORDER BY u.price',
-])('lets a statement show, count or cast it: %s', async (text) => {
+])('lets a statement show, count, seek, cut or cast it: %s', async (text) => {
   await expect(run(text)).resolves.toBeUndefined();
 });
