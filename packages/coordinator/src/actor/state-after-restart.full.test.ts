@@ -345,7 +345,7 @@ describe.each([
 ])('In a %s state of a kind with events', (_, size) => {
   const open = { name: 'open' };
   class Game {
-    turn = { side: 'white' };
+    turn = { side: 'white', number: 1 };
     moves = Array.from({ length: size }, (_each, n) => n);
     sum: number | undefined;
     winner: string | undefined;
@@ -353,7 +353,7 @@ describe.each([
       return (this.sum ??= this.moves.length);
     }
     tryMove(): void {
-      const turn = { ...this.turn };
+      const turn = { number: this.turn.number, side: this.turn.side };
       this.turn.side = 'black';
       this.moves.push(1);
       this.moves.pop();
@@ -377,7 +377,7 @@ describe.each([
       ({ tags }) => isDeepStrictEqual(tags, new Set(ids)) && !isDeepStrictEqual(tags, new Set(ids.map(String))),
       ({ orders }) => deserialize(serialize(orders)).size === size,
       ({ game }) => game.total() === size,
-      ({ game }) => game.tryMove() === undefined,
+      ({ game }) => [game.tryMove(), game.tryMove()].length === 2,
     ];
     for (const use of uses) expect(await run(use), String(use)).toBe(true);
   });

@@ -24,6 +24,8 @@ export class Loan {
   readonly #contents: Map<object, Content> = new Map();
   /** Listeners and caches that handlers have put into the state. They outlast a loan. */
   readonly #unchecked: WeakSet<object>;
+  /** What handlers have made themselves and put into a large object. To read it there does not make it a part of the state. */
+  #foreign: Set<object> | undefined;
 
   constructor(unchecked: WeakSet<object>) {
     this.#unchecked = unchecked;
@@ -35,7 +37,7 @@ export class Loan {
     const added: object[] = [];
     let size = 0;
     for (const object of found) {
-      if (this.#contents.has(object) || this.#unchecked.has(object)) continue;
+      if (this.#contents.has(object) || this.#unchecked.has(object) || this.#foreign?.has(object) === true) continue;
       const sort = sortOf(object);
       const content = isLarge(object) ? undefined : contentOf(object, sort, room - size);
       if (content === undefined) {
@@ -51,8 +53,10 @@ export class Loan {
     return true;
   }
 
-  /** Adds a large object that is about to change, without its parts. */
-  addAlone(object: object): void {
+  /** Adds a large object that is about to change, without its parts. `written`: what it gets. */
+  addAlone(object: object, written: readonly unknown[]): void {
+    for (const value of written)
+      if (isObject(value) && !this.#contents.has(value)) (this.#foreign ??= new Set()).add(value);
     if (!this.#contents.has(object)) this.#contents.set(object, wholeContentOf(object));
   }
 
@@ -102,7 +106,14 @@ export class Loan {
     replaced.set(old, value);
     const before = this.#contents.get(old) ?? wholeContentOf(old);
     const now = wholeContentOf(value);
-    return before.length === now.length && before.every((each, at) => this.#isEqual(each, now[at], replaced));
+    if (before.length !== now.length) return false;
+    if (sort !== 'record' && sort !== 'instance')
+      return before.every((each, at) => this.#isEqual(each, now[at], replaced));
+    // A copy may have its fields in another order.
+    const fields = keyed(sort, now);
+    return [...keyed(sort, before)].every(
+      ([key, each]) => fields.has(key) && this.#isEqual(each, fields.get(key), replaced),
+    );
   }
 }
 

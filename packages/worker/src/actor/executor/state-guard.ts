@@ -135,8 +135,8 @@ export class StateGuard {
     return view;
   }
 
-  #beforeChange(target: object): void {
-    if (this.#isWatching) this.#loan.addAlone(target);
+  #beforeChange(target: object, ...written: unknown[]): void {
+    if (this.#isWatching) this.#loan.addAlone(target, written);
   }
 
   #traps(): ProxyHandler<object> {
@@ -148,7 +148,7 @@ export class StateGuard {
         return enumerable === true && writable === true ? this.#viewOf(value) : value;
       },
       set: (target, key, value) => {
-        this.#beforeChange(target);
+        this.#beforeChange(target, value);
         return Reflect.set(target, key, targetOf(value));
       },
       defineProperty: (target, key, field) => {
@@ -182,7 +182,7 @@ export class StateGuard {
     };
     for (const name of ['set', 'add', 'delete', 'clear'])
       methods[name] = (...args: unknown[]) => {
-        this.#beforeChange(target);
+        this.#beforeChange(target, ...args);
         return call(name, ...args);
       };
     for (const name of Reflect.ownKeys(methods))
