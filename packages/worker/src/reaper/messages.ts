@@ -25,6 +25,8 @@ export type ToReaper =
     }
   /** No other copy can take over for so long. Then suspendable trees stand still, until the next such message. */
   | { readonly type: 'renewed'; readonly ms: number }
+  /** Follows a renewal, since a new reaper does not know what the one before it has suspended. */
+  | { readonly type: 'continue' }
   /** Another directory that goes when the agent has ended. */
   | { readonly type: 'tidy'; readonly dir: string }
   | { readonly type: 'forget'; readonly pid: number }

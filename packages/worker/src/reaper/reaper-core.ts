@@ -123,6 +123,8 @@ function handleMessage(state: ReaperState, message: ToReaper): [ReaperState, rea
       return [state, [{ do: 'answer', message: { type: 'beat' } }]];
     case 'renewed':
       return [{ ...state, heldUntil: state.heardAt + message.ms }, []];
+    case 'continue':
+      return [state, [{ do: 'continue', trees: [...trees.values()].filter((tree) => tree.isSuspendable === true) }]];
     case 'tidy':
       return [{ ...state, lock: message.dir }, []];
     case 'forget':

@@ -10,7 +10,6 @@ import { processes } from './processes.ts';
 import type { WatchedTree } from './reaper-core.ts';
 import type { FromReaper, ToReaper } from './messages.ts';
 import { lines } from './messages.ts';
-import { signalTrees } from './suspend.ts';
 
 export interface ReaperOptions {
   readonly clock: Clock;
@@ -139,17 +138,9 @@ class ReaperClient implements Reaper {
 
   renewed(ms: number): void {
     this.#heldUntil = this.#options.clock.now() + ms;
-    if (this.#mayHaveSuspended) this.#continueAll();
     this.#send({ type: 'renewed', ms });
-  }
-
-  /** A reaper does not know what the one before it has suspended. */
-  #continueAll(): void {
+    if (this.#mayHaveSuspended) this.#send({ type: 'continue' });
     this.#mayHaveSuspended = false;
-    const trees = [...this.#watched.values()].flatMap(({ prey, isSuspendable }) =>
-      isSuspendable === true ? prey : [],
-    );
-    signalTrees(trees, 'SIGCONT');
   }
 
   forget(pid: number): void {
