@@ -50,6 +50,6 @@ export async function ship(order, ctx) {
   const engine = new Engine(ctx.cluster, { run: `ship-${ctx.queued.id}` });
   engine.register('pack', { args: order });
   engine.register('send', { args: order });
-  const { status } = await engine.execute({ changed: 'keep' }).done;
-  if (status !== 'completed') throw new Error(`The shipment of ${order.id} is ${status}.`); // the queue retries
+  const { status } = await engine.execute().done; // if a step fails, the queue retries
+  if (status === 'paused') throw new Error(`The shipment of ${order.id} is paused.`);
 }

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
-import { Engine } from '@muster/engine';
+import { Engine, resultOf } from '@muster/engine';
 import { documentSuite } from '../../packages/engine/test/document-suite.ts';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Lab } from '../harness/lab.ts';
@@ -113,7 +113,7 @@ describe('A run', () => {
     engine.register('one', { job: 'mark', args: { name: 'one' } });
     engine.register('fails', { args: { until: ready }, retry: 1 });
     engine.register('two', { job: 'mark', args: { name: 'two' } });
-    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['fails'] });
+    expect(await engine.execute().done.catch(resultOf)).toEqual({ status: 'failed', failed: ['fails'] });
     expect(await engine.errors()).toMatchObject(
       [1, 2].map((attempt) => ({
         ...{ checkpoint: 'fails', attempt, message: 'the disk is full', todo: 'Remove old files.' },
@@ -154,7 +154,7 @@ describe('A run', () => {
     engine.register('say', { job: 'announce', args: { file: news, text: 'done' }, compensate: 'takeBack' });
     engine.register('two', { job: 'mark', args: { name: 'two' } });
     engine.register('breaks', { job: 'fails', args: { until: ready, file }, ...data });
-    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['breaks'] });
+    expect(await engine.execute().done.catch(resultOf)).toEqual({ status: 'failed', failed: ['breaks'] });
     expect(readFileSync(file, 'utf8')).toBe('begin one ');
     writeFileSync(ready, '');
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });

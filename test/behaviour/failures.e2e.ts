@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { operate } from '@muster/coordinator';
 import { dashboard } from '@muster/dashboard';
-import { Engine } from '@muster/engine';
+import { Engine, resultOf } from '@muster/engine';
 import type { FailureFacts } from '@muster/rexi';
 import { afterAll, describe, expect, it } from 'vitest';
 import { muster } from '../harness/command.ts';
@@ -161,7 +161,7 @@ describe('A failure', () => {
   ])('is a checkpoint that %s, once, and without the secrets of its run', async (how, code, timeout) => {
     const engine = new Engine(cluster, { run: `run-${how}`, secrets: { token: 'very-secret' } });
     engine.register('deploy', { args: { how }, ...(timeout < Infinity && { timeout }) });
-    expect(await engine.execute().done).toMatchObject({ status: 'failed' });
+    expect(await engine.execute().done.catch(resultOf)).toMatchObject({ status: 'failed' });
     const all = await failures();
     expect(all.slice(0, 2).filter(({ job, ref }) => job === 'deploy' && ref === all[0]?.ref)).toMatchObject([{ code }]);
     expect(JSON.stringify(all)).not.toContain('very-secret');

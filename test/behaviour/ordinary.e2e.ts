@@ -1,5 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
-import { Engine } from '@muster/engine';
+import { Engine, resultOf } from '@muster/engine';
 import type { ObjectRef } from '@muster/store';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -80,7 +80,7 @@ describe('An object with toJSON', () => {
     const update = engine.document.update((change) => change.insert(change.root, { fields: { link } }));
     await expect(update).rejects.toThrow('link is not serializable');
     engine.register('one', { job: 'step' });
-    expect(await engine.execute().done).toMatchObject({ status: 'failed' });
+    expect(await engine.execute().done.catch(resultOf)).toMatchObject({ status: 'failed' });
   });
 });
 

@@ -6,7 +6,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
-import { Engine } from '@muster/engine';
+import { Engine, resultOf } from '@muster/engine';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { codeAndText } from '../harness/command.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
@@ -39,7 +39,7 @@ describe('An attempt on a node with one executor', () => {
 
   it('fails once if it exits its process, and keeps its last words', async () => {
     const engine = new Engine(cluster, { run: 'exits' }).register('exits');
-    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['exits'] });
+    expect(await engine.execute().done.catch(resultOf)).toEqual({ status: 'failed', failed: ['exits'] });
     expect(await messages(engine)).toEqual(['giving up', expect.stringContaining('exited with code 1')]);
   });
 
@@ -65,7 +65,7 @@ describe('An attempt on a node with one executor', () => {
       args,
     });
     engine.register('abandons', { args, resources: ['pid'], retry: 3 });
-    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['abandons'] });
+    expect(await engine.execute().done.catch(resultOf)).toEqual({ status: 'failed', failed: ['abandons'] });
     expect(await messages(engine)).toEqual(['half done', 'one of two has failed', 'the writer is gone']);
   });
 
@@ -81,7 +81,7 @@ describe('An attempt on a node with one executor', () => {
     const engine = new Engine(cluster, { run: 'rejecting', command: ['/other.mjs'] });
     await engine.register('other', { job: 'nothing' }).markDone('other');
     const words = ['run', jobs, '--define', 'rejecting', '--nodes', address, '--secret', lab.secretFile];
-    expect(await codeAndText(...words)).toMatch(/^2 .*is that of \/other.mjs, and this module would undo other/);
+    expect(await codeAndText(...words)).toMatch(/^2 .*is that of \/other.mjs, which has completed other/);
   });
 
   it('runs a script that an earlier one has loaded', async () => {
@@ -105,7 +105,7 @@ describe('An attempt on a node with one executor', () => {
   it('counts a change of the document or a failure just after it has returned', async () => {
     const engine = new Engine(cluster, { run: 'hurries' }).register('forgetsChange');
     for (const fails of [false, true]) engine.register(`fails-${fails}`, { job: 'hurries', args: { fails } });
-    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['fails-true'] });
+    expect(await engine.execute().done.catch(resultOf)).toEqual({ status: 'failed', failed: ['fails-true'] });
     expect(await engine.document.find('/late')).toHaveLength(2);
   });
 
@@ -125,7 +125,7 @@ describe('An attempt on a node with one executor', () => {
       await once(server, 'listening');
       const args = { kind, port: (server.address() as AddressInfo).port };
       const engine = new Engine(cluster, { run: `goes-on-${kind}` }).register('goesOn', { args });
-      expect((await engine.execute().done).status).toBe('failed');
+      expect((await engine.execute().done.catch(resultOf)).status).toBe('failed');
       expect(await engine.errors()).toMatchObject([{ message: expect.stringContaining('still going on') }]);
     },
   );
@@ -142,7 +142,7 @@ describe('An attempt on a node with one executor', () => {
 
   it.each(['asks', 'awaitsInput'])('fails if it asks a question that nobody can answer: %s', async (job) => {
     const engine = new Engine(cluster, { run: job }).register(job, { timeout: 60_000 });
-    await engine.execute().done;
+    await engine.execute().done.catch(resultOf);
     expect(await engine.errors()).toMatchObject([{ message: expect.stringContaining('has no terminal') }]);
   });
 
@@ -163,7 +163,7 @@ describe('An attempt on a node with one executor', () => {
 
   it('fails if work that it has not awaited fails at once', async () => {
     const engine = new Engine(cluster, { run: 'forgetsFailure' }).register('forgetsFailure');
-    expect((await engine.execute().done).status).toBe('failed');
+    expect((await engine.execute().done.catch(resultOf)).status).toBe('failed');
     expect(await engine.errors()).toMatchObject([{ message: 'No such table.' }]);
   });
 
@@ -207,11 +207,20 @@ describe('An attempt on a node with one executor', () => {
   it('stays completed with --accept, and is undone without a question with --yes', async () => {
     await gated('yes', '--mark-done', 'first');
     const changed = ['--args', '{"n":1}', '--pause-before', 'second'];
-    expect(await gated('yes', ...changed)).toBe('yes: cancelled');
+    await expect(gated('yes', ...changed)).rejects.toThrow(/first has other arguments.*--changed again/);
+    expect(await gated('yes', ...changed, '--changed', 'again')).toBe('yes: cancelled');
     expect(await gated('yes', '--args', '{"n":1}', '--accept', 'first')).toBe('first: accepted');
     expect(await gated('yes', ...changed)).toBe('yes: paused');
     expect(await gated('yes', '--back-to', 'first')).toBe('yes: cancelled');
     expect(await gated('yes', '--back-to', 'first', '--yes')).toBe('yes: paused');
+  });
+
+  it('is not undone by a resume for an earlier --changed again', async () => {
+    await gated('once', '--changed', 'again', '--pause-before', 'second');
+    const { listed } = await new Engine(cluster, { run: 'once' }).overview();
+    const engine = new Engine(cluster, { run: 'once', command: listed?.command });
+    await engine.register('first', { job: 'nothing', args: 'other' }).accept('first');
+    await expect(here('resume', 'once', '--yes')).rejects.toThrow('Completed checkpoints have changed');
   });
 
   it('is refused by a command that would do less than it says, or do it elsewhere', async () => {
@@ -353,7 +362,10 @@ describe('muster run', () => {
       };
       expect(await start(dir, words('c')).ended).toMatch(/^0 /);
       const back = ['run', jobs, '--define', 'appending', '--back-to', 'waits'];
-      expect([await answer(back, '', ' < /dev/tty > /dev/null 2>&1'), await answer(words('b'), 'y')]).toEqual([
+      expect([
+        await answer(back, '', ' < /dev/tty > /dev/null 2>&1'),
+        await answer([...words('b'), '--changed=again'], 'y'),
+      ]).toEqual([
         ['1', 'c'],
         ['0', 'b'],
       ]);

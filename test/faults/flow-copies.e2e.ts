@@ -7,7 +7,7 @@ import type { StartOptions } from 'muster';
 import { Cluster } from 'muster';
 import type { Claim } from '@muster/batch';
 import { BatchClient, BatchMeta } from '@muster/batch';
-import { Engine, listRuns, Run } from '@muster/engine';
+import { Engine, listRuns, resultOf, Run } from '@muster/engine';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { changeFirstStep, ingest } from '../harness/ingest.ts';
 import { patient } from '../harness/lab.ts';
@@ -71,7 +71,7 @@ describe.skipIf(lacksPostgres())('Copies of a service', () => {
     const tail = run.tail();
     expect((await tail.next()).value).toMatchObject({ message: 'converting' });
     await run.cancel();
-    expect(await execution.done).toMatchObject({ status: 'cancelled' });
+    expect(await execution.done.catch(resultOf)).toMatchObject({ status: 'cancelled' });
     for await (const { checkpoint } of tail) expect(checkpoint).toBe('convert');
     expect([(await owned(url)).filter((count) => count > 0), said]).toEqual([[2], []]);
   });
@@ -111,16 +111,14 @@ describe.skipIf(lacksPostgres())('Copies of a service', () => {
   });
 });
 
-it('A service is warned before a changed step is undone, unless it has chosen that', async () => {
+it('A service repeats a step with changed code only if it has chosen that', async () => {
   const project = new Project(ingest);
   const execute = (id: string, changed?: string): string =>
     `await cluster.call('ingest', ${JSON.stringify({ id, changed })});`;
   project.write('go');
-  expect((await project.run(execute('a') + execute('b') + execute('c'))).errors).toBe('');
+  expect((await project.run(execute('a') + execute('b'))).errors).toBe('');
   await changeFirstStep(project);
-  const { errors } = await project.run(execute('a') + execute('b', 'again') + execute('c', 'keep'));
-  expect(errors.match(/The run.*/g)).toEqual([
-    expect.stringMatching(/"a" undoes its completed checkpoint extract, which has other code.*with it embed.*'keep'/),
-  ]);
-  expect(await project.read('a')).toBe('extract embedextract embed');
+  const { errors } = await project.run(execute('a') + execute('b', 'again'));
+  expect([errors, await project.read('a')]).toEqual(['', 'extract embed']);
+  expect(await project.read('b')).toBe('extract embedextract embed');
 });

@@ -12,7 +12,7 @@ it.skipIf(lacksPostgres())(
     const project = new Project(ingest);
     const options = { database: await newDatabase(await lazyServer()), spares: 0 };
     const killed = project.start(
-      `const job = await cluster.queue('documents').add('ingest', { id: 'queued', changed: 'keep' });
+      `const job = await cluster.queue('documents').add('ingest', { id: 'queued' });
       writeFileSync('job', job.id);
       await cluster.call('ingest', { id: 'direct' });`,
       { options },

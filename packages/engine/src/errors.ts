@@ -26,7 +26,7 @@ export const engineCodes = {
   failed: { says: 'a checkpoint failed', todo: 'Remove the cause, and execute the run again: it continues there.' },
   changed: {
     says: 'completed checkpoints have changed',
-    todo: 'Accept each change, or let them run again.',
+    todo: "To undo and repeat them and all later ones, pass `changed: 'again'` or `--changed again`. To keep them, pass `'keep'`, or accept each.",
   },
   unknown_run: { says: 'there is no such run', todo: 'Check its name; `muster runs` lists all.' },
   newer_format: { says: 'a later version of Muster has stored this run', todo: 'Upgrade the node.' },
@@ -50,7 +50,15 @@ export interface Conflict {
   readonly theirs: unknown;
 }
 
+/** How an execution has ended. */
+export interface RunResult {
+  readonly status: 'completed' | 'paused' | 'failed' | 'cancelled';
+  /** Checkpoints that failed, in the order in which they did. */
+  readonly failed: readonly string[];
+}
+
 export interface EngineErrorContext {
+  readonly result?: RunResult | undefined;
   readonly detail?: string | undefined;
   readonly conflicts?: readonly Conflict[] | undefined;
   /** Advice in the place of the usual one. */
@@ -64,6 +72,8 @@ export class EngineError extends MusterError<EngineErrorCode> {
   readonly detail: string | undefined;
   /** The fields that could not be merged. */
   readonly conflicts: readonly Conflict[];
+  /** How the execution has ended, if a checkpoint has failed or it was cancelled. */
+  readonly result: RunResult | undefined;
 
   /** The message without the advice. */
   readonly text: string;
@@ -84,5 +94,6 @@ export class EngineError extends MusterError<EngineErrorCode> {
     this.todo = todo;
     this.detail = detail;
     this.conflicts = conflicts;
+    this.result = context.result;
   }
 }

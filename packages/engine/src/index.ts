@@ -3,3 +3,4 @@ export * from './public.ts';
 // For the commands `muster run` and `muster runs`.
 export { runsIn } from './run/definition.ts';
 export { levels } from './run/lines.ts';
+export { resultOf } from './run/run-handle.ts';

@@ -14,7 +14,7 @@ export type { Scope } from './document/scope.ts';
 export { Engine } from './run/engine.ts';
 export { RunHandle } from './run/run-handle.ts';
 export type { EngineOptions, ExecuteOptions } from './run/engine.ts';
-export type { RunResult } from './run/conductor.ts';
+export type { RunResult } from './errors.ts';
 export type { CheckpointOptions } from './plan/registration.ts';
 export type { Plan, PlannedStep, PlanOptions, StartingPoint } from './plan/plan.ts';
 export type { RunStatus, StepState } from './plan/execution.ts';

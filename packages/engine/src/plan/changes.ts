@@ -82,18 +82,28 @@ function canonical(value: unknown, buffers: Uint8Array[]): string {
   return `{${sorted.map(([key, inner]) => `${JSON.stringify(key)}:${canonical(inner, buffers)}`).join()}}`;
 }
 
+/** What happens to a completed checkpoint that has changed. */
+export type Treatment = 'again' | 'keep' | 'refuse';
+
+export interface Change {
+  readonly name: string;
+  readonly why: string;
+  /** It applies unless the caller chooses one for all changes. */
+  readonly treatment: Treatment;
+}
+
 export interface Changes {
   /** What has changed, by the names of completed checkpoints, in their order. */
-  readonly changed: ReadonlyMap<string, string>;
+  readonly changed: ReadonlyMap<string, Change>;
   /** Completed checkpoints of which nobody can tell, since an earlier release knew their code only together with its module. */
   readonly doubted: ReadonlySet<string>;
-  /** Unchanged checkpoints whose code is known better now. */
+  /** Checkpoints whose code or version is known better now. */
   readonly renewed: readonly Completed[];
 }
 
 export function changesOf(known: Known): Changes {
   const registered = new Map(known.checkpoints.map((checkpoint) => [checkpoint.name, checkpoint]));
-  const changed = new Map<string, string>();
+  const changed = new Map<string, Change>();
   const doubted = new Set<string>();
   const renewed: Completed[] = [];
   const outdating = new Map(
@@ -102,18 +112,23 @@ export function changesOf(known: Known): Changes {
   for (const { name, fingerprint: before } of known.completed) {
     const checkpoint = registered.get(name);
     if (checkpoint === undefined) {
-      if (before.isRetired !== true) changed.set(name, 'is not registered any more');
+      if (before.isRetired !== true)
+        changed.set(name, { name, why: 'is not registered any more', treatment: 'refuse' });
       continue;
     }
     const now = fingerprintOf(checkpoint, known.codeOf(checkpoint.job));
     const by = outdating.get(name);
     const stale = by && (by.revision ?? 0) > (before.acceptedAt ?? 0) ? outdatedBy(by.name) : undefined;
-    const why =
-      difference(before, now) ?? stale ?? (isSame(before.after, now.after) ? undefined : reversal(known, name));
+    const conflict =
+      otherWork(before, now) ?? stale ?? (isSame(before.after, now.after) ? undefined : reversal(known, name));
+    const change = changeOf(name, before, now, conflict);
     const { code, parsed, version } = now;
-    if (why !== undefined) changed.set(name, why);
+    if (change !== undefined) changed.set(name, change);
     else if (parsed !== undefined && (parsed !== before.parsed || version !== before.version))
       renewed.push({ name, fingerprint: { ...before, code, parsed, version } });
+    // A first version is recorded also with other code, or raising it later would go unnoticed.
+    if (change?.treatment === 'keep' && before.version === undefined && version !== undefined)
+      renewed.push({ name, fingerprint: { ...before, version } });
     if ((parsed === undefined) !== (before.parsed === undefined) && code !== before.code) doubted.add(name);
   }
   return { changed, doubted, renewed };
@@ -123,14 +138,39 @@ export function outdatedBy(name: string): string {
   return `has used a part of the document that ${name} has changed since`;
 }
 
-function difference(before: Fingerprint, now: Fingerprint): string | undefined {
+/** The changes for which a checkpoint is not simply kept, in the order of completion. */
+export function unkept({ changed }: Changes, choice: Treatment | undefined): Change[] {
+  return [...changed.values()]
+    .map((change) => ({ ...change, treatment: choice ?? change.treatment }))
+    .filter(({ treatment }) => treatment !== 'keep');
+}
+
+/** Only a raised version asks for undoing. `conflict`: why what was done is not what is registered now. */
+function changeOf(name: string, before: Fingerprint, now: Fingerprint, conflict?: string): Change | undefined {
+  const edit = otherDefinition(before, now);
+  if (edit !== undefined && isRaised(before.version, now.version)) return { name, why: edit, treatment: 'again' };
+  if (conflict !== undefined) return { name, why: conflict, treatment: 'refuse' };
+  return edit === undefined ? undefined : { name, why: edit, treatment: 'keep' };
+}
+
+/** A lower number comes from a deployment that was rolled back, or from an old copy. Other texts have no order. */
+function isRaised(before: string | undefined, now: string | undefined): boolean {
+  if (before === undefined || now === undefined || before === now) return false;
+  const areNumbers = [before, now].every((version) => /^v?\d+(?:[.-]\d+)*$/.test(version));
+  return !areNumbers || now.localeCompare(before, 'en', { numeric: true }) > 0;
+}
+
+function otherWork(before: Fingerprint, now: Fingerprint): string | undefined {
   if (before.job !== now.job) return `ran the job ${before.job}, and now has the job ${now.job}`;
+  const argsSame = before.args === now.args && (before.buffers ?? now.buffers) === now.buffers;
+  return argsSame ? undefined : 'has other arguments than when it was completed';
+}
+
+function otherDefinition(before: Fingerprint, now: Fingerprint): string | undefined {
   const hasVersions = before.version !== undefined && now.version !== undefined;
   if (hasVersions && before.version !== now.version)
     return `was completed in version ${before.version}, and now has version ${now.version}`;
   if (!hasVersions && hasOtherCode(before, now)) return 'has other code than when it was completed';
-  if (before.args !== now.args || (before.buffers ?? now.buffers) !== now.buffers)
-    return 'has other arguments than when it was completed';
   const usesSame = before.uses === now.uses || before.usesSorted === now.usesSorted;
   return usesSame ? undefined : 'declares other paths or resources than when it was completed';
 }

@@ -156,7 +156,7 @@ describe('A plan', () => {
 
   it('does not start behind a changed checkpoint while going back is unfinished', () => {
     const halfway = { ...known({ ...given, a: { args: 2 } }, 'a', given), undone: ['b', 'c'] };
-    expect(() => planOf(halfway, { from: 'c' })).toThrow('b is not completed');
+    expect(() => planOf(halfway, { from: 'c', changed: 'again' })).toThrow('b is not completed');
   });
 
   it('goes back to a checkpoint that waits for a changed one', () => {
@@ -167,23 +167,34 @@ describe('A plan', () => {
   it.each<[string, Given, string]>([
     ['other arguments', { ...given, b: { args: { n: 2 } } }, 'b has other arguments than when it was completed'],
     ['another job', { ...given, b: { job: 'other' } }, 'b ran the job b, and now has the job other'],
-    ['other paths', { ...given, b: { reads: ['/a'] } }, 'b declares other paths or resources'],
     [
       'changed places with a later one',
       { a: {}, c: {}, b: {}, d: {} },
       'b was completed before c, and now comes after it',
     ],
     ['no registration', { a: {}, c: { after: ['a'] }, d: {} }, 'b is not registered any more'],
-  ])('runs a checkpoint again that has %s, and all that was completed later', (_, now, why) => {
-    const plan = planOf(known(now, 'a b c', given));
+    ['another name', { a: {}, x: { job: 'b' }, c: {}, d: {} }, 'b is not registered any more'],
+  ])('refuses a checkpoint that has %s, and repeats the run from there only if it is told to', (_, now, why) => {
+    for (const codeOf of [printOf, () => printOf('edited')])
+      expect(() => planOf(known(now, 'a b c', given, codeOf))).toThrow(new RegExp(`${why}.*changed: 'again'`));
+    const plan = planOf(known(now, 'a b c', given), { changed: 'again' });
     expect(plan.kept).toBe(1);
     expect(does(plan)).toMatchObject({ a: 'keep', c: 'run' });
     expect(String(plan)).toContain(why);
   });
 
-  it('runs a checkpoint again whose code has changed, whatever the time of its file', () => {
-    const changed = planOf(known(given, 'a b c', given, (job) => printOf(job === 'c' ? 'changed' : job)));
-    expect([changed.undo, String(changed)]).toEqual([['c'], expect.stringContaining('c has other code')]);
+  it('keeps and names a checkpoint whose code has changed, unless it is told otherwise', () => {
+    const edited = known(given, 'a b c', given, (job) => printOf(job === 'b' ? 'changed' : job));
+    expect(planOf(edited).undo).toEqual([]);
+    expect(String(planOf(edited))).toMatch(/^keep {2}b .*kept although it has other code/m);
+    expect(planOf(edited, { from: 'c' }).undo).toEqual(['c']);
+    expect(planOf(edited, { changed: 'again' }).undo).toEqual(['c', 'b']);
+    expect(() => planOf(edited, { changed: 'refuse' })).toThrow('b has other code');
+  });
+
+  it('keeps and names a checkpoint that declares other paths', () => {
+    const plan = planOf(known({ ...given, b: { reads: ['/a'] } }, 'a b c', given));
+    expect([plan.undo, String(plan)]).toEqual([[], expect.stringContaining('kept although it declares other paths')]);
   });
 
   it.each<[string, Given]>([
@@ -213,8 +224,29 @@ describe('A plan', () => {
     expect(String(planOf(known(at(2), 'a', at(1))))).toContain('a was completed in version 1, and now has version 2');
   });
 
+  it.each([
+    [9, 10, ['a']],
+    ['1.9.0', '1.10.0', ['a']],
+    ['draft', 'beta', ['a']],
+    [10, 9, []],
+    ['v1.10', 'v1.9', []],
+  ])('from version %s to %s undoes %j', (then, now, undo) => {
+    expect(planOf(known({ a: { version: now } }, 'a', { a: { version: then } })).undo).toEqual(undo);
+  });
+
+  it('repeats a checkpoint with a raised version also if its arguments have changed', () => {
+    expect(planOf(known({ a: { version: 2, args: 2 } }, 'a', { a: { version: 1 } })).undo).toEqual(['a']);
+  });
+
+  it('leaves the hashes of a kept checkpoint as they are, and learns only its first version', () => {
+    const edited = (now: Given) => changesOf(known(now, 'a', given, () => printOf('edited'))).renewed;
+    expect(edited(given)).toEqual([]);
+    expect(edited({ a: { version: 1 } })).toMatchObject([{ fingerprint: { ...printOf('a'), version: '1' } }]);
+  });
+
   it('keeps changed checkpoints or refuses them, as it is told', () => {
     const changed = known({ ...given, b: { args: 1 } }, 'a b c', given);
+    expect(planOf(changed, { from: 'b' }).undo).toEqual(['c', 'b']);
     expect(String(planOf(changed, { changed: 'keep' }))).toMatch(/^keep {2}b .*kept although it has other arguments/m);
     expect(() => planOf(changed, { changed: 'refuse' })).toThrow('have changed: b has other arguments');
     expect(planOf(changed, { changed: 'refuse', from: 'b' }).undo).toEqual(['c', 'b']);

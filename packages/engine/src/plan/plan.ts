@@ -1,17 +1,20 @@
 /** Decides what an execution will do, from the registered and the completed checkpoints. */
 import { EngineError } from '../errors.ts';
-import type { Changes, Known } from './changes.ts';
-import { changesOf, followersOf } from './changes.ts';
+import type { Change, Changes, Known } from './changes.ts';
+import { changesOf, followersOf, unkept } from './changes.ts';
 import { bad } from './registration.ts';
 
 export interface PlanOptions {
-  /** Start here; what was completed from here on is undone. Default: after all that is completed and unchanged. */
+  /** Start here; what was completed from here on is undone. Default: after all that is completed. */
   readonly from?: string | undefined;
   /** Do not start this checkpoint, nor what waits for it. */
   readonly pauseBefore?: string | undefined;
   /** Only go back: undo this checkpoint and all that was completed later, and run nothing. */
   readonly backTo?: string | undefined;
-  /** For a completed checkpoint that has changed: undo it and run it `again`, `keep` it this time, or `refuse` to run. Default `again`. */
+  /**
+   * For a completed checkpoint that has changed: undo it and run it `again`, `keep` it this time, or `refuse` to run.
+   * Default: other code is kept, a raised `version` runs again, and other arguments or another order are refused.
+   */
   readonly changed?: 'again' | 'keep' | 'refuse' | undefined;
 }
 
@@ -64,10 +67,13 @@ interface Break {
   readonly why: string;
 }
 
-function breakOf({ completed }: Known, { changed }: Changes, choice: PlanOptions['changed']): Break {
-  const [name, why] = (choice === 'keep' ? undefined : [...changed][0]) ?? [];
-  if (name === undefined) return { at: completed.length, why: '' };
-  return { at: completed.findIndex((step) => step.name === name), why: `${name} ${why}` };
+function breakOf({ completed }: Known, change: Change | undefined): Break {
+  if (change === undefined) return { at: completed.length, why: '' };
+  return { at: completed.findIndex(({ name }) => name === change.name), why: `${change.name} ${change.why}` };
+}
+
+function refusalOf(changes: readonly Change[]): EngineError {
+  return new EngineError('changed', { detail: changes.map(({ name, why }) => `${name} ${why}`).join('; ') });
 }
 
 /** @throws EngineError `bad_options` if a name is unknown, or the run cannot start there; `changed` */
@@ -75,12 +81,13 @@ export function planOf(known: Planning, options: PlanOptions = {}, changes: Chan
   const { backTo, from = backTo, pauseBefore, changed } = options;
   const { checkpoints, completed, begun = [] } = known;
   checkNames(known, { backTo, from, pauseBefore });
-  const first = breakOf(known, changes, changed);
+  const open = unkept(changes, changed);
+  const first = breakOf(known, open[0]);
   const place = from === undefined ? completed.length : placeOf(known, from, backTo === undefined);
-  if (changed === 'refuse' && first.at < place)
-    throw new EngineError('changed', { detail: [...changes.changed].map((change) => change.join(' ')).join('; ') });
   // Going back runs nothing again, so an earlier change waits for the next execution.
-  const counted = backTo === undefined ? first : breakOf(known, changes, 'keep');
+  const treatment = backTo === undefined ? open[0]?.treatment : changed;
+  if (treatment === 'refuse' && first.at < place) throw refusalOf(open);
+  const counted = backTo === undefined ? first : breakOf(known, undefined);
   const problem = from === undefined ? undefined : obstacle(known, from, counted);
   if (problem !== undefined) throw bad(`the run cannot start at "${from}": ${problem}`);
   const kept = Math.min(place, counted.at);
@@ -124,7 +131,7 @@ function checkNames({ checkpoints }: Known, { backTo, from, pauseBefore }: PlanO
 
 function whyKept(name: string, { changed, doubted }: Changes): string {
   const change = changed.get(name);
-  if (change !== undefined) return `it is completed, and kept although it ${change}`;
+  if (change !== undefined) return `it is completed, and kept although it ${change.why}`;
   return doubted.has(name)
     ? 'it is completed; its module has changed, and an earlier release of Muster cannot tell whether it has'
     : 'it is completed';
@@ -151,7 +158,7 @@ function obstacle({ checkpoints, completed, undone = [] }: Planning, from: strin
 
 /** Tells for each checkpoint if the run can start there, and why. */
 export function startingPoints(known: Planning): StartingPoint[] {
-  const first = breakOf(known, changesOf(known), 'again');
+  const first = breakOf(known, unkept(changesOf(known), undefined)[0]);
   const done = new Set(known.completed.map(({ name }) => name));
   return known.checkpoints.map(({ name }) => {
     const why = obstacle(known, name, first);

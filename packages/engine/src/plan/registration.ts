@@ -23,7 +23,7 @@ export interface CheckpointOptions {
   readonly retryDelay?: number | undefined;
   /** Milliseconds after which an attempt is killed, and has failed. The wait for an executor counts; snapshots and undoing do not. Default: no limit. */
   readonly timeout?: number | undefined;
-  /** Stands for its code: a completed checkpoint counts as changed when this changes, and not when its code does. */
+  /** Stands for its code. Raising it undoes and repeats the completed checkpoint, and all that were completed later. */
   readonly version?: string | number | undefined;
   /** A job that undoes what this one has done outside of the document. It gets the same arguments, and must tolerate half-done work. */
   readonly compensate?: string | undefined;

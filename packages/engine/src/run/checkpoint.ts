@@ -15,7 +15,7 @@ export interface CheckpointSettings {
   readonly limits?: JobLimits;
   /** Checks the arguments before anything runs: returns or throws what is wrong with them. */
   readonly check?: (args: never) => string | undefined | void;
-  /** Stands for its code: a completed checkpoint counts as changed when this changes, and not when its code does. */
+  /** Stands for its code. Raising it undoes and repeats the completed checkpoint, and all that were completed later. */
   readonly version?: string | number;
 }
 

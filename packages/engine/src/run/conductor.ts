@@ -2,7 +2,7 @@
 import { shared } from '@muster/metrics';
 import { ClusterError, messageOf, onAbort, pause, wallClock, warn, type Clock, type Timer } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
-import { EngineError } from '../errors.ts';
+import { EngineError, type RunResult } from '../errors.ts';
 import type { CodePrint, Completed } from '../plan/changes.ts';
 import { fingerprintOf, followersOf, outdatedBy } from '../plan/changes.ts';
 import type { Effect, ExecutionEvent, Failure, RunStatus } from '../plan/execution.ts';
@@ -53,12 +53,6 @@ export interface ConductorOptions {
 export interface Listing {
   entry(status: RunStatus): ListedRun;
   send(entry: ListedRun): Promise<void>;
-}
-
-export interface RunResult {
-  readonly status: Exclude<RunStatus, 'running'>;
-  /** Checkpoints that failed, in the order in which they did. */
-  readonly failed: readonly string[];
 }
 
 /** The least milliseconds between two reports for people who watch. */
@@ -378,7 +372,7 @@ export class Conductor {
   /** Repeating them undoes work and runs `name` a second time, which the plan of this execution has not announced. */
   #refuseOutdated(name: string, outdated: readonly string[]): void {
     if (outdated.length === 0 || this.#options.keepsChanged) return;
-    const todo = `Execute the run again to repeat it from ${outdated[0]}, with ${name} first, or accept each of them.`;
+    const todo = `To repeat the run from ${outdated[0]}, with ${name} first, pass \`changed: 'again'\` or \`--changed again\`. Or accept each of them.`;
     const detail = outdated.map((each) => `${each} ${outdatedBy(name)}`).join('; ');
     this.#refusal = new EngineError('changed', { detail, todo });
     this.#complain(name, { message: this.#refusal.text, todo });

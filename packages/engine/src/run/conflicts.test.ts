@@ -4,6 +4,7 @@ import { EngineError } from '../errors.ts';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
+import { resultOf } from './run-handle.ts';
 
 const dir = suiteFolder('muster-conflicts-');
 
@@ -15,6 +16,6 @@ it.each(['commit', 'question'])('A run logs only the last conflict of a %s as an
   });
   const engine: Engine = new Engine(clusterHere({ loses }, dir), { run: 'test' }).register('loses');
   await engine.document.update((change) => void change.insert(change.root, { name: 'counter' }));
-  expect((await engine.execute().done).status).toBe('failed');
+  expect((await engine.execute().done.catch(resultOf)).status).toBe('failed');
   expect((await engine.log()).map(({ level }) => level)).toEqual(['warn', 'warn', 'warn', 'error']);
 });

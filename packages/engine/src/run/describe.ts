@@ -1,8 +1,8 @@
 /** Asks the nodes about the jobs of a run, without running any of them. */
 import { ClusterError } from '@muster/base';
 import { EngineError } from '../errors.ts';
-import type { Changes, Completed, Known } from '../plan/changes.ts';
-import { changesOf } from '../plan/changes.ts';
+import type { Changes, Completed, Known, Treatment } from '../plan/changes.ts';
+import { changesOf, unkept } from '../plan/changes.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import { bad } from '../plan/registration.ts';
 import type { DescribeOrder, Description } from './checkpoint.ts';
@@ -73,25 +73,29 @@ export async function describe(options: Describing): Promise<Described> {
 
 /**
  * While only some nodes have new code, chance would decide whether a checkpoint is undone, and with which code it runs again.
- * @throws EngineError `changed` if the first changed checkpoint is unchanged on another node
+ * @throws EngineError `changed` if the first checkpoint that is not kept would be kept on another node
  */
 export async function checkAgreement(
   cluster: EngineCluster,
-  known: Known,
-  { changed }: Changes,
+  known: Known & { readonly changes: Changes },
+  choice: Treatment | undefined,
   signal?: AbortSignal,
 ): Promise<void> {
-  const [name = '', why] = [...changed][0] ?? [];
-  const keeping = (await opinionsOn(name, cluster, known, signal)).filter(({ hasChanged }) => !hasChanged);
+  const [first] = unkept(known.changes, choice);
+  if (first === undefined) return;
+  const { name, why } = first;
+  const opinions = await opinionsOn(name, cluster, known, signal);
+  const keeping = opinions.filter(({ changes }) => unkept(changes, choice).every((change) => change.name !== name));
   if (keeping.length === 0) return;
   const names = keeping.map(({ node }) => node).join(', ');
   throw new EngineError('changed', {
-    detail: `${name} ${why}, but not on ${names}; give all nodes the same jobs module first`,
+    detail: `${name} ${why}, but not on ${names}`,
+    todo: 'Give all nodes the same jobs module, and try again.',
   });
 }
 
 /**
- * A checkpoint that is recorded with the old code of one node would be undone as soon as that node has the new code too.
+ * A checkpoint that is recorded with the old code of one node would count as changed as soon as that node has the new code too.
  * @throws EngineError `changed` if a node has other code than `step` records
  */
 export async function checkRecord(
@@ -102,7 +106,7 @@ export async function checkRecord(
 ): Promise<void> {
   const opinions = await opinionsOn(step.name, cluster, { ...known, completed: [step] }, signal);
   if (signal?.aborted === true) throw new EngineError('cancelled', { todo: 'Nothing was changed.' });
-  const names = opinions.flatMap(({ node, hasChanged }) => (hasChanged ? [node] : [])).join(', ');
+  const names = opinions.flatMap(({ node, changes }) => (changes.changed.has(step.name) ? [node] : [])).join(', ');
   if (names === '') return;
   throw new EngineError('changed', {
     detail: `${step.name} has other code on ${names} than on another node`,
@@ -110,13 +114,13 @@ export async function checkRecord(
   });
 }
 
-/** Whether a completed checkpoint has changed, by each node that answers. A single node is not asked again. */
+/** The changes with the code that each node which answers has for a checkpoint. A single node is not asked again. */
 async function opinionsOn(
   name: string,
   cluster: EngineCluster,
   known: Known,
   signal: AbortSignal | undefined,
-): Promise<{ readonly node: string; readonly hasChanged: boolean }[]> {
+): Promise<{ readonly node: string; readonly changes: Changes }[]> {
   const job = known.checkpoints.find((checkpoint) => checkpoint.name === name)?.job;
   const nodes = cluster.nodes?.().filter(({ state }) => state === 'up') ?? [];
   if (job === undefined || nodes.length < 2) return [];
@@ -130,7 +134,7 @@ async function opinionsOn(
     const answer = answers[at];
     if (answer?.status !== 'fulfilled') return [];
     const codeOf: Known['codeOf'] = (each) => (each === job ? (answer.value as Description) : known.codeOf(each));
-    return [{ node: node.name, hasChanged: changesOf({ ...known, codeOf }).changed.has(name) }];
+    return [{ node: node.name, changes: changesOf({ ...known, codeOf }) }];
   });
 }
 

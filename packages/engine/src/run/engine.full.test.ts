@@ -8,6 +8,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
+import { resultOf } from './run-handle.ts';
 import type { EngineCluster } from './job-calls.ts';
 import { listRuns, removeRuns, Run } from './run.ts';
 
@@ -151,7 +152,7 @@ describe('An engine', () => {
       const engine = open()
         .register('1', writes('1', 'a'))
         .register('2', { ...writes('2', 'a'), retry });
-      expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['2'] });
+      expect(await engine.execute().done.catch(resultOf)).toEqual({ status: 'failed', failed: ['2'] });
       expect(disk['a']).toBe('1');
     }
     failing.clear();
@@ -201,7 +202,7 @@ describe('An engine', () => {
   it('is listed with the status of its last execution', async () => {
     const { cluster, failing, open } = world();
     failing.add('1');
-    await open().register('1', writes('1', 'a')).execute().done;
+    await open().register('1', writes('1', 'a')).execute().done.catch(resultOf);
     expect(await listRuns(cluster)).toMatchObject([{ name: 'test', status: 'failed' }]);
   });
 
@@ -253,7 +254,7 @@ describe('An attempt', () => {
   it('is not repeated after an error that is final', async () => {
     const { said, open } = world();
     const engine = open().register('refuse', { args: { final: true }, retry: 5 });
-    expect([(await engine.execute().done).status, said]).toEqual(['failed', ['refuse']]);
+    expect([(await engine.execute().done.catch(resultOf)).status, said]).toEqual(['failed', ['refuse']]);
   });
 
   it('is killed at its time limit, and has failed', async () => {
@@ -263,7 +264,7 @@ describe('An attempt', () => {
     const { done } = engine.execute();
     await vi.waitFor(() => expect(said).toEqual(['hang']), 10_000);
     clock.advance(5_000);
-    expect(await done).toEqual({ status: 'failed', failed: ['hang'] });
+    expect(await done.catch(resultOf)).toEqual({ status: 'failed', failed: ['hang'] });
     expect(await engine.errors()).toMatchObject([{ message: 'The attempt was killed at its time limit of 5000 ms' }]);
   });
 });
@@ -286,9 +287,9 @@ describe('Nothing runs', () => {
     const confirm = (plan: object) => plans.push(String(plan)) > 1;
     await open().register('1', writes('1', 'a')).execute({ confirm }).done;
     const engine = open().register('1', writes('2', 'a'));
-    expect((await engine.execute({ confirm }).done).status).toBe('cancelled');
+    expect((await engine.execute({ confirm, changed: 'again' }).done.catch(resultOf)).status).toBe('cancelled');
     expect([disk['a'], (await engine.overview()).status]).toEqual(['1', 'completed']);
-    await engine.execute({ confirm }).done;
+    await engine.execute({ confirm, changed: 'again' }).done;
     expect([disk['a'], plans[1]]).toEqual([
       '2',
       expect.stringContaining('all changes of the resource a since 1 began'),
@@ -338,7 +339,7 @@ describe('A run', () => {
   it('is undone by an engine without checkpoints only if that is asked for', async () => {
     const { disk, open } = world();
     await open().register('1', writes('1', 'a')).execute().done;
-    await expect(open().execute().done).rejects.toThrow('Nothing is registered');
+    await expect(open().execute().done).rejects.toThrow('1 is not registered any more');
     expect(disk['a']).toBe('1');
     await open().execute({ changed: 'again' }).done;
     expect(disk['a']).toBe('');
@@ -373,7 +374,7 @@ describe('A resource', () => {
     Object.assign(disk, { a: 'A', b: 'B' });
     await at(cluster, 'a').execute().done;
     cluster.restart(true);
-    await at(cluster, 'b', moved).execute().done;
+    await at(cluster, 'b', moved).execute({ changed: 'again' }).done;
     expect(disk).toEqual(expected);
   });
 
@@ -388,7 +389,10 @@ describe('A resource', () => {
   it('has its snapshot discarded although that of the next one has failed', async () => {
     const { said, open } = world();
     const engine = open().resource('bad', { snapshot: 'refuse', restore: 'restore', args: {} });
-    await engine.register('say', { resources: ['a', 'bad'] }).execute().done;
+    await engine
+      .register('say', { resources: ['a', 'bad'] })
+      .execute()
+      .done.catch(resultOf);
     await engine.remove();
     expect(said).toEqual(['refuse', 'discard ""']);
   });
@@ -407,7 +411,7 @@ describe('A registration', () => {
     const { open } = world();
     const writing = (...paths: string[]) => open().register('say', { args: {}, writes: paths });
     await writing('/a', '/b').execute().done;
-    expect((await writing('/b', '/a').plan()).undo).toEqual([]);
+    expect((await writing('/b', '/a').plan({ changed: 'again' })).undo).toEqual([]);
   });
 });
 
@@ -480,7 +484,7 @@ it.each(['keep', 'unsay', 'restore'])('The job %s of a way back runs again if it
 
 it('A checkpoint that is marked as done is no longer shown as failed', async () => {
   const engine = world().open().register('refuse', { args: {} });
-  await engine.execute().done;
+  await engine.execute().done.catch(resultOf);
   await engine.markDone('refuse');
   expect(await engine.overview()).toMatchObject({ status: 'completed', view: undefined });
 });

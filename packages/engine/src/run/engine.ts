@@ -8,12 +8,11 @@ import {
   isObject,
   oneOf,
   wallClock,
-  warn,
   refuseUnknown,
   within,
   type Rules,
 } from '@muster/base';
-import { EngineError } from '../errors.ts';
+import { EngineError, type RunResult } from '../errors.ts';
 import type { Changes } from '../plan/changes.ts';
 import { changesOf, hashOf } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
@@ -23,7 +22,6 @@ import type { CheckpointOptions } from '../plan/registration.ts';
 import { aName, bad, copyOf, Registrations } from '../plan/registration.ts';
 import type { Amendment } from './amendment.ts';
 import { amendment } from './amendment.ts';
-import type { RunResult } from './conductor.ts';
 import { Conductor } from './conductor.ts';
 import type { Described } from './describe.ts';
 import { checkAgreement, checkRecord, describe } from './describe.ts';
@@ -52,7 +50,7 @@ export interface ExecuteOptions extends PlanOptions {
   readonly concurrency?: number | undefined;
   /** Take the run from a process that still has it. A dry run never does. Default: false. */
   readonly takeOver?: boolean | undefined;
-  /** Asked before anything is undone. Unless it answers true, the execution ends as `cancelled`, and nothing has changed. */
+  /** Asked before anything is undone. Unless it answers true, the execution fails with `cancelled`, and nothing has changed. */
   readonly confirm?: ((plan: Plan) => boolean | Promise<boolean>) | undefined;
 }
 
@@ -88,10 +86,9 @@ interface Orders {
   conductor?: Conductor;
 }
 
-/** The job in which the engine runs. Its warnings reach the service through the log of its node. */
+/** The job in which the engine runs. */
 interface HostJob {
   readonly isQueued: boolean;
-  readonly warn: (text: string) => void;
 }
 
 type Survey = Planning & Described & { readonly changes: Changes };
@@ -102,7 +99,7 @@ type Survey = Planning & Described & { readonly changes: Changes };
  * const engine = new Engine(cluster, { run: 'release-42' });
  * engine.register('build', { args: { version: 42 } });
  * engine.register('publish');
- * const { status } = await engine.execute().done;
+ * await engine.execute().done;
  */
 export class Engine extends Run {
   readonly #cluster: EngineCluster;
@@ -169,11 +166,7 @@ export class Engine extends Run {
   }
 
   async #plan(survey: Survey, options: PlanOptions, signal?: AbortSignal): Promise<Plan> {
-    if (!this.isDefined && survey.completed.length > 0 && options.changed === undefined)
-      throw bad(
-        `nothing is registered, so all of "${this.run}" would be undone; register its checkpoints, or say \`changed: 'again'\``,
-      );
-    if (options.changed !== 'keep') await checkAgreement(this.#cluster, survey, survey.changes, signal);
+    await checkAgreement(this.#cluster, survey, options.changed, signal);
     return planOf(survey, options, survey.changes);
   }
 
@@ -216,7 +209,7 @@ export class Engine extends Run {
         // The report of the last execution shows it as failed or waiting.
         await owner.report(undefined);
       }
-      // A resume with the earlier command would undo what was accepted with this one.
+      // A resume with the earlier command would find changed what was accepted with this one.
       const isNew = status !== taken.status || this.#command !== undefined;
       const listed = isNew ? this.#entry(status, await this.#pauseAhead(taken, step?.name)) : taken.listed;
       await owner.note([{ is: 'status', status, mayRun: taken.mayRun === true, renewed, listed }]);
@@ -251,7 +244,7 @@ export class Engine extends Run {
    * @example
    * const handle = engine.execute({ pauseBefore: 'publish' });
    * handle.on('progress', (percent) => console.log(percent));
-   * const { status, failed } = await handle.done;
+   * const { status } = await handle.done;
    * @throws EngineError `bad_options` for wrong options, `busy` if this engine executes the run already
    */
   execute(options: ExecuteOptions = {}): RunHandle {
@@ -281,7 +274,7 @@ export class Engine extends Run {
     const { owner, taken } = await Ownership.take({
       ...{ ...place, isForced: takeOver && !isDryRun, signal },
       onOrder: (order) => pass(order, orders),
-      onWait: (message) => tellOfWait(handle, message),
+      onWait: (message) => tell(handle, message),
       onLoss: (error) => (lost.abort(error), orders.conductor?.abandon(error)),
     });
     try {
@@ -315,12 +308,12 @@ export class Engine extends Run {
       signal.throwIfAborted();
       // The owner would still take its messages, but would give the run to the next process that asks.
       lost.signal.throwIfAborted();
-      this.#warnOfChange(plan, survey.changes, options);
+      if (options.changed === undefined) tellOfKept(handle, plan, survey.changes);
       orders.conductor = conductor;
       for (const order of orders.early) conductor.order(order);
       const running = this.#entry('running', ahead);
       await conductor.begin(running);
-      if (!isDryRun && jobsEndAfter(taken) > 0) tellOfWait(handle, waiting(jobsEndAfter(taken)));
+      if (!isDryRun && jobsEndAfter(taken) > 0) tell(handle, waiting(jobsEndAfter(taken)));
       const listed = (isDryRun ? Promise.resolve() : this.#list(running)).then(accept);
       const result = await conductor.run({
         entry: (status) => {
@@ -334,18 +327,6 @@ export class Engine extends Run {
     } finally {
       await owner.close();
     }
-  }
-
-  /** A deployment changes steps without anybody looking at a plan. `muster run` shows the plan, and asks. */
-  #warnOfChange({ undo }: Plan, { changed }: Changes, options: ExecuteOptions): void {
-    const [first = '', ...later] = undo.toReversed();
-    const isAsked = first === (options.from ?? options.backTo) || (this.#command && options.confirm) !== undefined;
-    if (!changed.has(first) || options.changed !== undefined || options.dryRun === true || isAsked) return;
-    const also = later.length === 0 ? '' : `, and with it ${later.join(', ')}`;
-    const tell = this.#job?.warn ?? warn;
-    tell(
-      `The run "${this.run}" undoes its completed checkpoint ${first}, which ${changed.get(first)}${also}. Pass changed: 'keep' to execute to keep completed checkpoints, 'refuse' to fail instead, or 'again' to repeat them without this warning.`,
-    );
   }
 
   /** Undefined: the cluster handle is not that of a job. */
@@ -399,8 +380,13 @@ export class Engine extends Run {
   }
 }
 
+/** Whoever has edited a checkpoint may expect it to run. */
+function tellOfKept(handle: RunHandle, { steps }: Plan, { changed }: Changes): void {
+  for (const { name, does, why } of steps) if (does === 'keep' && changed.has(name)) tell(handle, `${name}: ${why}`);
+}
+
 /** The log does not keep this line, since only the process that has the run can write there. */
-function tellOfWait(handle: RunHandle, message: string): void {
+function tell(handle: RunHandle, message: string): void {
   try {
     handle.emit('line', { number: 1, time: wallClock(), level: 'info', message, checkpoint: '', attempt: 0, node: '' });
   } catch {

@@ -10,6 +10,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
+import { resultOf } from './run-handle.ts';
 import { Ownership } from './ownership.ts';
 import { cutOffMs, doubt, returnMs, searchMs } from './presence.ts';
 import type { RunEvent } from './records.ts';
@@ -201,7 +202,7 @@ describe('A process starts no job', () => {
       return AbortSignal.abort();
     });
     onTestFinished(() => contact.mockRestore());
-    expect((await handle.done).status).toBe('cancelled');
+    expect((await handle.done.catch(resultOf)).status).toBe('cancelled');
     expect(ran).not.toContain('work');
   });
 });

@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
+import { resultOf } from './run-handle.ts';
 
 const dir = suiteFolder('muster-engine-');
 
@@ -19,7 +20,7 @@ it('adds runs, attempts of checkpoints and failed ones to the metrics of the pro
   const engine = new Engine(clusterHere(jobs, dir), { run: 'counted' });
   engine.register('countedBuild').register('countedPublish', { after: ['countedBuild'] });
   const before = countsOf(shared, 'muster_runs_ended_total');
-  const ends = [await engine.execute().done, await engine.execute().done].map(({ status }) => status);
+  const ends = [await engine.execute().done.catch(resultOf), await engine.execute().done].map(({ status }) => status);
   const after = countsOf(shared, 'muster_runs_ended_total');
   for (const status of ends) expect((after[status] ?? 0) - (before[status] ?? 0)).toBe(1);
   expect(new Set(ends).size).toBe(2);

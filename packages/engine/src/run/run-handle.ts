@@ -1,6 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { EngineError } from '../errors.ts';
-import type { RunResult } from './conductor.ts';
+import { EngineError, type RunResult } from '../errors.ts';
 import type { Level, LogLine } from './lines.ts';
 import type { RunView, StepView } from './live-run.ts';
 import type { Order } from './records.ts';
@@ -15,14 +14,16 @@ interface RunEvents {
 /** One execution of a run. */
 export class RunHandle extends EventEmitter<RunEvents> {
   /**
-   * How it ended. Failed checkpoints are no error of it.
-   * @throws EngineError `busy`, `taken_over`, `bad_options`, `changed`, or `failed` if it cannot go back; ClusterError
+   * Resolves when the run is completed or paused.
+   * @throws EngineError `failed` or `cancelled` with `result`; `failed` without one if it cannot go back; `busy`, `taken_over`,
+   * `bad_options`, `changed`; ClusterError
    */
   readonly done: Promise<RunResult>;
   readonly #order: (order: Order) => void;
   #percent: number = 0;
   readonly #steps: Map<string, StepView> = new Map();
-
+  /** The last error of each checkpoint. */
+  readonly #errors: Map<string, string> = new Map();
   readonly #begun: Promise<void>;
 
   constructor(start: (handle: RunHandle, accept: () => void) => Promise<RunResult>, order: (order: Order) => void) {
@@ -30,7 +31,21 @@ export class RunHandle extends EventEmitter<RunEvents> {
     this.#order = order;
     let accept = (): void => undefined;
     this.#begun = new Promise((resolve) => (accept = resolve));
-    this.done = start(this, accept);
+    this.on('line', ({ level, checkpoint, message }) => {
+      if (level === 'error') this.#errors.set(checkpoint, message);
+    });
+    this.done = start(this, accept).then((result) => this.#end(result));
+  }
+
+  #end(result: RunResult): RunResult {
+    const { status, failed } = result;
+    if (status === 'completed' || status === 'paused') return result;
+    // The run has recorded this end. It must not crash a service that awaits `done` later, or never.
+    this.done.catch(() => undefined);
+    // A queue that tried its job again would continue what somebody has cancelled.
+    if (status === 'cancelled') throw Object.assign(new EngineError(status, { result }), { final: true });
+    const detail = failed.map((name) => [name, this.#errors.get(name)].filter(Boolean).join(': ').replace(/\.$/, ''));
+    throw new EngineError(status, { result, detail: detail.join('; ') });
   }
 
   /**
@@ -54,10 +69,10 @@ export class RunHandle extends EventEmitter<RunEvents> {
   /** Kills what runs, and resolves when it has ended. Nothing of what it did to the document is kept. */
   async cancel(): Promise<RunResult> {
     this.#order({ is: 'cancel' });
-    return this.done;
+    return this.done.catch(resultOf);
   }
 
-  /** Starts nothing more, and resolves when everything that runs has completed. */
+  /** Starts nothing more, and resolves when everything that runs has completed. @throws as `done` */
   async pause(): Promise<RunResult> {
     this.#order({ is: 'pause' });
     return this.done;
@@ -76,4 +91,10 @@ export class RunHandle extends EventEmitter<RunEvents> {
     this.emit('step', step);
     if (isNew) this.emit('progress', this.#percent);
   }
+}
+
+/** How an execution has ended whose `done` has rejected. @throws the error if it has no result */
+export function resultOf(error: unknown): RunResult {
+  if (error instanceof EngineError && error.result !== undefined) return error.result;
+  throw error;
 }

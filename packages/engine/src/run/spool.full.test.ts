@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
+import { resultOf } from './run-handle.ts';
 import { textOf } from './failure.ts';
 import { formsOf } from './mask.ts';
 import type { Cursor, SpooledLine } from './spool.ts';
@@ -232,7 +233,7 @@ it('A generator is not completed as a checkpoint, since nothing would run it', a
   // A wrapper hides what kind of function it is.
   const rows = checkpoint(async () => work());
   const engine = new Engine(clusterHere({ rows }, folder()), { run: 'test' }).register('rows');
-  expect((await engine.execute().done).status).toBe('failed');
+  expect((await engine.execute().done.catch(resultOf)).status).toBe('failed');
   expect((await engine.errors())[0]?.message).toContain('cannot be a generator');
 });
 

@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterHere } from '../../test/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
+import { resultOf } from './run-handle.ts';
 import { listRuns, removeRuns, Run } from './run.ts';
 
 const dir = suiteFolder('muster-way-back-');
@@ -41,10 +42,12 @@ describe('A checkpoint that is added in the middle', () => {
     expect([(await engine.execute().done).status, said]).toEqual(['completed', [undefined]]);
   });
 
-  it('stops the run if a later one has read what it changes, and the next execution repeats that', async () => {
+  it('stops the run if a later one has read what it changes, until somebody asks to repeat that', async () => {
     const { said, engine } = await added({ a: 2 });
     await expect(engine.register('say', { args: 'end' }).execute().done).rejects.toMatchObject({ code: 'changed' });
-    expect([(await engine.execute().done).status, said]).toEqual(['completed', [undefined, 2, 'end']]);
+    await expect(engine.execute().done).rejects.toThrow(/read has used.*changed: 'again'/);
+    await engine.execute({ changed: 'again' }).done;
+    expect(said).toEqual([undefined, 2, 'end']);
   });
 
   it('only warns of a later one without a record of what it has read, as earlier releases have left it', async () => {
@@ -87,10 +90,13 @@ describe('A resource', () => {
     async (deferUndo) => {
       const { said, open } = world();
       const engine = open().resource('db', { snapshot: 'keep', restore: 'say' });
-      await engine.register('fail', { resources: ['db'], compensate: 'say', deferUndo }).execute().done;
+      await engine
+        .register('fail', { resources: ['db'], compensate: 'say', deferUndo })
+        .execute()
+        .done.catch(resultOf);
       expect(said).toHaveLength(deferUndo ? 0 : 2);
       expect((await engine.errors())[0]?.todo?.includes('deferUndo')).toBe(!deferUndo);
-      await engine.execute().done;
+      await engine.execute().done.catch(resultOf);
       expect(said).toHaveLength(deferUndo ? 2 : 4);
     },
   );
@@ -111,7 +117,10 @@ describe('A resource', () => {
   it('whose token is too large fails its checkpoint before that runs', async () => {
     const { said, open } = world();
     const engine = open().resource('db', { snapshot: 'large', restore: 'say' });
-    await engine.register('say', { resources: ['db'] }).execute().done;
+    await engine
+      .register('say', { resources: ['db'] })
+      .execute()
+      .done.catch(resultOf);
     expect([said, await engine.errors()]).toMatchObject([[], [{ message: expect.stringContaining('"db"') }]]);
   });
 
@@ -132,7 +141,10 @@ describe('A resource', () => {
   it.each(['snapshot', 'restore', 'discard'])('whose %s hangs can be cancelled', async (job) => {
     const { said, open } = world();
     const engine = open().resource('slow', { snapshot: 'keep', restore: 'say', [job]: 'hang' });
-    const { done } = engine.register('fail', { resources: ['slow'] }).execute();
+    const done = engine
+      .register('fail', { resources: ['slow'] })
+      .execute()
+      .done.catch(resultOf);
     const ended =
       job === 'discard' ? done.then(() => engine.remove()).catch(String) : done.then(({ status }) => status);
     await vi.waitFor(() => expect(said).toContain('hang'), { interval: 5, timeout: 30_000 });
@@ -145,7 +157,7 @@ describe('A run', () => {
   it('keeps a pause that it has not reached when it goes back', async () => {
     const { cluster, open } = world();
     const engine = open().register('keep').register('fail').register('say');
-    await engine.execute({ pauseBefore: 'say' }).done;
+    await engine.execute({ pauseBefore: 'say' }).done.catch(resultOf);
     await engine.execute({ backTo: 'keep' }).done;
     expect(await listRuns(cluster)).toMatchObject([{ status: 'paused', pauseBefore: 'say' }]);
   });
@@ -210,7 +222,7 @@ describe('A run', () => {
       throw new ClusterError('maintenance', 'The node is draining.', { detail: 'drain' });
     };
     const engine = new Engine({ ...cluster, call }, { run: 'test' }).register('keep');
-    await engine.execute().done;
+    await engine.execute().done.catch(resultOf);
     expect((await engine.log())[0]?.message).toContain('since the node here is draining');
   });
 
@@ -231,7 +243,7 @@ describe('A run', () => {
     const dry = open().register('say').execute({ dryRun: true, takeOver: true });
     await expect(dry.done).rejects.toMatchObject({ code: 'busy' });
     await real.cancel();
-    expect((await real.done).status).toBe('cancelled');
+    expect((await real.done.catch(resultOf)).status).toBe('cancelled');
   });
 
   it('whose removal has failed is to be removed again, not executed', async () => {
@@ -255,7 +267,8 @@ describe('A completed checkpoint', () => {
     const { open } = world();
     const giving = (byte: number) => open().register('say', { args: { bytes: Uint8Array.of(byte).buffer } });
     await giving(1).execute().done;
-    expect([(await giving(1).plan()).undo, (await giving(2).plan()).undo]).toEqual([[], ['say']]);
+    expect((await giving(1).plan()).undo).toEqual([]);
+    await expect(giving(2).plan()).rejects.toThrow('say has other arguments');
   });
 });
 
@@ -314,7 +327,7 @@ describe('A run that was executed while the list of runs was away', () => {
       .actor('runs', '*')
       .call('list', { name: 'test', status: 'paused', by: '', time: 0, command: ['old'] });
     const engine = new Engine({ ...cluster, actor }, { run: 'test', command: ['new'] });
-    await engine.register('fail').register('say').execute({ pauseBefore: 'say' }).done;
+    await engine.register('fail').register('say').execute({ pauseBefore: 'say' }).done.catch(resultOf);
     return { cluster, engine };
   }
 

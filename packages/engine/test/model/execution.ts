@@ -5,7 +5,7 @@ import type { Reader } from '../../src/document/reader.ts';
 import { EngineError } from '../../src/errors.ts';
 import type { Plan } from '../../src/plan/plan.ts';
 import type { CheckpointContext } from '../../src/run/attempt.ts';
-import type { RunHandle } from '../../src/run/run-handle.ts';
+import { resultOf, type RunHandle } from '../../src/run/run-handle.ts';
 import type { RunEvent } from '../../src/run/records.ts';
 import type { Choice, Model, Step } from './model.ts';
 import type { Jobs, World } from './world.ts';
@@ -69,7 +69,7 @@ export class CheckedExecution implements Jobs {
     const died = new Promise<'killed'>((resolve) =>
       this.#life.signal.addEventListener('abort', () => resolve('killed')),
     );
-    const ended = this.#handle.done.then(({ status }) => status, unlessFailed);
+    const ended = this.#handle.done.catch(resultOf).then(({ status }) => status, unlessFailed);
     const status = await Promise.race([ended, died]);
     this.#life.abort();
     await turn();

@@ -17,7 +17,7 @@ export interface Choice {
   readonly from?: string;
   readonly backTo?: string;
   readonly pauseBefore?: string;
-  readonly changed?: 'keep' | 'refuse';
+  readonly changed?: 'again' | 'keep' | 'refuse';
 }
 
 interface Done {
@@ -44,9 +44,9 @@ export class Model {
     return this.done.map(({ step }) => step.name);
   }
 
-  /** Number of completed checkpoints before the first that has changed. */
-  get unchanged(): number {
-    const at = this.done.findIndex(({ step }) => this.#hasChanged(step));
+  /** Number of completed checkpoints before the first that is not simply kept. */
+  staying(changed: Choice['changed']): number {
+    const at = this.done.findIndex(({ step }) => this.#treatment(step, changed) !== 'keep');
     return at === -1 ? this.done.length : at;
   }
 
@@ -54,9 +54,20 @@ export class Model {
     return this.steps.find((step) => step.name === name);
   }
 
+  #treatment(then: Step, changed: Choice['changed']): Choice['changed'] {
+    if (!this.#hasChanged(then)) return 'keep';
+    if (changed !== undefined) return changed;
+    if ((this.stepOf(then.name)?.version ?? 0) > (then.version ?? Infinity)) return 'again';
+    return this.#isOtherWork(then) ? 'refuse' : 'keep';
+  }
+
+  #isOtherWork({ name, args }: Step): boolean {
+    return this.stepOf(name)?.args !== args || this.done.some(({ outdates }) => outdates.has(name));
+  }
+
   #hasChanged(then: Step): boolean {
     const now = this.stepOf(then.name);
-    if (now?.args !== then.args || this.done.some(({ outdates }) => outdates.has(then.name))) return true;
+    if (now === undefined || this.#isOtherWork(then)) return true;
     if (now.version !== undefined && then.version !== undefined) return now.version !== then.version;
     return now.own !== then.own || now.helper !== then.helper;
   }
@@ -71,17 +82,23 @@ export class Model {
     const order = this.steps.map(({ name }) => name);
     const behind = from === undefined ? [] : backTo === undefined ? order.slice(order.indexOf(from)) : [backTo];
     const place = [...this.completed, ''].findIndex((name) => name === '' || behind.includes(name));
-    if (changed === 'refuse' && this.unchanged < place) return undefined;
-    const kept = changed === 'keep' || backTo !== undefined ? place : Math.min(place, this.unchanged);
+    const staying = this.staying(changed);
+    const first = this.done[staying]?.step;
+    const treatment = first === undefined || backTo !== undefined ? changed : this.#treatment(first, changed);
+    if (treatment === 'refuse' && staying < place) return undefined;
+    const kept = backTo === undefined ? Math.min(place, staying) : place;
     const wanted =
       backTo === undefined ? order.slice(0, pauseBefore === undefined ? undefined : order.indexOf(pauseBefore)) : [];
     const stay = this.completed.slice(0, kept);
     return { kept, undo: this.completed.slice(kept).toReversed(), run: wanted.filter((name) => !stay.includes(name)) };
   }
 
-  /** An execution begins, and learns the present code of what has not changed. */
+  /** An execution begins, and learns the present code of what has not changed, and first versions. */
   begin(): void {
-    for (const each of this.done) if (!this.#hasChanged(each.step)) this.accept(each.step.name);
+    for (const { step } of this.done) {
+      if (!this.#hasChanged(step)) this.accept(step.name);
+      else if (!this.#isOtherWork(step)) step.version ??= this.stepOf(step.name)?.version;
+    }
   }
 
   accept(name: string): void {

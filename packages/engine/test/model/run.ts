@@ -70,9 +70,9 @@ const restart: Action = ({ world }) => {
 };
 
 function choose({ world, model }: Scene): Choice {
-  const changed = world.pick([undefined, undefined, undefined, 'keep', 'refuse'] as const);
+  const changed = world.pick([undefined, undefined, 'again', 'again', 'keep', 'refuse'] as const);
   const way = world.pick(['', '', '', 'from', 'backTo']);
-  const valid = model.completed.slice(0, changed === 'keep' || way === 'backTo' ? undefined : model.unchanged + 1);
+  const valid = model.completed.slice(0, way === 'backTo' ? undefined : model.staying(changed) + 1);
   const start = world.pick(valid.filter((name) => model.stepOf(name) !== undefined));
   const choice = { ...(changed && { changed }), ...(way && start && { [way]: start }) };
   const pauseBefore = world.pick(model.plan(choice)?.run.filter((name) => name !== start) ?? []);
@@ -122,8 +122,8 @@ export async function differenceOf(seed: number): Promise<string | undefined> {
     }
     // No run is ever stuck.
     world.history.push('execute');
-    do await new CheckedExecution(scene, calm).run({});
-    while (model.unchanged < model.done.length);
+    do await new CheckedExecution(scene, calm).run({ changed: 'again' });
+    while (model.staying('again') < model.done.length);
     await compare(scene);
     same(model.completed.toSorted(), model.steps.map(({ name }) => name).toSorted());
   };

@@ -35,8 +35,8 @@ export interface ChildPort {
   };
   /** Aborted shortly before a drain kills the job. */
   drained?(): AbortSignal;
-  /** `isQueued`: it is a queued job, or descends from one. `warn` writes to the log of its node. */
-  readonly job?: { readonly isQueued: boolean; readonly warn: (text: string) => void };
+  /** `isQueued`: it is a queued job, or descends from one. */
+  readonly job?: { readonly isQueued: boolean };
 }
 
 export interface ChildReply {

@@ -36,7 +36,7 @@ import { Drawing, lineOf, treeLines } from './tree.ts';
 export const resumeFlags = {
   changed: option(
     'WHAT',
-    'what happens to completed checkpoints that have changed: again (default), keep or refuse',
+    'what happens to completed checkpoints that have changed: again, keep or refuse (default: keeps other code, refuses other arguments or order)',
     choice(['again', 'keep', 'refuse']),
   ),
   yes: toggle('does not ask before something is undone; without a terminal, nothing is asked'),
@@ -92,7 +92,8 @@ export const run = command({
       const run = args.run ?? name;
       const before = async (): Promise<Arguments> => commandOf(await entryOf(cluster, run));
       const earlier = (amendment ?? backTo) === undefined ? undefined : await before();
-      if (!args.plan && !args['dry-run']) checkDirectory(args, earlier ?? (await before()), directory);
+      const last = args.plan || args['dry-run'] ? undefined : (earlier ?? (await before()));
+      if (last !== undefined) checkDirectory(args, last, directory);
       const all = earlier === undefined ? args : withEarlier(args, earlier);
       const options = optionsOf(all);
       const command = wordsToContinue(path, directory, all);
@@ -109,17 +110,8 @@ export const run = command({
         terminal.out(`${String(await engine.plan(options))}\n`);
         return 0;
       }
-      const check = async ({ undo, steps }: Plan): Promise<void> => {
-        // Two modules may export their runs under one name, such as `default`.
-        const names = new Set(steps.map((step) => step.name));
-        if (args.run !== undefined || undo.every((each) => names.has(each))) return;
-        const [other = path] = (await before()).words;
-        if (other !== path)
-          throw badUsage(
-            `The run "${run}" is that of ${other}, and this module would undo ${undo.join(', ')}. Give it a name of its own with --run NAME, or add --run ${run} if it is the same run.`,
-          );
-      };
-      return execute(engine, { options, check }, args, terminal, forShell([engine.run, ...place]));
+      if (last !== undefined && args.run === undefined) await checkModule(engine, path, last);
+      return execute(engine, options, args, terminal, forShell([engine.run, ...place]));
     });
   },
 });
@@ -170,19 +162,30 @@ function checkDirectory(args: Arguments, earlier: Arguments, directory: string):
     );
 }
 
-/** Resolves with the exit code. `check` may refuse a plan that undoes something. `again`: what `resume` needs to find the run. */
+/** Two modules may export their runs under one name, such as `default`. A module that is gone has moved, if its steps are here. */
+async function checkModule(engine: Engine, path: string, { words: [other = path] }: Arguments): Promise<void> {
+  if (other === path) return;
+  const { undo, steps } = await engine.plan({ changed: 'again' });
+  const foreign = existsSync(other) ? undo : undo.filter((name) => steps.every((step) => step.name !== name));
+  if (foreign.length > 0)
+    throw badUsage(
+      `The run "${engine.run}" is that of ${other}, which has completed ${foreign.join(', ')}. Give this module a name of its own with --run NAME, or add --run ${engine.run} if it is the same run.`,
+    );
+}
+
+/** Resolves with the exit code. `again`: what `resume` needs to find the run. */
 async function execute(
   engine: Engine,
-  { options, check }: { readonly options: ExecuteOptions; readonly check: (plan: Plan) => Promise<void> },
+  options: ExecuteOptions,
   args: Arguments,
   terminal: Terminal,
   again: string,
 ): Promise<number> {
+  const { resultOf } = await import('@muster/engine');
   const { ask } = terminal;
   const drawing = new Drawing((text) => terminal.out(text));
   let isDeclined = false;
   const confirm = async (plan: Plan): Promise<boolean> => {
-    await check(plan);
     if (ask === undefined || args.yes) return true;
     const lines = String(plan).split('\n').map(printable);
     // With `| tee`, only the question reaches the terminal for certain.
@@ -200,7 +203,7 @@ async function execute(
   show(engine.run, handle, terminal, drawing);
   const goesBack = (options.from ?? options.backTo) !== undefined;
   const repeat = 'To finish going back, repeat this command.';
-  const { status, failed } = await handle.done.catch((error: unknown) => {
+  const { status, failed } = await handle.done.catch(resultOf).catch((error: unknown) => {
     if (goesBack && error instanceof MusterError && error.code === 'failed') terminal.out(`${repeat}\n`);
     throw error;
   });

@@ -141,9 +141,15 @@ const ownVerbs = command({
     // Of two equal options the last one counts, and the run is where it was found now.
     const more = [...wordsOf(args, ['changed', ...placeOptions]), ...(args.yes ? ['--yes'] : [])];
     const pause = entry.pauseBefore === undefined ? [] : [`--pause-before=${entry.pauseBefore}`];
-    return runCommand.run([...entry.command, ...more, ...pause], terminal);
+    return runCommand.run([...withoutRepetition(entry.command), ...more, ...pause], terminal);
   },
 });
+
+/** An earlier `--changed again` has asked to undo the changes that there were then, not later ones. */
+function withoutRepetition(words: readonly string[]): readonly string[] {
+  const at = words.findIndex((word, index) => word === '--changed' && words[index + 1] === 'again');
+  return at === -1 ? words : words.toSpliced(at, 2);
+}
 
 /** `start` has the flags of `muster run`. */
 export const runs: Command = {

@@ -117,8 +117,7 @@ export const uses: Readonly<Record<string, Opener>> = {
       mayRepeat: true,
       async act(n) {
         engine.register(`charge-${n}`, { job: 'charge', args: { file, n } });
-        const { status } = await engine.execute().done;
-        if (status !== 'completed') throw new Error(`The run is ${status}.`);
+        await engine.execute().done;
       },
       async effects() {
         const { completed } = await new Run(cluster, { run: 'orders' }).overview();

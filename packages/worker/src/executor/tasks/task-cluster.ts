@@ -45,7 +45,7 @@ export class TaskCluster {
           ? Promise.reject(ended(task))
           : whileRunning(task, host.ask(task, operation, payload), this.#open),
       finishes,
-      job: { isQueued: task.isBackground, warn: (text) => host.send({ type: 'warning', text, once: '' }) },
+      job: { isQueued: task.isBackground },
       drained: () => this.drained.signal,
       ending: () => context.signal,
       inherited: () => ({

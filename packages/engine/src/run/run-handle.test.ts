@@ -1,0 +1,54 @@
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { once } from 'node:events';
+import { describe, expect, it } from 'vitest';
+import { clusterHere } from '../../test/cluster-here.ts';
+import { checkpoint } from './checkpoint.ts';
+import { Engine } from './engine.ts';
+
+const dir = suiteFolder('muster-run-handle-');
+
+const jobs = {
+  check: checkpoint(() => undefined),
+  migrate: checkpoint(() => Promise.reject(new Error('The column exists already.'))),
+  wait: checkpoint((_, { signal }) => signal.aborted || once(signal, 'abort')),
+};
+const open = () => new Engine(clusterHere(jobs, dir), { run: 'test' });
+
+describe('`done`', () => {
+  it.each([false, true])('rejects with the error of a failed checkpoint (dry run: %s)', async (dryRun) => {
+    await expect(open().register('migrate').execute({ dryRun }).done).rejects.toMatchObject({
+      code: 'failed',
+      message: expect.stringContaining('migrate: The column exists already. Remove') as string,
+      result: { status: 'failed', failed: ['migrate'] },
+    });
+  });
+
+  it.each([false, true])('rejects for good after a cancel, which itself resolves (begun: %s)', async (hasBegun) => {
+    const handle = open().register('wait').execute();
+    if (hasBegun) await handle.accepted;
+    const result = { status: 'cancelled', failed: [] };
+    expect(await handle.cancel()).toEqual(result);
+    await expect(handle.done).rejects.toMatchObject({ code: 'cancelled', result, final: true });
+  });
+
+  it('resolves after a pause', async () => {
+    const { done } = open().register('check').register('migrate').execute({ pauseBefore: 'migrate' });
+    expect(await done).toEqual({ status: 'paused', failed: [] });
+  });
+
+  it('is no unhandled rejection if nobody awaits a failed run', async () => {
+    const engine = open().register('migrate');
+    engine.execute();
+    await expect.poll(() => engine.overview(), { timeout: 30_000 }).toMatchObject({ status: 'failed', isHeld: false });
+  });
+});
+
+it('An execution says that it keeps an edited checkpoint', async () => {
+  const cluster = clusterHere(jobs, dir);
+  const engine = new Engine(cluster, { run: 'test' }).register('check');
+  await engine.execute().done;
+  cluster.load({ check: jobs.migrate });
+  const lines: string[] = [];
+  await engine.execute().on('line', ({ message }) => lines.push(message)).done;
+  expect(lines).toEqual([expect.stringMatching(/^check: .*kept although it has other code/)]);
+});
