@@ -104,6 +104,7 @@ describe('muster dev', () => {
     const { nodes, secret } = project.told;
     const [, page = ''] = /^Dashboard: (\S+)$/m.exec(dev.output) ?? [];
     expect(await (await fetch(page)).text()).toContain('<title>');
+    expect((await fetch(new URL(page).origin)).status).toBe(401);
     const cluster = await lab.cluster(nodes, { secret });
     const versions = (): Promise<unknown[]> => cluster.scatter('version', undefined, { over: 'nodes' }).toArray();
     expect(await versions()).toEqual([1, 1]);

@@ -150,7 +150,7 @@ describe('Cluster.local in a service', () => {
       lanes: { default: { limits: { bytes: 100_000, cpu: 30.5, rows: Number.MAX_VALUE } } },
     });
     expect(await failureOf(cluster.call('long'))).toMatchObject({ code: 'limit', detail: 'bytes' });
-    const page = dashboard({ cluster });
+    const page = dashboard({ cluster, may: () => 'observer' });
     const ask = (): Promise<Response> => page.fetch(new Request('http://127.0.0.1/ops/api/jobs'));
     expect(await (await ask()).json()).toMatchObject({ missing: [] });
     await cluster.close();
@@ -258,7 +258,7 @@ describe('A shutdown', () => {
     const { cluster } = await embed(plainJobs);
     const observer = operate({ nodes: cluster.nodes().map(({ address }) => address), secret: 'x'.repeat(32) });
     onTestFinished(() => observer.close());
-    const page = dashboard({ observer, cluster });
+    const page = dashboard({ observer, cluster, may: () => 'observer' });
     // A shared key needs no certificate.
     const [psk, tls] = [Buffer.alloc(32, 1), { ciphers: 'PSK+HIGH', maxVersion: 'TLSv1.2' } as const];
     const server = https.createServer({ ...tls, pskCallback: () => psk }, (_, res) => res.end(Buffer.alloc(2e7)));

@@ -51,7 +51,7 @@ describe('No failure is', () => {
   it("the dashboard's question for runs or pipelines, if the actors of these names are the user's", async () => {
     const own = await lab.node('own', { jobs: jobs.replace('failures.mjs', 'namesakes.mjs') });
     const [service, looker] = [await lab.cluster([own.address]), operate({ nodes: [own.address], secret: lab.secret })];
-    const page = dashboard({ observer: looker, cluster: service });
+    const page = dashboard({ observer: looker, cluster: service, may: () => 'observer' });
     const ask = async (view: string): Promise<unknown> =>
       (await page.fetch(new Request(`http://localhost/api/${view}`))).json();
     await service.actor('catalog', 'shoes').call('size');
@@ -107,7 +107,7 @@ describe('A failure', () => {
       expect(output).toContain(text);
     expect(output).not.toMatch(/odd|The other attempts/);
 
-    const page = dashboard({ observer, format: (text) => text.replaceAll('42', '##') });
+    const page = dashboard({ observer, format: (text) => text.replaceAll('42', '##'), may: () => 'observer' });
     const ask = async (path: string): Promise<string> =>
       (await page.fetch(new Request(`http://localhost/api/${path}`))).text();
     const [found, shown] = [await ask('errors?search=order-17'), await ask(`failure?ref=${second?.ref}`)];

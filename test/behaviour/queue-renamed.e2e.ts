@@ -45,7 +45,9 @@ it('A renamed queue is named in the log, the command and the dashboard until ano
     await second.logged(/renamedFrom: \['post'/);
     expect(await second.command()).toMatch(/^0 .*renamedFrom: \['post'\]/s);
     await using observer = operate({ nodes: [second.address], secret: lab.secret });
-    const shown = await dashboard({ observer }).fetch(new Request('http://here.test/api/queues'));
+    const shown = await dashboard({ observer, may: () => 'observer' }).fetch(
+      new Request('http://here.test/api/queues'),
+    );
     expect(await shown.text()).toContain("renamedFrom: ['post']");
   }
   {

@@ -77,7 +77,7 @@ async function occupy(node: string): Promise<() => Promise<unknown>> {
 
 async function expectOnDashboard(texts: readonly string[]): Promise<void> {
   await using observer = operate({ nodes: nodes.map(({ address }) => address), secret: lab.secret });
-  const page = dashboard({ observer });
+  const page = dashboard({ observer, may: () => 'observer' });
   onTestFinished(() => page.close());
   const { body } = await page.fetch(new Request('http://localhost/api/events'));
   let events = '';

@@ -160,7 +160,7 @@ describe('Cluster.start', slow, () => {
       import { dashboard } from '@muster/dashboard';
       import { createServer } from 'node:http';
       await cluster.jobs.fail().catch(() => undefined);
-      const page = dashboard({ cluster });
+      const page = dashboard({ cluster, may: () => 'observer' });
       const server = createServer(page.node).listen(0, '127.0.0.1', () => writeFileSync('port', String(server.address().port)));
       await whenThere('end');
       await cluster.shutdown({ server });`);

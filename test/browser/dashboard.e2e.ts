@@ -45,8 +45,9 @@ afterAll(async () => {
   await lab.close();
 });
 
+/** Without a token, so that paths can be added to its address. */
 async function open(options: Partial<ServeOptions> = {}): Promise<DashboardServer> {
-  const server = await serveDashboard({ observer, listen: '127.0.0.1:0', ...options });
+  const server = await serveDashboard({ observer, listen: '127.0.0.1:0', proxyChecksLogins: true, ...options });
   servers.push(server);
   return server;
 }
@@ -237,7 +238,7 @@ describe('A service whose dashboard cannot answer a question', () => {
   it('goes on, and the page is told why', async () => {
     const fails = async (): Promise<never> => Promise.reject(new Error('out of order'));
     const source = { addresses: fails, jobs: fails } as unknown as Operator;
-    const page = dashboard({ observer: source });
+    const page = dashboard({ observer: source, may: () => 'observer' });
     const server = createServer((request, response) => void page.node(request, response)).listen(0, '127.0.0.1');
     servers.push(page, server);
     await until('the service listens', () => server.address());
@@ -249,7 +250,7 @@ describe('A service whose dashboard cannot answer a question', () => {
 
 describe('The pipelines and runs of a service', () => {
   it('are empty where no node has any', async () => {
-    const page = dashboard({ observer, cluster });
+    const page = dashboard({ observer, cluster, may: () => 'observer' });
     servers.push(page);
     for (const name of ['queues', 'pipelines', 'runs', 'requests', 'topics', 'object-servers']) {
       const response = await page.fetch(new Request(`http://here.test/ops/api/${name}`));
@@ -260,7 +261,7 @@ describe('The pipelines and runs of a service', () => {
 
 describe('The requests of a service', () => {
   it('are shown while they run, also those that began before anybody looked', async () => {
-    const page = dashboard({ observer, cluster });
+    const page = dashboard({ observer, cluster, may: () => 'observer' });
     servers.push(page);
     const stop = new AbortController();
     const beat = lab.beat();
@@ -456,6 +457,17 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     const { page, context } = await openPage(browser, `${url}#/clean-up`);
     const link = page.getByRole('link', { name: /Clean-up, 99 % are faster, in Grafana/ });
     expect(await link.getAttribute('href')).toMatch(/^https:\/\/grafana\.test\/ops\/d\/muster\/muster\?viewPanel=\d+$/);
+    await context.close();
+  });
+
+  it('shows two dashboards at once to a browser that has opened their addresses with the tokens', async () => {
+    const first = await open({ proxyChecksLogins: false });
+    const second = await open({ proxyChecksLogins: false });
+    const { page, complaints, context } = await openPage(browser, first.url);
+    await page.goto(second.url);
+    await page.goto(`${new URL(first.url).origin}/#/node/a`);
+    await page.getByRole('heading', { name: 'Executors' }).waitFor();
+    expect(complaints).toEqual([]);
     await context.close();
   });
 

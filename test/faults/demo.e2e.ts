@@ -131,6 +131,7 @@ describe('The demo', () => {
     await until('the queries go on', () => demo.output.includes('The queries go on'), 110_000);
     expect(demo.output).toContain('256 different sets of fields; one row of each came back unchanged.');
     expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
+    expect((await fetch(new URL(url).origin)).status).toBe(401);
     demo.signal('SIGINT');
     expect((await within('the demo has ended', 60_000, demo.ended)).code).toBe(0);
     expect(demo.errors).toMatch(/^.*"ask" in .*shapes\.csv is not like.*--option 'nullstr=\["", "ask"\]'\.\n$/);

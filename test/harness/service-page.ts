@@ -14,7 +14,7 @@ export async function serviceWithPage(
   observer: Operator,
   cluster: Cluster,
 ): Promise<{ readonly url: string; close(): Promise<void> }> {
-  const page = dashboard({ observer, cluster, grafana: 'https://grafana.test' });
+  const page = dashboard({ observer, cluster, grafana: 'https://grafana.test', may: () => 'observer' });
   const server = createServer((request, response) => void page.node(request, response)).listen(0, '127.0.0.1');
   await until('the service listens', () => server.address());
   const close = async (): Promise<void> => {

@@ -245,9 +245,8 @@ describe.skipIf(lacksKubernetes() || lacksPostgres())('deploy/kubernetes', () =>
       await expectSuccess(exec(queue), /later/);
       await expectSuccess(exec([...ps.slice(0, 1), 'reload', 'muster-1']), /muster-1 now has/);
       const page = exec(dashboard);
-      await until('the dashboard listens', () => page.output + page.errors !== '', 40_000);
-      const ask =
-        "fetch('http://localhost:7190/api/config?node=muster-2').then((page) => page.text()).then(console.log)";
+      const [token] = await until('the dashboard listens', () => /token=\w+/.exec(page.output), 40_000);
+      const ask = `fetch('http://localhost:7190/api/config?node=muster-2&${token}').then((page) => page.text()).then(console.log)`;
       await expectSuccess(exec(['-e', ask]), /jobs\.mjs/);
     });
     expect(printed).toBe('muster-0,muster-1,muster-2\n');

@@ -49,7 +49,7 @@ it('Commands, dashboard and metrics agree with each other, and with what the job
     await perform(program, { world, keeping, patience: new Patience(60_000), name: 'test' });
     await until('nothing is left', async () => (await stage.leftOver()) === '');
 
-    const page = dashboard({ observer });
+    const page = dashboard({ observer, may: () => 'observer' });
     const { list } = (await (await page.fetch(new Request('http://localhost/api/errors'))).json()) as {
       list: { count: number }[];
     };

@@ -110,11 +110,6 @@ function Page(): JSX.Element {
         </div>
       </header>
       <main id="main" tabIndex={-1}>
-        {hello.value?.warning !== undefined && (
-          <p class="warning" role="alert">
-            {hello.value.warning}
-          </p>
-        )}
         <View key={`${view}/${name}`} />
       </main>
       <Dialogs />

@@ -20,7 +20,7 @@ function nodes() {
 
 function embedded(options: Partial<DashboardOptions> = {}) {
   const { clock, base, operator, kill } = nodes();
-  const page = dashboard({ ...base, ...(options.may && { operator }), ...options });
+  const page = dashboard({ ...base, may: () => 'observer', ...(options.may && { operator }), ...options });
   onTestFinished(() => page.close());
   const ask = (path: string, init?: RequestInit) => page.fetch(new Request(`http://localhost/ops/${path}`, init));
   return { clock, page, ask, kill };
@@ -59,6 +59,10 @@ describe('An embedded dashboard', () => {
     const replies = await Promise.all([ask(''), ask('api/history'), ask('api/events'), ask('api/kill', aKill)]);
     expect(replies.map(({ status }) => status)).toEqual([404, 404, 404, 404]);
     expect(kill).not.toHaveBeenCalled();
+  });
+
+  it('is refused without may', () => {
+    expect(() => dashboard(nodes().base as never)).toThrow('may is missing');
   });
 
   it('shows nothing if may throws or rejects', async () => {
@@ -186,24 +190,25 @@ describe('A dashboard at an address of its own', () => {
     expect((await fetch(`${url}api/history`, { headers })).status).toBe(401);
   });
 
-  it('warns at its start and on its page if a proxy leads to it and operators need no login', async () => {
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-    onTestFinished(() => warn.mockRestore());
-    const warnings = async (options: Partial<ServeOptions>) => {
-      warn.mockClear();
-      const stream = follow(await fetch(`${(await alone(options)).url}api/events`));
-      await expect.poll(() => stream.text).not.toBe('');
-      return [warn.mock.calls.length, /"warning":"This dashboard has no login/.test(stream.text)];
-    };
+  it('without logins admits only the token of its address, and then the cookie that it sets', async () => {
+    const { url } = await alone();
+    const { origin, search } = new URL(url);
+    const other = await alone();
+    for (const path of ['/', '/api/history', '/api/events', '/?token=', `/${new URL(other.url).search}`]) {
+      const { status, headers } = await fetch(origin + path);
+      expect([path, status, headers.has('set-cookie')]).toEqual([path, 401, false]);
+    }
+    expect((await fetch(`${origin}/api/kill`, { method: 'POST' })).status).toBe(401);
+    expect((await fetch(`${origin}/api/history${search}`)).status).toBe(200);
+    const cookie = (await fetch(url)).headers.get('set-cookie')!.split(';')[0]!;
+    expect((await fetch(`${origin}/api/history`, { headers: { cookie } })).status).toBe(200);
+    expect((await fetch(new URL(other.url).origin, { headers: { cookie } })).status).toBe(401);
+  });
+
+  it('needs the token behind a proxy too, unless that checks logins', async () => {
     const publicUrl = 'https://ops.example.com/';
-    expect(await warnings({ publicUrl })).toEqual([1, true]);
-    const logins = await loginLine('ben', 'observer', 'a long password');
-    const safe = [
-      {},
-      { publicUrl, proxyChecksLogins: true },
-      { publicUrl, logins },
-      { publicUrl, operator: undefined },
-    ];
-    for (const options of safe) expect(await warnings(options as never)).toEqual([0, false]);
+    const status = async (options: Partial<ServeOptions>) =>
+      (await fetch(new URL((await alone(options)).url).origin)).status;
+    expect([await status({ publicUrl }), await status({ publicUrl, proxyChecksLogins: true })]).toEqual([401, 200]);
   });
 });

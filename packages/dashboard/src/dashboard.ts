@@ -67,17 +67,17 @@ const rules: Rules<DashboardOptions> = {
 };
 
 /**
- * Makes the page, for a path of your own server. It is read-only, unless `operator` and `may` are given.
+ * Makes the page, for a path of your own server. It is read-only, unless `operator` is given.
  * @throws ClusterError `bad_options`
  */
 export function dashboard(options: DashboardOptions): Dashboard {
-  return openDashboard(options, undefined);
-}
-
-/** `warning` stands above every view of the page. */
-export function openDashboard(options: DashboardOptions, warning: string | undefined): Dashboard {
   checkOptions(options, rules, { of: 'dashboard' });
   const { observer, operator, cluster, may, hosts, always = false, publicUrl, grafana } = options;
+  if (may === undefined)
+    throw new ClusterError(
+      'bad_options',
+      "may is missing: the page shows error messages, which may hold personal data. Pass a function that returns 'observer' for a request that your login admits.",
+    );
   const own = observer === undefined && cluster !== undefined ? observerOf(cluster) : undefined;
   const source = observer ?? own?.observer;
   if (source === undefined)
@@ -85,8 +85,6 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
       'bad_options',
       'observer is missing: pass operate({ nodes, roleKey }). The option cluster suffices only with Cluster.local, or a list of addresses without TLS.',
     );
-  if (operator !== undefined && may === undefined)
-    throw new ClusterError('bad_options', 'operator needs may, which says who may act: otherwise everybody could.');
   const { clock = systemClock } = options.seams ?? {};
   const format = safeFormat(options.format);
   const now = (): number => clock.now();
@@ -100,7 +98,6 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
     isInService: cluster !== undefined,
     // Paths are added to it.
     grafana: grafana?.replace(/\/*$/, '/'),
-    warning,
   };
   const router = new Router({ watcher, answers, operator, cluster, publicUrl, clock, about });
   const over = new AbortController();
@@ -120,7 +117,7 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
     const visitor = await visitorOf(may, request);
     if (visitor === undefined) return text(404, 'There is no such page.');
     if (over.signal.aborted) return text(503, 'The dashboard was closed.');
-    const mayStay = may && (async (): Promise<boolean> => (await visitorOf(may, request))?.role === visitor.role);
+    const mayStay = async (): Promise<boolean> => (await visitorOf(may, request))?.role === visitor.role;
     return router.answer({ ...ask, signal: AbortSignal.any([ask.signal, over.signal]) }, visitor, mayStay);
   };
   // A service seldom waits for a page, so that a rejection would end it.
@@ -163,7 +160,6 @@ async function visitorOf(
   may: DashboardOptions['may'],
   request: IncomingMessage | Request,
 ): Promise<Visitor | undefined> {
-  if (may === undefined) return { role: 'observer' };
   try {
     const answer: unknown = await may(request);
     const { role, name } = (typeof answer === 'object' ? (answer ?? {}) : { role: answer }) as Record<string, unknown>;

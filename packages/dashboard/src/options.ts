@@ -21,15 +21,14 @@ export interface DashboardOptions {
    * with it. That needs `Cluster.local`, or a list of addresses without TLS.
    */
   readonly observer?: Source;
-  /** Changes them: `operate` with the key of an operator. Needs `may`. Default: the page is read-only. */
+  /** Changes them: `operate` with the key of an operator. Default: the page is read-only. */
   readonly operator?: Actions;
   /** The cluster of this service: the page then also shows its requests, and the pipelines and runs that it can reach. Default: none. */
   readonly cluster?: ServiceCluster;
   /**
    * The role of the visitor, by your own login. Any other answer, and an error, give a 404. For an open page it is asked again every 2 s.
-   * Default: everybody who reaches the page may look.
    */
-  readonly may?: (request: IncomingMessage | Request) => Admission | Promise<Admission>;
+  readonly may: (request: IncomingMessage | Request) => Admission | Promise<Admission>;
   /** The names by which browsers may ask for the page, beside those of loopback and `publicUrl`. Others get a 421. Default: any name. */
   readonly hosts?: readonly string[];
   /** What is shown of the message of a failure, which may hold personal data. Default: all of it. */

@@ -3,12 +3,13 @@ import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { badOptions, checkOptions, systemClock, warn } from '@muster/base';
-import { aListOfHosts, openDashboard } from './dashboard.ts';
+import { badOptions, checkOptions, systemClock } from '@muster/base';
+import { aListOfHosts, dashboard } from './dashboard.ts';
 import { foreignHost, isOwnHost } from './http/same-origin.ts';
 import { send, sendFailure } from './http/serve-node.ts';
 import { Gate } from './login/gate.ts';
 import { Logins } from './login/logins.ts';
+import { TokenGate } from './login/token-gate.ts';
 import type { DashboardOptions } from './options.ts';
 
 export interface ServeOptions extends Omit<DashboardOptions, 'may' | 'cluster' | 'hosts'> {
@@ -18,7 +19,7 @@ export interface ServeOptions extends Omit<DashboardOptions, 'may' | 'cluster' |
   readonly hosts?: readonly string[];
   /** People who may log in, a line each, as `muster dashboard login` prints them. Required beyond loopback. */
   readonly logins?: string;
-  /** The proxy at `publicUrl` lets only operators through, so that a page without `logins` needs no warning. Default: false. */
+  /** The proxy at `publicUrl` has a login of its own, so a page without `logins` needs no token. Every account of this machine can then use it. Default: false. */
   readonly proxyChecksLogins?: boolean;
   /** Certificate and key for HTTPS, as PEM. */
   readonly tls?: { readonly cert: string; readonly key: string };
@@ -26,14 +27,14 @@ export interface ServeOptions extends Omit<DashboardOptions, 'may' | 'cluster' |
 
 /** A server that has nothing but the dashboard. */
 export interface DashboardServer extends AsyncDisposable {
-  /** The URL of the page. */
+  /** The URL of the page. Without `logins`, it has the token as its query. */
   readonly url: string;
   close(): Promise<void>;
 }
 
 /**
- * Serves the dashboard at an address of its own. Without logins, only browsers on this machine reach it, and each of them may do what
- * the given handles may.
+ * Serves the dashboard at an address of its own. Without logins, it admits only those who have the random token in its `url`, and each of
+ * them may do what the given handles may.
  * @throws ClusterError `bad_options`
  */
 export async function serveDashboard(options: ServeOptions): Promise<DashboardServer> {
@@ -43,15 +44,13 @@ export async function serveDashboard(options: ServeOptions): Promise<DashboardSe
   const { host, port } = addressOf(listen);
   const isSecure = tls !== undefined || (rest.publicUrl?.startsWith('https:') ?? false);
   checkExposure(host, logins, isSecure);
-  const gate = logins === undefined ? undefined : new Gate(new Logins(logins), clock, isSecure);
+  const login = logins === undefined ? undefined : new Gate(new Logins(logins), clock, isSecure);
+  const gate = login ?? (proxyChecksLogins === true ? undefined : new TokenGate(isSecure));
   const ownRole = rest.operator === undefined ? 'observer' : 'operator';
-  const isOpen = rest.operator !== undefined && gate === undefined && proxyChecksLogins !== true;
-  const warning = isOpen && rest.publicUrl !== undefined ? openToAll(rest.publicUrl) : undefined;
-  const page = openDashboard(
-    { ...rest, may: (request) => (gate === undefined ? ownRole : gate.who(request as IncomingMessage)) },
-    warning,
-  );
-  if (warning !== undefined) warn(warning, 'MusterDashboardWarning');
+  const page = dashboard({
+    ...rest,
+    may: (request) => (login === undefined ? ownRole : login.who(request as IncomingMessage)),
+  });
   const answer: RequestListener = async (request, response) => {
     try {
       if (!isOwnHost(request.headers.host, [host, ...hosts], rest.publicUrl))
@@ -70,11 +69,9 @@ export async function serveDashboard(options: ServeOptions): Promise<DashboardSe
     if (server.listening) await new Promise((resolve) => server.close(resolve));
   };
   const shown = host.includes(':') ? `[${host}]` : host;
-  return { url: `${tls === undefined ? 'http' : 'https'}://${shown}:${bound}/`, close, [Symbol.asyncDispose]: close };
-}
-
-function openToAll(publicUrl: string): string {
-  return `This dashboard has no login: everybody who reaches ${publicUrl} can kill jobs and drain nodes. Add logins (--login). If the proxy checks them, say so with proxyChecksLogins (--proxy-checks-logins).`;
+  const query = gate instanceof TokenGate ? `?token=${gate.token}` : '';
+  const url = `${tls === undefined ? 'http' : 'https'}://${shown}:${bound}/${query}`;
+  return { url, close, [Symbol.asyncDispose]: close };
 }
 
 async function listening(server: Server, host: string, port: number): Promise<void> {

@@ -7,7 +7,7 @@ export function Alone({ what }: { readonly what: string }): JSX.Element | null {
   return (
     <p class="empty">
       Only a service can see {what}. Mount the dashboard in one, and pass its cluster:{' '}
-      <code>{'dashboard({ observer, cluster })'}</code>
+      <code>{'dashboard({ cluster, may })'}</code>
     </p>
   );
 }

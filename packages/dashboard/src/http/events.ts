@@ -21,8 +21,8 @@ export interface EventsOptions {
   readonly hello: Hello;
   /** Aborted when the browser has gone. */
   readonly signal: AbortSignal;
-  /** Whether the visitor still has the same role. Undefined: the page has no login. */
-  readonly mayStay: (() => Promise<boolean>) | undefined;
+  /** Whether the visitor still has the same role. */
+  readonly mayStay: () => Promise<boolean>;
 }
 
 /**
@@ -37,7 +37,7 @@ export async function* eventsOf({ watcher, clock, hello, signal, mayStay }: Even
     const begun = clock.now();
     let checked = begun;
     while (!signal.aborted) {
-      if (mayStay !== undefined && clock.now() - checked >= loginMs) {
+      if (clock.now() - checked >= loginMs) {
         if (clock.now() - begun >= streamMs) return yield event('again', {});
         // A login that never answers must not keep the watcher going.
         if (!(await within(mayStay(), { signal }))) return;

@@ -20,7 +20,7 @@ export interface RouterOptions {
   readonly publicUrl: string | undefined;
   readonly clock: Clock;
   /** What each page is told at first. */
-  readonly about: Pick<Hello, 'server' | 'isInService' | 'grafana' | 'warning'>;
+  readonly about: Pick<Hello, 'server' | 'isInService' | 'grafana'>;
 }
 
 /** Answers the requests of a visitor. */

@@ -5,6 +5,7 @@ import type { Clock } from '@muster/base';
 import { reply, text } from '../http/exchange.ts';
 import { askOf, send } from '../http/serve-node.ts';
 import type { Person } from '../options.ts';
+import { cookieOf } from './cookie.ts';
 import type { Logins } from './logins.ts';
 
 /** How long somebody stays logged in, in ms. */
@@ -48,7 +49,7 @@ export class Gate {
 
   /** Who has sent the request. Undefined: nobody who has logged in. */
   who(request: IncomingMessage): Person | undefined {
-    const session = this.#sessions.get(tokenOf(request) ?? '');
+    const session = this.#sessions.get(cookieOf(request, cookieName) ?? '');
     return session !== undefined && session.until > this.#clock.now() ? session.person : undefined;
   }
 
@@ -78,7 +79,7 @@ export class Gate {
       return true;
     }
     // Its cookie is replaced, so nobody could log that session out any more.
-    this.#sessions.delete(tokenOf(request) ?? '');
+    this.#sessions.delete(cookieOf(request, cookieName) ?? '');
     const token = randomBytes(24).toString('base64url');
     this.#sessions.set(token, { person, until: this.#clock.now() + stayMs });
     if (this.#sessions.size > maxSessions) this.#sessions.delete(this.#sessions.keys().next().value ?? '');
@@ -88,7 +89,7 @@ export class Gate {
 
   async #logOut(request: IncomingMessage, response: ServerResponse): Promise<true> {
     // The cookie is only sent by this page.
-    this.#sessions.delete(tokenOf(request) ?? '');
+    this.#sessions.delete(cookieOf(request, cookieName) ?? '');
     await send(response, text(303, 'Goodbye.', { location: './', 'set-cookie': this.#cookie('', 0) }));
     return true;
   }
@@ -97,12 +98,4 @@ export class Gate {
     const secure = this.#isSecure ? '; Secure' : '';
     return `${cookieName}=${token}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${secure}`;
   }
-}
-
-function tokenOf({ headers: { cookie = '' } }: IncomingMessage): string | undefined {
-  for (const part of cookie.split(';')) {
-    const [name, token] = part.trim().split('=');
-    if (name === cookieName) return token;
-  }
-  return undefined;
 }

@@ -102,8 +102,6 @@ export interface Hello {
   readonly isInService: boolean;
   /** The address of Grafana, with a slash at its end. */
   readonly grafana?: string | undefined;
-  /** What is unsafe about the way in which the page is served. */
-  readonly warning?: string | undefined;
   /** Whether somebody is logged in, and can log out. */
   readonly name?: string | undefined;
 }

@@ -18,7 +18,7 @@ const flags = {
     'operator-key': option('FILE', 'with this key, the page can also kill, drain, reload and set log levels'),
     login: option('FILE', 'who may log in, a line each; required beyond loopback'),
     role: option('ROLE', 'for login: observer or operator', choice(['observer', 'operator']), 'observer'),
-    'proxy-checks-logins': toggle('the proxy lets only operators through: no warning that --login is missing'),
+    'proxy-checks-logins': toggle('a proxy has the login: no token is needed, not even by accounts of this machine'),
     cert: option('FILE', 'certificate for HTTPS'),
     key: option('FILE', 'the key of that certificate'),
   }),
@@ -31,7 +31,7 @@ type Arguments = Given<typeof flags>;
 export const dashboard = command({
   says: 'a page that shows what the cluster does, and what is wrong',
   about:
-    'serves a page that shows what the cluster does, and what is wrong with it, until Ctrl-C. It changes nothing, unless --operator-key is given. On loopback, everybody on this machine can use it.',
+    'serves a page that shows what the cluster does, and what is wrong with it, until Ctrl-C. It changes nothing, unless --operator-key is given. Without --login, it prints an address with a random token, and admits nobody without that.',
   forms: {
     'muster dashboard --nodes A,B --role-key FILE [options]': '',
     'muster dashboard login NAME --role observer':
@@ -60,7 +60,9 @@ async function serve(args: Arguments, terminal: Terminal): Promise<number> {
       proxyChecksLogins: args['proxy-checks-logins'],
       always: args.always,
     });
-    terminal.out(`The dashboard is at ${publicUrl ?? server.url}\n`);
+    terminal.out(
+      `The dashboard is at ${publicUrl === undefined ? server.url : publicUrl + new URL(server.url).search}\n`,
+    );
     while (!terminal.end.aborted) await terminal.pause(2 ** 30);
     return 0;
   });
