@@ -9,20 +9,20 @@ const sweep = tillSweeper();
 const only = (trials: string): string[] => ['--node-arg=--set=lease=60000', '--only', trials];
 
 describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, () => {
-  it('warns of a request that SIGTERM cuts off, also if the load ignores it', async ({ expect }) => {
+  it('fails for a request that SIGTERM cuts off, also if the load ignores it', async ({ expect }) => {
     const flags = [...only('sigterm,cut-off'), '--load', 'sh load.sh; true'];
     const { code, output, cwd } = await sweep({ bug: 'drops-requests', flags });
-    expect(output).toMatch(/sigterm +passed .*warning: 1 failed request.*--strict.*GET \/sell: cut off/s);
+    expect(output).toMatch(/sigterm +failed .*1 failed request.*GET \/sell: cut off/s);
     const page = readFileSync(join(cwd, '.muster/chaos.html'), 'utf8');
     expect(page).toMatch(/<table>.*no-fault.*sigterm.*1 failed request.*<\/table>/s);
     expect(page).not.toContain('coordinator');
-    expect(code).toBe(0);
+    expect(code).toBe(1);
   });
 
-  it('fails for that request with --strict, and explains it before Ctrl-C', async ({ expect }) => {
+  it('explains that request before Ctrl-C, and still takes --strict', async ({ expect }) => {
     const flags = [...only('sigterm,kill'), '--strict'];
     const { output, errors } = await sweep({ bug: 'drops-requests', flags, stopAt: /Repeat it/ });
-    expect(output).toMatch(/sigterm +failed.*GET \/sell: cut off.*--reset .*--strict/s);
+    expect(output).toMatch(/sigterm +failed.*GET \/sell: cut off.*--reset /s);
     expect(output).toMatch(/Not tried: all further trials.*\n.*passed, 1 failed, 0 skipped. The sweep is incomplete./);
     expect(errors).toContain('The sweep was interrupted.');
   });
@@ -30,7 +30,7 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
   it('passes an orderly shutdown, and lets live what a fault of your own has started', async ({ expect }) => {
     const fault = 'restart=touch down; (until test -e asked; do sleep 0.1; done; rm down) &';
     const check = '! test -e down || ! touch asked';
-    const flags = [...only('sigterm,before-cast/restart'), '--strict', '--fault', fault, '--check', check];
+    const flags = [...only('sigterm,before-cast/restart'), '--fault', fault, '--check', check];
     const { output, errors, cwd } = await sweep({ flags });
     expect(output).toMatch(/sigterm +passed.*before-cast\/restart +passed/s);
     expect([errors, readFileSync(join(cwd, 'asked'), 'utf8')]).toEqual(['', '']);
@@ -76,8 +76,8 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     expect(code).toBe(0);
   });
 
-  it('warns of a file that the next load repairs, also with --strict', async ({ expect }) => {
-    const flags = ['--strict', '--only', 'after-start/kill-job@transfer'];
+  it('warns of a file that the next load repairs', async ({ expect }) => {
+    const flags = ['--only', 'after-start/kill-job@transfer'];
     const { code, output } = await sweep({ bug: 'half-a-file', flags });
     expect(output).toMatch(
       /kill-job@transfer +passed.*kill-job@transfer would fail with --strict-check.*Half a statement/s,
@@ -93,10 +93,10 @@ describe.concurrent('With Cluster.start, muster chaos', { timeout: 300_000 }, ()
     expect(readFileSync(join(cwd, 'lost'), 'utf8')).toContain('Points were lost');
   });
 
-  it('kills a script halfway, and skips a moment that the job does not reach', async ({ expect }) => {
+  it('kills a script halfway, and fails if the job reaches none of its moments', async ({ expect }) => {
     const flags = only('before-last-ack/kill,kill/mid-job:99000ms@transfer');
     const { output, errors } = await sweep({ isScript: true, flags });
     expect(output).toMatch(/ack\/kill +passed.*99000ms\/kill@transfer +skipped/s);
-    expect(errors).toBe('');
+    expect(errors).toContain('All trials of @transfer were skipped.');
   });
 });

@@ -172,6 +172,11 @@ describe('chaosSweep', slow, () => {
     );
   });
 
+  it('cannot be made lenient', async () => {
+    const options = { service: ['true'], load: 'true', strict: false as never };
+    await expect(chaosSweep(options)).rejects.toThrow('every sweep is strict');
+  });
+
   it('lists the steps and faults when it is given an unknown one', async () => {
     const options = { service: ['true'], load: 'true', only: ['kil'] };
     await expect(chaosSweep(options)).rejects.toThrow(/"kil" is neither a step nor a fault.*mid-stream.*cut-off/);

@@ -69,7 +69,7 @@ const impatient = ['--timeout', '15000'];
 vi.setConfig({ maxConcurrency: 4 });
 
 describe.concurrent.each(ways)('With the seed $seed and $cluster, muster chaos', ({ seed, cluster }) => {
-  const usual = ['--strict', '--seed', seed];
+  const usual = ['--seed', seed];
 
   it('passes the correct service', async ({ expect }) => {
     const { code, output, errors, ms } = await sweep({ cluster, flags: usual });
@@ -90,7 +90,7 @@ describe.concurrent.each(ways)('With the seed $seed and $cluster, muster chaos',
 
 describe.concurrent('muster chaos', () => {
   it('passes the correct script', async ({ expect }) => {
-    const { code, output, errors } = await sweep({ cluster: 'local', isScript: true, flags: ['--strict'] });
+    const { code, output, errors } = await sweep({ cluster: 'local', isScript: true });
     expect([errors, code]).toEqual(['', 0]);
     expect(output).toMatch(/mid-job:\d+ms\/kill +passed.*sigterm +passed.*local-nodes +passed/s);
   });
@@ -126,8 +126,8 @@ describe.concurrent('muster chaos', () => {
     expect(output).toMatch(/no-fault +passed.*sigterm +passed/s);
   });
 
-  it('fails with --strict if no fault has hit a chosen job', async ({ expect }) => {
-    const { errors } = await sweep({ flags: ['--strict', '--only', 'leaks,kill-node@chrage'] });
+  it('fails if no fault has hit a chosen job', async ({ expect }) => {
+    const { errors } = await sweep({ flags: ['--only', 'leaks,kill-node@chrage'] });
     expect(errors).toContain('All trials of @chrage,kill,kill-both were skipped');
   });
 
@@ -181,14 +181,11 @@ describe.concurrent('muster chaos', () => {
     expect(output).toMatch(/kill-job@transfer: .*Done, but never charged/s);
   });
 
-  it.for(kindsOfNode)(
-    'with %s, kills a job of no length, and so passes with --strict',
-    async ([, node], { expect }) => {
-      const flags = [...node, '--strict', '--only', 'after-start/kill@transfer'];
-      const { code, output } = await sweep({ files: transferWith(''), flags });
-      expect([code, output]).toEqual([0, expect.stringContaining('Faults that landed: 1 × kill.')]);
-    },
-  );
+  it.for(kindsOfNode)('with %s, kills a job of no length, and so passes', async ([, node], { expect }) => {
+    const flags = [...node, '--only', 'after-start/kill@transfer'];
+    const { code, output } = await sweep({ files: transferWith(''), flags });
+    expect([code, output]).toEqual([0, expect.stringContaining('Faults that landed: 1 × kill.')]);
+  });
 
   it.for([
     ['only adds queued jobs', `cluster.queue('billing').jobs.charge.add({ order: crypto.randomUUID() })`, 'charge'],
@@ -204,13 +201,13 @@ describe.concurrent('muster chaos', () => {
         export const till = actor({ init: () => ({}), handlers: { sell: () => 'sold' } });`,
       'sell.mjs': `export const sell = async (cluster) => void (await ${call});`,
     };
-    const { code, cwd } = await sweep({ files, flags: ['--strict', '--only', 'after-start/kill'] });
+    const { code, cwd } = await sweep({ files, flags: ['--only', 'after-start/kill'] });
     expect(readFileSync(join(cwd, '.muster/chaos.html'), 'utf8')).toContain(`is killed. The job was ${job} `);
     expect(code).toBe(0);
   });
 
-  it('fails with --strict if no kill of the service has landed', async ({ expect }) => {
-    const { code, errors } = await sweep({ flags: ['--strict', '--only', 'sigterm,after-init'] });
+  it('fails if no kill of the service has landed', async ({ expect }) => {
+    const { code, errors } = await sweep({ flags: ['--only', 'sigterm,after-init'] });
     expect([code, errors]).toEqual([1, expect.stringContaining('kill,kill-both were skipped')]);
   });
 

@@ -142,7 +142,7 @@ describe.skipIf(!server)('With --database, muster chaos', { concurrent: true }, 
   it('passes two correct copies through their faults, and removes its schema', async ({ expect }) => {
     const url = await newDatabase(server ?? { url: '' });
     const only = 'before-cast/kill,before-cast/cut-off,rolling-restart,before-cast/kill-both';
-    const till = tillWith(withDatabase, '--strict', '--copies', '2', '--database', url, '--only', only);
+    const till = tillWith(withDatabase, '--copies', '2', '--database', url, '--only', only);
     const { output, errors } = await sweep(till);
     expect(errors).toBe('');
     expect(output).toContain('1 × kill, 1 × cut-off, 1 × rolling-restart, 1 × kill-both');

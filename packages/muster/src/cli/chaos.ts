@@ -5,7 +5,7 @@ import { command, milliseconds, timeSpan } from './command.ts';
 export const chaos = command({
   says: 'kills your service at each step of a job, and looks for what is left',
   about:
-    'starts nodes and your service, and runs your load again and again, with a fault at each step of a job. After each fault, no process, object or temporary file may be left, and your check must pass. The service calls connect() without nodes, Cluster.start or Cluster.local. It needs Linux.',
+    'starts nodes and your service, and runs your load again and again, with a fault at each step of a job. After each fault, no process, object or temporary file may be left, and your check must pass. It also fails if an orderly fault breaks a request, a job no longer finishes, or the faults miss. The service calls connect() without nodes, Cluster.start or Cluster.local. It needs Linux.',
   forms: {
     'muster chaos --load COMMAND [options] -- SERVICE...': '',
     'muster chaos [options] -- SCRIPT...': 'a script that ends by itself is its own load',
@@ -22,7 +22,7 @@ export const chaos = command({
       nonEmptyText,
     ),
     copies: option('N', '2 runs two copies of the service behind its port (default 1)', whole(1, 2)),
-    strict: toggle('fails if an orderly fault breaks a request, a job no longer finishes, or the faults miss'),
+    strict: toggle(''), // Every sweep is strict, but commands of 0.6 pass it.
     'strict-check': toggle('fails if the check fails after a fault, even if the next load repairs the data'),
     seed: option('N', 'chooses the moments at which running jobs are hit (default 1)', whole(0)),
     for: option('TIME', 'tries further moments until so much time has passed, such as 10m', timeSpan),
@@ -43,21 +43,7 @@ export const chaos = command({
   },
   takesWords: true,
   async run(args, { out, err, end }) {
-    const {
-      words: service,
-      jobs,
-      load,
-      check,
-      reset,
-      strict,
-      seed,
-      only,
-      skip,
-      timeout,
-      report,
-      junit,
-      count: nodes,
-    } = args;
+    const { words: service, jobs, load, check, reset, seed, only, skip, timeout, report, junit, count: nodes } = args;
     if (service.length === 0)
       throw badUsage('The service is missing. End the line with its command: -- node server.js');
     const { chaosSweep } = await import('@muster/testkit/chaos');
@@ -65,7 +51,7 @@ export const chaos = command({
       await chaosSweep({
         service,
         faults: faultsOf(args.fault),
-        ...defined({ jobs, load, check, reset, strict, seed, for: args.for }),
+        ...defined({ jobs, load, check, reset, seed, for: args.for }),
         ...defined({ database: args.database, copies: args.copies }),
         ...defined({ only, skip, timeout, report, junit, nodes, args: args['node-arg'] }),
         strictCheck: args['strict-check'],

@@ -17,9 +17,9 @@ export interface SweepOptions {
   readonly reset?: Action;
   /** Faults of your own by name, such as a restart of your database. Each is tried wherever the service is killed, and ends when it is over. */
   readonly faults?: Readonly<Record<string, Action>>;
-  /** Fails if an orderly fault breaks a request, a job no longer finishes, or no fault hits a job, or no kill the service. Default: these are warnings. */
-  readonly strict?: boolean;
-  /** Fails if the check fails after a fault, even if it passes after the next load. Default: this is a warning, also with `strict`. */
+  /** Has no effect: every sweep is strict. */
+  readonly strict?: true;
+  /** Fails if the check fails after a fault, even if it passes after the next load. Default: this is a warning. */
   readonly strictCheck?: boolean;
   /** Chooses the moments of the step `mid-job`. Default 1. */
   readonly seed?: number;
@@ -79,7 +79,7 @@ const rules: Rules<SweepOptions> = {
       ),
     is: "commands or functions under names that no step or fault has, like { 'restart-db': 'pg_ctl restart' }",
   },
-  strict: aSwitch,
+  strict: { holds: (value) => value === true, is: 'true, since every sweep is strict; `skip` leaves trials out' },
   strictCheck: aSwitch,
   seed: anInteger(0, Number.MAX_SAFE_INTEGER),
   for: anInteger(0, Number.MAX_SAFE_INTEGER),
@@ -104,7 +104,7 @@ export function checkSweep(options: ScriptOptions): void {
 
 /** How to repeat trials. No command can hold a function, and none should show an environment. */
 export function repetitionOf(trials: readonly string[], options: ScriptOptions): string {
-  const { service, jobs, load, check, reset, faults = {}, strict, nodes, copies, timeout, args = [], env } = options;
+  const { service, jobs, load, check, reset, faults = {}, nodes, copies, timeout, args = [], env } = options;
   if ([jobs, load, check, reset, env, ...Object.values(faults)].some((value) => typeof (value ?? '') !== 'string'))
     return `Repeat it with the option only: ['${trials.join("', '")}']`;
   // Reports are passed around, and PGPASSWORD can give the password.
@@ -123,7 +123,6 @@ export function repetitionOf(trials: readonly string[], options: ScriptOptions):
   const words = [
     ...flags.flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, String(value)])),
     ...Object.entries(faults).flatMap(([name, command]) => ['--fault', `${name}=${String(command)}`]),
-    ...(strict ? ['--strict'] : []),
     ...(options.strictCheck ? ['--strict-check'] : []),
     ...args.map((arg) => `--node-arg=${arg}`),
     '--',

@@ -159,9 +159,10 @@ class Sweep {
       this.#warnings.add(`Warning: no fault has hit the job ${job}, which is delayed or scheduled.`);
     }
     const untested = [...this.#wasTested].flatMap(([name, was]) => (was ? [] : name)).join();
-    const text = `All trials of ${untested} were skipped. Change the load or the name, or use --skip ${untested}.`;
-    if (untested !== '' && this.#options.strict) throw new ChaosError(text);
-    if (untested !== '') this.#warnings.add(`Warning: ${text}`);
+    if (untested !== '')
+      throw new ChaosError(
+        `All trials of ${untested} were skipped. Change the load or the name, or use --skip ${untested}.`,
+      );
   }
 
   /** Tells what was covered, and writes the reports. */
@@ -279,12 +280,12 @@ class Sweep {
 
   async #decide(trial: Trial | PlainTrial, name: string, sentence: string, isFollowed: boolean): Promise<TrialReport> {
     await this.#prepare(trial);
-    const { only, signal, strict, strictCheck } = this.#options;
+    const { only, signal, strictCheck } = this.#options;
     const began = now();
     const isMissed = ({ skipped }: TrialRun): boolean => skipped !== undefined && only?.includes(name) === true;
     const isOpen = (run: TrialRun): boolean =>
       !signal?.aborted &&
-      run.findings.length + (strict ? run.warnings.size : 0) === 0 &&
+      run.findings.length + run.disruptions.size === 0 &&
       (run.suspicions.length > 0 || run.hasMissed || isMissed(run));
     let run = await this.#attempt(trial, 1, isFollowed);
     let { damage } = run;
@@ -292,10 +293,10 @@ class Sweep {
       run = await this.#attempt(trial, nth, isFollowed);
       damage ??= run.damage;
     }
-    const { met, failedRequests, warnings } = run;
+    const { met, failedRequests, disruptions } = run;
     const isPlain = typeof trial === 'string';
     const skipped = run.skipped ?? (isPlain || met ? undefined : 'its fault has met no job');
-    const findings = [...run.findings, ...run.suspicions, ...(strict ? warnings : [])];
+    const findings = [...run.findings, ...run.suspicions, ...disruptions];
     if (damage !== undefined && findings.length === 0) {
       const text = `The data was wrong until the load had run again. ${damage}`;
       if (strictCheck) findings.push(text);
@@ -315,19 +316,14 @@ class Sweep {
     const details = [...findings, ...requests, ...this.#errorsSince(began), ...printed];
     if (details.join().includes('npm install lmdb'))
       details.push('A sweep needs lmdb even with database, where it stores nothing.');
-    const isWarning = warnings.size > 0 && !strict;
-    if (isWarning)
-      this.#warnings.add(
-        `Warning: ${name} would fail with --strict. ${[...warnings, ...requests.slice(0, 1)].join(' ')}`,
-      );
-    const lost = requests.length > 0 ? many(failedRequests.length, 'failed request') : [...warnings].join(' ');
+    const lost = requests.length > 0 ? many(failedRequests.length, 'failed request') : [...disruptions].join(' ');
     return {
       scenario: name,
       says: `${sentence}${met ? ` The job was ${met.job} on ${met.node}.` : ''}`,
       verdict,
       violations: verdict === 'failed' ? [...details, repetitionOf(suspects, this.#options)] : requests,
       took: now() - began,
-      note: skipped ?? (this.#repaired.has(name) ? repaired : `${isWarning ? 'warning: ' : ''}${lost}`),
+      note: skipped ?? (this.#repaired.has(name) ? repaired : lost),
       fault: isPlain || skipped !== undefined || met === undefined ? undefined : trial.fault,
       cannotApply: verdict === 'skipped' && !isPlain && !run.hasMissed && (met === undefined || skipped === tooLate),
       story: storySince(lab, began, run.blow),

@@ -63,8 +63,8 @@ export class TrialRun {
   readonly findings: string[] = [];
   /** What a busy machine, or a cache that fills, may also explain. It counts only if each attempt finds some. */
   readonly suspicions: string[] = [];
-  /** What a correct service may do on purpose. It fails the trial only with `strict`. */
-  readonly warnings: Set<string> = new Set();
+  /** Broken requests and unfinished jobs. They fail the trial, but do not cut it short. */
+  readonly disruptions: Set<string> = new Set();
   /** Why this attempt shows nothing. */
   skipped: string | undefined;
   /** Whether the fault has missed its moment, which another attempt may hit. */
@@ -323,7 +323,7 @@ export class TrialRun {
         ? isScript || hasAnswered
         : fault === 'rolling-restart' && (isInside ? copies : listed).length === 1;
     if (orderly.includes(fault) && this.failedRequests.length > 0 && !isExcused)
-      this.warnings.add('An orderly step must not make requests fail.');
+      this.disruptions.add('An orderly step must not make requests fail.');
   }
 
   async #cause(fault: string, met: CastJob): Promise<void> {
@@ -538,10 +538,11 @@ export class TrialRun {
     );
     const late = open.find((job) => !endless.includes(job) || (job === this.met?.job && queued.includes(job)));
     if (late !== undefined && this.met !== undefined) this.skipped = `the job ${late} has not finished in time`;
-    if (late !== undefined && !endless.includes(late)) this.warnings.add(`The job ${late} does not finish any more.`);
+    if (late !== undefined && !endless.includes(late))
+      this.disruptions.add(`The job ${late} does not finish any more.`);
     for (const [id, { job, thrown }] of deployment.unfinished)
       if (thrown && !known.has(id) && !failing.includes(job))
-        this.warnings.add(`The job ${job} has not recovered: ${thrown}`);
+        this.disruptions.add(`The job ${job} has not recovered: ${thrown}`);
     if (check === undefined) return true;
     for (const deadline = now() + patience; ; await pause(times.betweenAttempts)) {
       const task = deployment.begin(check);
