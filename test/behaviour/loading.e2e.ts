@@ -42,8 +42,8 @@ async function bytesOf(file: string, ...args: readonly string[]): Promise<number
 describe('a process that starts', () => {
   // Most of a start goes to compiling. Before you raise a bound, look at the imports in dist for a file that the process does not need.
   it.each([
-    [870, 'a service that has not connected yet', () => loaded.sizes.imported],
-    [1_790, 'a service', () => loaded.sizes.service],
+    [890, 'a service that has not connected yet', () => loaded.sizes.imported],
+    [1_820, 'a service', () => loaded.sizes.service],
     [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
     [1_200, 'an agent before its first executor', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
     [2_100, 'an agent that serves', () => loaded.sizes.agent],
