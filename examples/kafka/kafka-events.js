@@ -38,7 +38,7 @@ export async function kafkaEvents(kafka, options = {}) {
     },
 
     async close() {
-      await Promise.all([...subscriptions].map((subscription) => subscription.close()));
+      await Promise.all([...subscriptions].map((subscription) => subscription.interrupt()));
       await Promise.all([sender.disconnect(), admin.disconnect()]);
     },
   };

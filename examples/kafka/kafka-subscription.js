@@ -45,8 +45,8 @@ export class KafkaSubscription {
   async read(most) {
     while (this.#queue.length === 0 && !this.#closing && !this.#failure)
       await new Promise((resolve) => (this.#wake = resolve));
-    if (this.#closing) return undefined;
     if (this.#failure) throw this.#failure;
+    if (this.#closing) return undefined;
     const deliveries = this.#queue.splice(0, most);
     for (const { bytes } of deliveries) this.#bytes -= bytes.length;
     this.#regulate();
@@ -76,6 +76,12 @@ export class KafkaSubscription {
     if (removeGroup)
       throw new ClusterError('bad_options', 'The group still exists: remove it with the tools of Kafka.');
     return [];
+  }
+
+  /** The whole event system closes. That must not look like the end of the topic. */
+  interrupt() {
+    this.#failure ??= new ClusterError('closed', 'The event system "kafka" was closed.');
+    return this.close();
   }
 
   #joined() {

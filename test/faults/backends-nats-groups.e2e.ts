@@ -87,7 +87,7 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
     await producer.send('t', 'unread');
     await producer.close();
     // Its last pass deletes what no group needs.
-    await (await events.subscribe('t')).close();
+    await (await events.subscribe('t', { group: 'g', from: 'new' })).close();
     await expect.poll(() => said, { timeout: 30_000 }).toEqual([expect.stringContaining('deny_delete')]);
   });
 

@@ -18,6 +18,18 @@ export const aFlag: Rule = {
   is: 'true or false',
 };
 
+export const aSyncFunction: Rule = {
+  holds: (value) => typeof value === 'function' && !types.isAsyncFunction(value),
+  is: 'a function that answers at once, and is not async',
+};
+
+/** The refusal of a filter's answer that is a promise, which would count as true. */
+export function refusalOfPromise(answer: unknown, of: string): ClusterError | undefined {
+  if (!isObject(answer) || typeof Reflect.get(answer, 'then') !== 'function') return undefined;
+  if (types.isPromise(answer)) answer.catch(() => {}); // The refusal says more.
+  return badOptions(`The filter of ${of} must return true or false at once; got a promise. Await in your own code.`);
+}
+
 /** A number, also as the text of an environment variable. NaN for anything else, such as a Date. */
 export function numberIn(value: unknown): number {
   const isText = typeof value === 'string' && value.trim() !== '';

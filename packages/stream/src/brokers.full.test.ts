@@ -90,18 +90,93 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       expect(await acknowledge(reader, await take(reader, 20))).toEqual(upTo(20));
     });
 
-    it('a producer warns once of events that nobody will get, and not of those that are stored', async () => {
-      const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
-      onTestFinished(() => warned.mockRestore());
-      const publisher = await open(kind);
-      await using plain = new StreamProducer({ publisher });
-      await using keeping = new StreamProducer({ publisher, keep: { ms: 60_000 } });
-      await plain.open('awaited');
-      await publisher.subscribe('awaited', { group: 'a' });
-      for (const topic of ['unwanted', 'unwanted', 'awaited']) await plain.send(topic, 1);
-      await keeping.send('retained', 1);
-      const said = warned.mock.calls.map(([text]) => String(text)).filter((text) => text.includes('are dropped'));
-      expect(said).toEqual([expect.stringContaining('"unwanted"')]);
+    it('events wait for the first group, whatever readers without a group do, and a second group gets new ones', async () => {
+      const events = await open(kind);
+      await events.publish('early', messages(1, 2, true), { producer });
+      const [live, looking] = [await events.subscribe('early'), await events.subscribe('early', { from: 'oldest' })];
+      await events.publish('early', messages(3, 3, true), { producer });
+      expect(await acknowledge(looking, await take(looking, 3))).toEqual([]);
+      expect(await acknowledge(live, await take(live, 1))).toEqual([3]);
+      const left = bytesOf([...(await live.close()), ...(await looking.close())]);
+      expect(left.filter((n) => n !== 3)).toEqual([]);
+      await events.publish('early', messages(4, 4, true), { producer });
+      const first = await events.subscribe('early', { group: 'a' });
+      const second = await events.subscribe('early', { group: 'b' });
+      await events.publish('early', messages(5, 5), { producer });
+      expect([bytesOf(await take(first, 4)), bytesOf(await take(second, 1))]).toEqual([[1, 2, 4, 5], [5]]);
+    });
+
+    it('all groups that a producer names first get the events that have waited', async () => {
+      const events = await open(kind);
+      await events.publish('named', messages(1, 2), { producer });
+      await events.open('named', { groups: ['a', 'b'] });
+      for (const group of ['a', 'b'])
+        expect(bytesOf(await take(await events.subscribe('named', { group }), 2))).toEqual([1, 2]);
+    });
+
+    it('a first group that asks for new events frees those that have waited', async () => {
+      const events = await open(kind);
+      await events.publish('skipped', messages(1, 2, true), { producer });
+      const reader = await events.subscribe('skipped', { group: 'a', from: 'new' });
+      const { removed } = remover(reader);
+      await poll(() => removed.size === 2 || undefined);
+      await events.publish('skipped', messages(3, 3), { producer });
+      expect(bytesOf(await take(reader, 1))).toEqual([3]);
+    });
+
+    it.each([
+      ['a', upTo(6)],
+      [undefined, [5, 6]],
+    ])(
+      'a producer waits while a topic without readers is full, until one of the group %s comes',
+      async (group, all) => {
+        const [events, topic] = [await open(kind), `full-${group}`];
+        await events.open(topic, { behind: 4 });
+        const onFull = vi.fn();
+        const publishing = events.publish(topic, messages(1, 6), { producer, onFull });
+        await poll(() => onFull.mock.calls[0]);
+        const reader = await events.subscribe(topic, { group });
+        const found = await take(reader, all.length - 2);
+        await acknowledge(reader, found);
+        await publishing;
+        expect(bytesOf([...found, ...(await take(reader, 2))])).toEqual(all);
+      },
+    );
+
+    it('a first group gets the kept events that no earlier group has had', async () => {
+      const events = await open(kind);
+      await events.open('vacant', { keep: { ms: 60_000 } });
+      for (const n of [1, 2]) {
+        await events.publish('vacant', messages(n, n), { producer });
+        const reader = await events.subscribe('vacant', { group: 'a' });
+        expect(bytesOf(await take(reader, 1))).toEqual([n]);
+        await reader.close({ removeGroup: true });
+      }
+    });
+
+    it('a loop gets its events in order through retries', async () => {
+      const events = await open(kind);
+      const ours = new StreamProducer({ publisher: events });
+      await Promise.all([...upTo(8).map((n) => ours.send('changes', n)), ours.close()]);
+      const options = { subscriber: events, topic: 'changes', group: 'a', backoff: 5 };
+      await using consumer = await StreamConsumer.open<number>(options);
+      const seen: number[] = [];
+      for await (const event of consumer) {
+        seen.push(await event.get());
+        if (seen.at(-1) === 5 && event.attempt < 3) await event.retry();
+      }
+      expect(seen).toEqual([1, 2, 3, 4, 5, 5, 5, 6, 7, 8]);
+    });
+
+    it('a loop throws if the broker is closed before the topic has ended', async () => {
+      const events = await open(kind);
+      const ours = new StreamProducer({ publisher: events });
+      await Promise.all([...upTo(8).map((n) => ours.send('cut', n)), ours.close({ end: false })]);
+      await using consumer = await StreamConsumer.open<number>({ subscriber: events, topic: 'cut', group: 'a' });
+      const loop = async (): Promise<void> => {
+        for await (const n of consumer.values()) if (n === 4) await events.close();
+      };
+      await expect(loop()).rejects.toMatchObject({ code: 'closed' });
     });
 
     it('messages of another program become dead letters at any size, and the group goes on', async () => {
@@ -417,12 +492,12 @@ for (const program of ['redis-server', 'nats-server'] as const)
       const [one, two] = [await events.subscribe('t', { group: 'a' }), await events.subscribe('t', { group: 'b' })];
       await events.publish('t', messages(1, 2), { producer });
       await take(one, 2);
-      const reading = one.read(1);
+      const reading = one.read(1).catch((error: unknown) => error);
       await own.freeze();
       speed.factor = 20;
       await expect(two.close({ removeGroup: true })).rejects.toMatchObject({ code: 'unavailable' });
       await events.close();
-      expect(await reading).toBeUndefined();
+      expect(await reading).toMatchObject({ code: 'closed' });
       own.thaw();
     });
 

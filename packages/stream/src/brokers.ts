@@ -99,6 +99,10 @@ export function inTime<T>(work: Promise<T>, clock: Clock, name: string, ms: numb
   });
 }
 
+export function brokerClosed(name: string): ClusterError {
+  return new ClusterError('closed', `The event system "${name}" was closed. Close its producers and consumers first.`);
+}
+
 /** The warning for a `close` that has not reached the broker. */
 export function notHandedBack(topic: string, error: unknown): string {
   const cause = messageOf(error);

@@ -29,8 +29,6 @@ export interface PublishOptions {
   readonly onProgress?: (() => void) | undefined;
   /** Call it each time the event system answers that the topic is full. An outage after that gets the producer's whole `patience`. */
   readonly onFull?: (() => void) | undefined;
-  /** @internal Call it when a topic that stores messages drops some, because it has no group and no reader. */
-  readonly onUnread?: (() => void) | undefined;
   /** Call it when `signal` ends a wait for room, with the last messages, which were certainly not accepted. Their objects are removed. */
   readonly onUnsent?: ((messages: readonly Message[]) => void) | undefined;
 }
@@ -59,11 +57,12 @@ export interface Publisher {
 export interface TopicSettings {
   /** Consumer groups that must exist before the first event, so that no event is accepted without them. */
   readonly groups?: readonly string[] | undefined;
-  /** Producers wait while this many events are stored that a group has not acknowledged. Default 10,000. */
+  /** Producers wait while this many events are stored that a group has not acknowledged, or that wait for the first group. Default 10,000. */
   readonly behind?: number | undefined;
   /**
    * Keeps acknowledged events and their values for replay, until they are `ms` old or exceed `bytes` in the event system, whichever
    * comes first. The topic remembers it; `{ ms: 0 }` ends it. Default: they go at once.
+   * Events that wait for the first group then stay only as long, and hold up no producer.
    *
    * `bytes` leaves out values in the store; on JetStream it includes unacknowledged events. Consumers remove expired values, so one must
    * run now and then.
@@ -81,7 +80,7 @@ export interface OpenOptions extends TopicSettings {
   readonly name?: string | undefined;
 }
 
-/** An event system that stores messages until all groups have acknowledged them. */
+/** An event system that stores messages until all groups have acknowledged them. Those that come while a topic has no reader wait for its first group. */
 export interface DurablePublisher extends Publisher {
   /** Prepares a topic. */
   open(topic: string, settings: OpenOptions): Promise<void>;
@@ -106,7 +105,7 @@ export interface SubscribeOptions {
    * closed.
    */
   readonly group?: string | undefined;
-  /** Where to begin. An existing group continues where it was. Default `new`. */
+  /** Where to begin. An existing group continues where it was. Default `new`, but a topic's first group gets what was stored while it had none. */
   readonly from?: From | undefined;
 }
 
@@ -137,6 +136,7 @@ export interface Subscription {
   /**
    * Waits for messages, and returns 1 to `most` of them, in order. Returns undefined when the topic has ended and its group has
    * acknowledged everything, or when the subscription was closed.
+   * @throws ClusterError `closed` if the event system was closed first
    */
   read(most: number): Promise<readonly Delivery[] | undefined>;
   /**

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/base';
+import { brokerClosed } from './brokers.ts';
 import type { Delivery, Subscription } from './events.ts';
 import { countIn } from './frame.ts';
 import { isRetryable } from './pause.ts';
@@ -23,6 +24,7 @@ export class Inbox implements Subscription {
   #isClosed = false;
   #isFull = false;
   #failure: Error | undefined;
+  #interruption: Error | undefined;
   #isCutOff = false;
   #wasCutOff = false;
   #looks = 0;
@@ -72,6 +74,7 @@ export class Inbox implements Subscription {
   async read(most: number): Promise<readonly Delivery[] | undefined> {
     while (this.#waiting.length === 0 && !this.#isClosed && !this.#isFull && !this.#failure)
       await new Promise<void>((resolve) => (this.#wake = resolve));
+    if (this.#interruption) throw this.#interruption;
     if (this.#isClosed) return undefined;
     if (this.#waiting.length === 0) {
       if (this.#failure) throw this.#failure;
@@ -87,6 +90,12 @@ export class Inbox implements Subscription {
   unread(): number {
     for (const one of this.#waiting) if (!this.#counts.has(one)) this.#counts.set(one, countIn(one.bytes));
     return this.#waiting.reduce((sum, one) => sum + (this.#counts.get(one) ?? 0), 0);
+  }
+
+  /** Closes it because the event system `name` closes, which must not look like the end of the topic. */
+  async interrupt(name: string): Promise<void> {
+    if (!this.#isClosed) this.#interruption = brokerClosed(name);
+    await this.close();
   }
 
   async close(): Promise<readonly Delivery[]> {

@@ -273,12 +273,12 @@ describe('An object of a stream', () => {
     expect(connector.count).toBe(0);
   });
 
-  it('is removed at once when there is no group to read it', async () => {
+  it('stays while its event waits for the first group', async () => {
     const { producer, connector } = lab();
     const sender = producer();
     await sender.send('frames', large);
     await sender.close();
-    expect(connector.count).toBe(0);
+    expect(connector.count).toBe(1);
   });
 
   it('is removed when its only reader leaves without having read it', async () => {

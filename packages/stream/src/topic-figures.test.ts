@@ -14,6 +14,7 @@ it('adds events to the metrics of the process, and how each delivery has ended',
     topic,
     group: 'a',
     attempts: 2,
+    ordered: false,
   });
   const producer = new StreamProducer({ publisher: events });
   await Promise.all([1, 2, 3].map((n) => producer.send(topic, n)));

@@ -75,9 +75,12 @@ export class Decisions {
     await this.#pending.add(this.#untilClosed(call() ?? nothing));
   }
 
-  bury(event: StreamEvent<unknown>, error: unknown, attempts: number): Promise<void> {
+  /** `made` hears that the letter is stored. */
+  bury(event: StreamEvent<unknown>, error: unknown, attempts: number, made?: () => void): Promise<void> {
     const reason = messageOf(error); // Now, since its owner may change it.
-    return this.#bury(event.arrival, reason, (letters) => letters.add(event, reason, attempts, this.#stop.signal));
+    return this.#bury(event.arrival, reason, (letters) =>
+      letters.add(event, reason, attempts, this.#stop.signal).then(made),
+    );
   }
 
   /** For a message that is no event. */

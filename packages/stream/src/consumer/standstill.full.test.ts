@@ -105,14 +105,22 @@ describe('At the end of a broadcast topic,', () => {
     ]);
   });
 
-  it.each(['before', 'during', 'after'])('a retry %s close warns if there are no dead letters', async (when) => {
+  it.each(['before', 'during'])('a retry %s close makes it reject if there are no dead letters', async (when) => {
     await lab.fill(1);
     const consumer = await lab.consumer({ deadLetters: undefined }, broadcast);
     const event = await next(consumer);
-    if (when === 'during') void consumer.close();
-    if (when === 'after') await lab.within(0, consumer.close());
+    if (when === 'during') consumer.close().catch(() => {});
     await event.retry();
+    await expect(lab.within(0, consumer.close())).rejects.toMatchObject({ code: 'closed' });
+    expect(warnings).toEqual([]);
+  });
+
+  it('a retry after close warns', async () => {
+    await lab.fill(1);
+    const consumer = await lab.consumer({ deadLetters: undefined }, broadcast);
+    const event = await next(consumer);
     await lab.within(0, consumer.close());
+    await event.retry();
     expect(warnings).toEqual([expect.stringContaining('dropped')]);
   });
 });

@@ -431,12 +431,3 @@ describe('An event that is sent on to another topic', () => {
     await expect(lab.within(1, lab.producer().send('next', event.ref))).rejects.toThrow(StoreError);
   });
 });
-
-describe('An async filter, which lets everything pass,', () => {
-  it('gives a warning at a producer and at a consumer', async () => {
-    const filter = (async () => false) as never;
-    lab.producer({ filter });
-    await lab.consumer({ filter });
-    expect(warnings).toEqual([expect.stringContaining('StreamProducer'), expect.stringContaining('StreamConsumer')]);
-  });
-});

@@ -1,5 +1,4 @@
 import {
-  aFunction,
   anInteger,
   anything,
   aSwitch,
@@ -32,10 +31,12 @@ import {
   aSignal,
   aStore,
   aSubscriber,
+  aSyncFunction,
   checkKnown,
   checkTopic,
   mustBe,
   numberIn,
+  refusalOfPromise,
   snapshotOf,
 } from '../arguments.ts';
 import { lent } from '../borrowed.ts';
@@ -54,7 +55,7 @@ import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { warn, warnOfAsync } from '../warning.ts';
+import { warn } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { Decisions } from './decisions.ts';
 import { Intake } from './intake.ts';
@@ -68,13 +69,13 @@ export interface StreamConsumerOptions {
   readonly topic: string;
   /** Consumers of one group share the events, and the group continues where it was. Without one, a consumer gets every event from now on. */
   readonly group?: string | undefined;
-  /** Where a new group begins, or a consumer without one. Default `new`. */
+  /** Where a new group begins, or a consumer without one. Default `new`, but a topic's first group gets the events that have waited for it. */
   readonly from?: From | undefined;
   /** Finds values whose key names no store. Stores that `openStore` or `registerStore` know in this process are found without it. */
   readonly store?: Store | undefined;
   /**
    * Skips the events for whose metadata this returns false. Their values are not fetched. An error counts as an attempt. It may be asked
-   * several times about an event that you have not got yet, and must give the same answer.
+   * several times about an event that you have not got yet, and must give the same answer. A promise is refused.
    */
   readonly filter?: ((metadata: unknown) => boolean) | undefined;
   /**
@@ -86,14 +87,15 @@ export interface StreamConsumerOptions {
   /** How often an event is tried before it goes to the dead letters. Default 5. */
   readonly attempts?: number | undefined;
   /**
-   * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute. Later events pass it,
-   * unless nothing succeeds, `window` is 1 or `ordered` is set. Since a loop may be left by `break`, its second attempt then comes at once, unless it
-   * is the last; the third makes up for that wait. Default 1,000.
+   * Milliseconds before an event's second attempt; twice as many before each further one, up to a minute.
+   * Since a loop may be left by `break`, its second attempt then comes at once, unless it is the last; the third makes up for that wait. Default 1,000.
    */
   readonly backoff?: number | undefined;
   /**
-   * Whether later events wait until one that has failed succeeds or becomes a dead letter. `dispatch` then runs one job at a time, or
-   * one for each `key`. Other members of the group do not wait, and `retry({ after })` still lets events pass. Default false.
+   * Whether later events wait until one that has failed succeeds or becomes a dead letter. Other members of the group do not wait, and
+   * `retry({ after })` lets events pass. With false they still wait while nothing succeeds, or if `window` is 1.
+   *
+   * By default they wait, but in `dispatch` only those with the same `key`. With true, `dispatch` without `key` runs one job at a time.
    */
   readonly ordered?: boolean | undefined;
   /**
@@ -123,7 +125,7 @@ const rules: Rules<StreamConsumerOptions> = {
   group: aText,
   from: aStart,
   store: aStore,
-  filter: aFunction,
+  filter: aSyncFunction,
   window: anInteger(1),
   attempts: anInteger(1),
   backoff: anInteger(0),
@@ -153,6 +155,12 @@ const leavePatience = 5_000;
 const outageAfter = 3;
 /** Why an event is among the dead letters that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
+/** The same for a last `retry` without an error. */
+const handedBack = 'its consumer has handed it back';
+
+interface NotedRetry extends Pick<StreamConsumerOptions, 'attempts' | 'backoff'> {
+  readonly error: unknown;
+}
 
 /** What `dispatch` needs of a consumer, and users do not. */
 export interface Controls<T> {
@@ -172,6 +180,11 @@ export interface Controls<T> {
   owe(event: StreamEvent<T>, error: unknown): void;
   /** Why the event was owed before it came again. Undefined: it was not. */
   wasOwed(event: StreamEvent<T>): { readonly error: unknown } | undefined;
+  /** A plain `retry()` of this event is only noted from now on, so that later events of its key stay behind it. */
+  retryInPlace(event: StreamEvent<T>): void;
+  hasRetry(event: StreamEvent<T>): boolean;
+  /** The noted retry, with the consumer's rules for it. */
+  takeRetry(event: StreamEvent<T>): NotedRetry | undefined;
   /** Gives back these events and all that were fetched, without counting an attempt. Never rejects. */
   handBack(events: readonly StreamEvent<T>[]): Promise<void>;
 }
@@ -194,6 +207,7 @@ export function controlsOf<T>(consumer: StreamConsumer<T>): Controls<T> {
 /**
  * Receives the events of a topic. In a `for await` loop, an event is acknowledged when the loop asks for the next one, unless the loop
  * has decided otherwise. When the loop is left by `break` or an error, that counts as an attempt, and its event is delivered again.
+ * A loop ends with its topic or its consumer. If the event system is closed first, it throws `closed`.
  */
 export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>>, AsyncDisposable {
   readonly #options: StreamConsumerOptions;
@@ -205,8 +219,6 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #figures: ReceivedFigures;
   readonly #clock: Clock;
   readonly #attempts: number;
-  /** Whether later events pass a failed one while others succeed. */
-  readonly #mayPass: boolean;
   /** Most events that this consumer has at a time without having acknowledged them. */
   window: number;
   /** The window before the dispatches that run. */
@@ -218,6 +230,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #looping: StreamEvent<T>[] = [];
   /** Without a group: retries of the user and of `dispatch` that have not come again. `close` buries them. */
   readonly #owed: OwedRetries<T>;
+  /** The events whose retries `dispatch` makes itself, with the one that is asked for. */
+  readonly #inPlace = new WeakMap<StreamEvent<T>, NotedRetry | undefined>();
   readonly #warn: SpacedWarnings = spacedWarnings(() => this.#clock.now(), warn);
   /** Events that have failed for the first time since one has succeeded. */
   #failedInARow = outageAfter;
@@ -225,7 +239,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #delayed: string | undefined;
   #usesRetry = false;
   #hasWarned = false;
-  #hasDropped = false;
+  /** Retries that `close` has ended, and that have not become dead letters. */
+  readonly #dropped = new Map<StreamEvent<T>, unknown>();
   /** The last promise that `#watch` has seen. */
   #watched: Promise<void> | undefined;
   readonly #leaving = new AbortController();
@@ -241,13 +256,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     checkOptions(given, rules, { of: 'a StreamConsumer' });
     mustBe('subscriber', given.subscriber, aSubscriber);
     checkTopic(given.topic);
-    warnOfAsync(given.filter, 'StreamConsumer');
     const options = { ...snapshotOf(given, rules), from: plainCopy(given.from) };
     const consumer = new StreamConsumer<T>(options, await subscribed(options));
     const { signal } = options;
     const forget = whenAborted(signal, () => {
       consumer.#intake.fail(cancelledBy(signal, wasAborted));
-      consumer.close().catch(() => {}); // A later call of `close` reports it.
+      consumer.close().catch((error: unknown) => warn(messageOf(error))); // Nobody may call `close` again.
     });
     whenAborted(consumer.#leaving.signal, forget);
     return consumer;
@@ -263,14 +277,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       clock = systemClock,
       window = defaultWindow,
       attempts = 5,
-      ordered = false,
     } = options;
     const figures = receivedFigures(topic);
     this.#options = options;
     this.#subscription = subscription;
     this.#clock = clock;
     this.#attempts = attempts;
-    this.#mayPass = !ordered;
     this.#figures = figures;
     this.window = window;
     const last = closedLast.get(subscriber);
@@ -332,6 +344,15 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       expect: (work) => this.#decisions.expect(work),
       owe: (event, error) => this.#owe(event, error),
       wasOwed: (event) => this.#owed.before(event),
+      retryInPlace: (event) => {
+        if (options.ordered !== false) this.#inPlace.set(event, undefined);
+      },
+      hasRetry: (event) => this.#inPlace.get(event) !== undefined,
+      takeRetry: (event) => {
+        const noted = this.#inPlace.get(event);
+        if (noted) this.#inPlace.set(event, undefined);
+        return noted;
+      },
       handBack: (events) => this.#intake.handBack(events),
     } satisfies Controls<T>);
     subscription.onAbandoned?.((over) => this.#remove(over));
@@ -434,7 +455,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
    * wait for it, and values that only it needed are removed. May be called twice; a later call can still remove the group.
    *
    * Inside the consumer's own loop, acknowledge the event first, or it comes again.
-   * @throws ClusterError `bad_options`, or if the group could not be removed
+   * @throws ClusterError `bad_options`; `closed` if a consumer without a group has dropped events that waited for a retry; or if the group could not be removed
    */
   async close(options: CloseOptions = {}): Promise<void> {
     checkKnown(options, closeRules, 'close() of a consumer');
@@ -473,6 +494,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     } finally {
       await this.#removal.close();
     }
+    if (this.#dropped.size > 0) throw droppedRetries(this.topic, this.#dropped);
   }
 
   /** The subscription has ended and left the group behind, so it takes another one. */
@@ -504,14 +526,17 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #handler(isStored: boolean): Handler<T> {
     const { topic, store } = this.#options;
     const codec = storeCodec(refHook(store ?? unbound));
+    // The first decision counts, also a retry that is only noted.
+    const noted = (event: StreamEvent<T>): Promise<void> | undefined => this.#inPlace.get(event) && Promise.resolve();
     return {
       topic,
       // A copy, since others may get the same bytes.
       decode: (bytes) => codec.decode(Buffer.from(bytes), true),
       refTo: (key, arrival) => lent({ ref: this.#ref<T>(key), store, isStored }, arrival),
-      acknowledge: (event) => this.#acknowledge(this.#asked(event, 'acknowledge')),
-      retry: (event, options) => this.#retryAsked(this.#asked(event, 'retry'), options),
+      acknowledge: (event) => noted(event) ?? this.#acknowledge(this.#asked(event, 'acknowledge')),
+      retry: (event, options) => noted(event) ?? this.#retryAsked(this.#asked(event, 'retry'), options),
       reject: (event, error, attempts) =>
+        noted(event) ??
         this.#reject(this.#asked(event, 'reject'), error, isInteger(attempts) ? attempts : event.attempt),
     };
   }
@@ -524,7 +549,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     } catch (error) {
       return this.#retry(event, { error: given?.error ?? error, after: 0 }, true).then(() => Promise.reject(error));
     }
-    return this.#retry(event, { after: amountOf(given?.after), error: given?.error }, true);
+    const after = amountOf(given?.after);
+    if (after !== undefined || !this.#inPlace.has(event) || this.#outcomeOf(event))
+      return this.#retry(event, { after, error: given?.error }, true);
+    const { attempts, backoff } = this.#options;
+    this.#inPlace.set(event, { error: given?.error ?? handedBack, attempts, backoff });
+    return Promise.resolve();
   }
 
   /** Warns once if the user's decision comes too late, and the event's fate is the opposite of it. */
@@ -556,16 +586,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /** A retry cannot be made any more, and nobody else has its event. */
   #giveUp(event: StreamEvent<T>, error: unknown): void {
     const why = 'its consumer has closed before the next attempt';
-    if (this.#deadLetters === undefined) {
-      if (!this.#hasDropped)
-        warn(
-          `Retried events of "${this.topic}" are dropped, such as ${event.id}: ${why}. Call receive() until it gives undefined while you hold no event, or give the consumer "deadLetters".`,
-        );
-      this.#hasDropped = true;
-    } else
-      this.#decisions
-        .bury(event, error === undefined ? why : `${messageOf(error)} (${why})`, event.attempt)
-        .catch(() => {}); // `close` warns.
+    this.#dropped.set(event, error);
+    if (this.#deadLetters === undefined) return;
+    const reason = error === undefined ? why : `${messageOf(error)} (${why})`;
+    this.#decisions.bury(event, reason, event.attempt, () => this.#dropped.delete(event)).catch(() => {}); // `close` rejects.
   }
 
   #ref<V>(key: string): ObjectRef<V> {
@@ -593,14 +617,19 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     return !signal.aborted;
   }
 
+  /** Whether later events wait for a failed one. By default, `dispatch` keeps the order within each key itself. */
+  get #isOrdered(): boolean {
+    return this.#options.ordered ?? this.#intake.dispatches === 0;
+  }
+
   /** Whether later events pass one that waits for its retry. In an outage, they would only lose their attempts too. */
   get #letsPass(): boolean {
-    return this.#mayPass && this.#failedInARow < outageAfter && this.window > 1;
+    return !this.#isOrdered && this.#failedInARow < outageAfter && this.window > 1;
   }
 
   /** The first failure may be a `break`. */
   #warnOfHold(failures: number): void {
-    if (this.#mayPass && failures > 1 && this.window > 1)
+    if (!this.#isOrdered && failures > 1 && this.window > 1)
       this.#warn(
         `Later events of "${this.topic}" wait while one is retried`,
         'Nothing succeeds, which looks like an outage. Call event.reject(error) for an event that can never succeed.',
@@ -622,7 +651,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #sift(event: StreamEvent<T>): boolean {
     const { filter } = this.#options;
     try {
-      if (filter && !filter(event.metadata)) this.#watch(this.#acknowledge(event));
+      const passes = filter === undefined || filter(event.metadata);
+      const refusal = refusalOfPromise(passes, 'a StreamConsumer');
+      // No event is to blame, so none loses an attempt.
+      if (refusal) this.#intake.fail(refusal);
+      if (!passes) this.#watch(this.#acknowledge(event));
     } catch (error) {
       this.#thrown.set(event, error);
     }
@@ -648,7 +681,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const waited = (failures: number): number => delayAfter(failures, this.#options.backoff);
     // Another member may know of no outage, and must not make the last attempt at once.
     const isBeforeLast = cameWith === this.#attempts - 1 && this.window > 1;
-    const makesWay = this.#mayPass && cameWith > 1 && (this.#letsPass || isBeforeLast);
+    const makesWay = !this.#isOrdered && cameWith > 1 && (this.#letsPass || isBeforeLast);
     const after = makesWay ? waited(cameWith) + (cameWith === 2 && this.#letsPass ? waited(1) : 0) : 0;
     if (makesWay) this.#delayed = event.id;
     const stored = this.#retry(event, { error, after }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
@@ -680,7 +713,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   #retry(event: StreamEvent<T>, options: RetryOptions, isOwed = false): Promise<void> {
-    const { after, error = 'its consumer has handed it back' } = options;
+    const { after, error = handedBack } = options;
     const [subscription, { delivery }] = [this.#subscription, event.arrival];
     const counts = !this.#excuses(error) || (!this.#isBroadcast && subscription.handBack === undefined);
     if (counts && event.cameWith >= this.#attempts) return this.#reject(event, error, event.attempt);
@@ -691,21 +724,31 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const delay = after ?? delayAfter(event.cameWith, this.#options.backoff);
     if (event.cameWith === 1) this.#failedInARow += 1;
     const holdsOthers = after === undefined && !this.#letsPass;
-    const { ordered = false } = this.#options;
+    const ordered = this.#isOrdered;
     const staysFirst = holdsOthers && (ordered || this.#isBroadcast || this.window === 1);
     if (staysFirst) this.#intake.rest(delay);
     const waitsHere = staysFirst || (holdsOthers && this.#intake.keepPlace(event, delay));
     if (waitsHere && delay > 0) this.#warnOfHold(event.cameWith);
     const ms = delay > 0 && !waitsHere ? delay : 0;
-    const stored = this.#decisions.tell(() =>
-      counts ? subscription.retry?.(delivery, ms) : subscription.handBack?.([delivery], ms),
-    );
+    const giveBack = (): Promise<void> | undefined =>
+      counts ? subscription.retry?.(delivery, ms) : subscription.handBack?.([delivery], ms);
+    const isHeld =
+      ordered && staysFirst && delay > 0 && this.group !== undefined && subscription.handBack !== undefined;
+    const stored = isHeld ? this.#giveBackAfter(delay, giveBack) : this.#decisions.tell(giveBack);
     this.#intake.settle(event, stored, 'retried');
     if (subscription.retry) this.#intake.release();
     else this.#intake.retry(event, ms, event.cameWith + Number(counts));
     // Those that were fetched already would come before it.
     if (ordered && ms === 0) void this.#intake.handBack([], stored);
     return stored;
+  }
+
+  /** Keeps a retried event during its backoff, or other members of the group would use up its attempts at once. Nobody waits for that. */
+  #giveBackAfter(ms: number, giveBack: () => Promise<void> | undefined): Promise<void> {
+    const backoff = pause(ms, { clock: this.#clock, signal: this.#leaving.signal, holdsProcess: true });
+    const stored = this.#decisions.tell(() => backoff.then(giveBack));
+    void this.#intake.handBack([], stored);
+    return Promise.resolve();
   }
 
   #reject(event: StreamEvent<T>, error: unknown, attempts: number): Promise<void> {
@@ -728,6 +771,13 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const done = async (): Promise<void> => subscription.removed?.(over).catch(() => {});
     this.#removal.remove((key) => this.#ref(key), keys, done);
   }
+}
+
+function droppedRetries<T>(topic: string, dropped: ReadonlyMap<StreamEvent<T>, unknown>): ClusterError {
+  const [event] = dropped.keys();
+  const [cause] = dropped.values();
+  const text = `The consumer of "${topic}" has closed, and dropped events that waited for a retry: ${dropped.size}, such as ${event?.id}. Give it a group or "deadLetters", or call receive() until it gives undefined while you hold no event.`;
+  return new ClusterError('closed', text, { detail: topic, cause });
 }
 
 const wasAborted = 'The signal of the consumer was aborted.';

@@ -3,7 +3,7 @@ import type { Delivery } from '../events.ts';
 import { eventBytes, type Frame, type PackedEvent } from '../frame.ts';
 
 export interface RetryOptions {
-  /** Milliseconds before the next attempt. Later events go first meanwhile. Default: the consumer's `backoff`. */
+  /** Milliseconds before the next attempt. Later events go first meanwhile. Default: the consumer's `backoff`, during which they wait. */
   readonly after?: number | undefined;
   /** Why it has failed: kept with the event if this was its last attempt. An error of a drain, restart or deployment counts no attempt. */
   readonly error?: unknown;

@@ -3,7 +3,7 @@ import { pause } from '@muster/base';
 import { ClusterError, RowReader } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { isObjectRef, MemoryConnector, Store, StoreError, type ObjectRef } from '@muster/store';
-import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { deadLetterGroup, deadLetterTopic, dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '../index.ts';
 import type { Delivery, DispatchProgress, StreamEvent } from '../index.ts';
 import { Lab, never } from '../../test/lab.ts';
@@ -479,21 +479,6 @@ describe('A dispatch', () => {
     const job = () => pause(1_000, { clock: at.clock }).then(() => (last = at.clock.now()));
     await at.within(5_000, dispatch(consumer, job, { concurrency: 600, clock: at.clock }));
     expect([last - began, consumer.window]).toEqual([ms, window ?? 256]);
-  });
-
-  it.each([
-    ['bytes', () => Buffer.from('a')],
-    ['promises', async () => 'a'],
-  ])('warns once if keys are %s, of which no two are the same', async (_what, key) => {
-    const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    onTestFinished(() => warned.mockRestore());
-    const at = new Lab();
-    await at.fill(3);
-    await at.within(
-      1_000,
-      dispatch(await at.consumer(), async () => {}, { key: key as never, clock: at.clock }),
-    );
-    expect(warned.mock.calls).toEqual([[expect.stringMatching(/"key".*string/), 'MusterStreamWarning']]);
   });
 
   it('leaves the window of its consumer as it was, also beside another one', async () => {

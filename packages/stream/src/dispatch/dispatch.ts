@@ -5,6 +5,7 @@ import { deserialize, serialize } from 'node:v8';
 import {
   aFunction,
   anInteger,
+  badOptions,
   checkOptions,
   ClusterError,
   delayAfter,
@@ -25,7 +26,7 @@ import {
 import { RowReader } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import PQueue from 'p-queue';
-import { aClock, amountOf, anAmount, aSignal, mustBe, snapshotOf } from '../arguments.ts';
+import { aClock, amountOf, anAmount, aSignal, aSyncFunction, mustBe, snapshotOf } from '../arguments.ts';
 import { controlsOf, type Controls, type StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
 import { endsWithin, Pending } from '../stopping.ts';
@@ -60,9 +61,9 @@ export interface DispatchOptions<T, Args, Result> {
    */
   readonly args?: ((event: StreamEvent<T>) => Args | Promise<Args>) | undefined;
   /**
-   * Events with the same key run one after another, in order. Default: in any order, unless the consumer is `ordered`.
+   * Events with the same key run one after another, in order. Default: in any order, unless the consumer has `ordered: true`. An object is refused.
    *
-   * This holds within one `dispatch`. To keep the order after a failure, throw: `event.retry()` lets later events go first. While too
+   * This holds within one `dispatch`. Only `event.retry({ after })` lets later events of a key go first. While too
    * few keys run, up to 10,000 events or 64 MiB wait beyond the default window.
    */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
@@ -90,7 +91,7 @@ export interface DispatchOptions<T, Args, Result> {
 const rules: Rules<DispatchOptions<unknown, unknown, unknown>> = {
   concurrency: anInteger(1),
   args: aFunction,
-  key: aFunction,
+  key: aSyncFunction,
   attempts: anInteger(1),
   backoff: anAmount('milliseconds'),
   onResult: aFunction,
@@ -155,7 +156,6 @@ class Dispatch<T, Args, Result> {
   #done = 0;
   #failed = 0;
   #retried = 0;
-  #hasWarned = false;
   #hasFailedLate = false;
   /** For the next report. Undefined: there is none. */
   #timer: Timer | undefined;
@@ -264,6 +264,7 @@ class Dispatch<T, Args, Result> {
     this.#events.add(event);
     const owed = this.#controls.wasOwed(event);
     if (owed || event.cameWith > 1) this.#repeated.set(event, owed?.error);
+    if (key !== undefined) this.#controls.retryInPlace(event);
     const before = key === undefined ? undefined : this.#lastOf.get(key);
     const handled = this.#handle(event, before)
       // A consumer that closes has handed the event back, and says what it could not store.
@@ -290,13 +291,9 @@ class Dispatch<T, Args, Result> {
   #keyOf(event: StreamEvent<T>): string | undefined {
     try {
       const key = this.#options.key?.(event);
-      if (typeof key === 'object' && key !== null && !this.#hasWarned) {
-        this.#hasWarned = true;
-        warn(
-          `"key" of dispatch has returned ${shown(key)}. Equal objects are different keys and keep no order: return a string.`,
-        );
-      }
-      return key;
+      if (typeof key !== 'object' || key === null) return key;
+      if (types.isPromise(key)) (key as Promise<unknown>).catch(() => {}); // The refusal says more.
+      throw badOptions(`"key" of dispatch must return a string, since equal objects keep no order; got ${shown(key)}.`);
     } catch (error) {
       this.#handling.add(event.retry({ error, after: 0 })).catch(() => {}); // The error of `key` says more.
       throw error;
@@ -310,13 +307,15 @@ class Dispatch<T, Args, Result> {
       await before;
       this.#lookAhead.remove(bytes);
     }
-    const { attempts = 5, backoff } = this.#options;
     const { signal } = this.#stop;
     const run = (): Promise<Failure | 'done' | 'stopped'> => this.#queue.add(() => this.#try(event));
     let hasCrashed = false;
     for (let attempt = event.attempt, tries = 0; !signal.aborted; tries += 1) {
       if (tries > 0) Object.assign(event, { attempt }); // Users must not write it.
-      const outcome: Failure | 'done' | 'stopped' = await (hasCrashed ? this.#crashed.add(run) : run());
+      const ran: Failure | 'done' | 'stopped' = await (hasCrashed ? this.#crashed.add(run) : run());
+      const asked = this.#controls.takeRetry(event);
+      const outcome: Failure | 'done' | 'stopped' = asked ? { error: errorOf(asked.error), wasAlone: true } : ran;
+      const { attempts = 5, backoff } = asked ?? this.#options;
       // The user's callbacks may have decided.
       const { state } = event;
       if (state.is === 'settled') {
@@ -366,7 +365,8 @@ class Dispatch<T, Args, Result> {
     try {
       const given = args ? await args(event) : ((event.ref ?? (await event.get())) as Args);
       const { state } = event;
-      if (signal.aborted || (state.is === 'settled' && state.as !== 'acknowledged')) return 'stopped';
+      const isDecided = this.#controls.hasRetry(event) || (state.is === 'settled' && state.as !== 'acknowledged');
+      if (signal.aborted || isDecided) return 'stopped';
       const result = await this.#job(given, { signal });
       // A job may answer its signal by returning, with its work half done. So may anything that still works in its result.
       if (signal.aborted) return (discard(result), 'stopped');

@@ -1,6 +1,6 @@
 import { Duplex, Readable } from 'node:stream';
 import { Lab } from '../../test/lab.ts';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { deadLetterGroup, deadLetterTopic } from '../consumer/dead-letters.ts';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
@@ -102,18 +102,16 @@ describe('A dispatch that is stopped', () => {
     expect(await (await letters.receive())?.get()).toBe('again');
   });
 
-  it('warns of a failed job that a replay without a group drops at close', async () => {
+  it('makes close reject if a replay without a group drops a failed job', async () => {
     const own = new Lab();
     const { clock } = own;
     const events = new MemoryEvents({ clock });
     const stream = await StreamConsumer.open({ subscriber: events, topic: 'frames', from: 'oldest', clock });
     await own.within(0, new StreamProducer({ publisher: events, clock }).send('frames', 1));
-    const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    onTestFinished(() => warning.mockRestore());
     const over = dispatch(stream, () => Promise.reject(new Error('bad')), { clock, backoff: 60_000 });
     await clock.pass(10);
-    await own.within(1_000, Promise.all([stream.close(), over]));
-    expect(warning).toHaveBeenCalledWith(expect.stringContaining('are dropped'), 'MusterStreamWarning');
+    const closing = own.within(1_000, Promise.all([stream.close(), over]));
+    await expect(closing).rejects.toMatchObject({ code: 'closed', cause: { message: 'bad' } });
   });
 });
 

@@ -1,6 +1,6 @@
 import { aText, ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
 import { aClock, checkKnown } from '../arguments.ts';
-import { badPosition, limitsOf } from '../brokers.ts';
+import { badPosition, brokerClosed, limitsOf } from '../brokers.ts';
 import type {
   CloseOptions,
   Delivery,
@@ -56,7 +56,8 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   async open(name: string, { groups = [], behind, keep, producer, name: role }: OpenOptions = {}): Promise<void> {
     const topic = this.#topic(name);
     if (behind !== undefined) topic.behind = behind;
-    for (const group of groups) if (!topic.groups.has(group)) topic.join(group);
+    const start = topic.startOfGroup;
+    for (const group of groups) if (!topic.groups.has(group)) topic.join(group, start);
     if (producer !== undefined) topic.register(producer, role);
     if (keep !== undefined) topic.keep = limitsOf(keep);
     this.#changed(topic);
@@ -65,10 +66,9 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   async publish(
     name: string,
     messages: readonly Message[],
-    { producer, signal, onProgress, onFull, onUnread, onUnsent }: PublishOptions,
+    { producer, signal, onProgress, onFull, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const topic = this.#topic(name);
-    const unread: Message[] = [];
     let hasNews = false;
     for (const message of messages) {
       while (topic.isFull) {
@@ -80,15 +80,14 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
         await orUnsent(this.#change(topic, signal), messages.slice(messages.indexOf(message)), { signal, onUnsent });
         this.#mustBeOpen();
       }
-      if (!topic.accept(message, producer, wallClock(), this.#clock.now())) unread.push(message);
+      topic.accept(message, producer, wallClock(), this.#clock.now());
       hasNews = true;
     }
     this.#changed(topic);
-    if (unread.length > 0) onUnread?.();
     // Another clock may stand still until the publish is over.
     if ((this.#publishes += 1) % inARow === 0 && this.#clock === systemClock)
       await new Promise<void>((resolve) => systemClock.soon(resolve));
-    return unread;
+    return [];
   }
 
   async draft(name: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
@@ -108,10 +107,12 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     this.#changed(topic);
   }
 
-  async subscribe(name: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
+  async subscribe(name: string, { group, from }: SubscribeOptions = {}): Promise<Subscription> {
     const topic = this.#topic(name);
     const own = group ?? Symbol('reader');
-    const joined = topic.groups.get(own) ?? topic.join(own, cursorOf(topic, from));
+    const isDefault = from === undefined && group !== undefined;
+    const joined = topic.groups.get(own) ?? topic.join(own, isDefault ? topic.startOfGroup : cursorOf(topic, from));
+    this.#changed(topic);
     return this.#subscription(topic, joined, own, group === undefined);
   }
 
@@ -130,7 +131,8 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     const reader = { isClosed: false };
     return {
       read: async (most) => {
-        while (!reader.isClosed && !this.#isClosed) {
+        while (!reader.isClosed) {
+          if (!topic.isOverFor(group)) this.#mustBeOpen();
           if (topic.groups.get(name) !== group && !topic.isOverFor(group)) throw removed(String(name), this.name);
           const found = this.#take(topic, group, reader, most);
           if (found.length > 0) return found;
@@ -194,7 +196,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   }
 
   #mustBeOpen(): void {
-    if (this.#isClosed) throw new ClusterError('closed', `The event system "${this.name}" was closed.`);
+    if (this.#isClosed) throw brokerClosed(this.name);
   }
 
   #expire(topic: Topic): void {
@@ -237,7 +239,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   }
 }
 
-function cursorOf(topic: Topic, from: From): number | undefined {
+function cursorOf(topic: Topic, from: From = 'new'): number | undefined {
   if (from === 'new') return undefined;
   if (from === 'oldest') return topic.before(() => true);
   if ('position' in from && !/^\d+$/.test(from.position)) throw badPosition(from.position);

@@ -5,7 +5,7 @@ import { Group } from './group.ts';
 
 /**
  * The messages of one topic, its groups and its producers. Decides everything and waits for nothing: `MemoryEvents` does. An entry is
- * deleted when no group needs it and its `keep` is over.
+ * deleted when no group needs it and its `keep` is over. One that comes while nobody reads waits for the first group.
  */
 export class Topic {
   /** A reader without a group has a group under a symbol. */
@@ -19,6 +19,10 @@ export class Topic {
   /** The positions of entries that are stored only because of `keep`. */
   readonly #kept = new Set<number>();
   #keptBytes = 0;
+  /** The positions of entries that wait for the first group. */
+  readonly #waiting = new Set<number>();
+  /** The last position at the time when a group was last removed. */
+  #vacated = 0;
   /** The producers that keep the topic open. */
   readonly #producers = new Map<string, { readonly name: string | undefined; hasLeft: boolean }>();
   #wasEnded = false;
@@ -29,7 +33,15 @@ export class Topic {
   #end = 0;
 
   get isFull(): boolean {
-    return this.#entries.size - this.#kept.size >= this.behind;
+    // A reader without a group frees no entry that waits, so these must not keep new ones from it.
+    const waiting = this.groups.size > 0 ? this.#waiting.size : 0;
+    return this.#entries.size - this.#kept.size - waiting >= this.behind;
+  }
+
+  /** The position after which a new group begins by default. */
+  get startOfGroup(): number {
+    const isFirst = [...this.groups.keys()].every((name) => typeof name === 'symbol');
+    return isFirst ? this.before(({ at }) => at > this.#vacated) : this.#end;
   }
 
   /** All registered producers, or their successors, have ended it. */
@@ -74,15 +86,15 @@ export class Topic {
     this.#last.delete(producer);
   }
 
-  /** Stores a message if somebody may read it. @returns whether that is so */
-  accept({ bytes, number, hasObject, draft }: Message, producer: string, time: number, came: number): boolean {
-    if (number <= (this.#last.get(producer) ?? 0)) return true;
+  /** Stores a message, unless it has done so before. */
+  accept({ bytes, number, hasObject, draft }: Message, producer: string, time: number, came: number): void {
+    if (number <= (this.#last.get(producer) ?? 0)) return;
     this.#last.set(producer, number);
     if (draft !== undefined) this.#drafts.get(producer)?.delete(draft);
     const at = (this.#end += 1);
     this.#entries.set(at, { at, bytes, hasObject, time, came, position: `${at}`, attempt: 1 });
+    if (this.groups.size === 0 && this.keep.ms === 0) this.#waiting.add(at);
     this.release(at);
-    return this.#entries.has(at);
   }
 
   /** The position before the first entry that `fits`. */
@@ -95,7 +107,18 @@ export class Topic {
   join(name: string | symbol, cursor: number = this.#end): Group {
     const group = new Group(cursor);
     this.groups.set(name, group);
+    if (typeof name === 'string') this.#endWaiting();
     return group;
+  }
+
+  /** The first group has come. What it skips is not needed any more. */
+  #endWaiting(): void {
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    for (const at of waiting) {
+      const skipped = this.release(at);
+      if (skipped) this.spent.push(skipped);
+    }
   }
 
   /** The next entry for a group that it has not had yet. */
@@ -142,13 +165,13 @@ export class Topic {
 
   /** Forgets a group, and releases what only it has needed. */
   remove(name: string | symbol): StoredMessage[] {
-    this.groups.delete(name);
+    if (this.groups.delete(name) && typeof name === 'string') this.#vacated = this.#end;
     return [...this.#entries.keys()].flatMap((at) => this.release(at) ?? []);
   }
 
   #isNeeded(at: number): boolean {
     for (const group of this.groups.values()) if (group.needs(at)) return true;
-    return false;
+    return this.#waiting.has(at);
   }
 
   /** Entries that a group has not acknowledged. */

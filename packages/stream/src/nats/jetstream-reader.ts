@@ -2,7 +2,7 @@ import { factsOf, hasLeader } from '@muster/backends/nats';
 import { ClusterError, pause, type Timer } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg } from '@nats-io/transport-node';
-import { inTime, notHandedBack } from '../brokers.ts';
+import { brokerClosed, inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
@@ -89,6 +89,7 @@ export class JetStreamReader implements Subscription {
   /** The server may have forgotten messages: it was away, or this reader has just come. */
   #mayMiss = true;
   #isClosed = false;
+  #isInterrupted = false;
   #losses = 0;
   #sweep: Timer | undefined;
   /** Undefined: the server deletes the messages of this topic. */
@@ -107,7 +108,9 @@ export class JetStreamReader implements Subscription {
     const reminded = (): void => void ([this.#mayGather, this.#isLastFresh] = [true, false]);
     const known = { attempts: this.#attempts, gaps: this.#gaps, held: this.#held };
     this.#reminders = new Reminders({ nats, places, topic, group, ...known, reminded });
-    if (isLog(stream)) this.#trimmer = new Trimmer({ ...options, remover: () => this.#remove }, stream.created);
+    const cameAfter = options.isTemporary ? Math.max(stream.state.last_seq, consumer.delivered.stream_seq) : undefined;
+    if (isLog(stream))
+      this.#trimmer = new Trimmer({ ...options, cameAfter, remover: () => this.#remove }, stream.created);
   }
 
   async start(): Promise<void> {
@@ -167,6 +170,7 @@ export class JetStreamReader implements Subscription {
         await pause(retryAfter, { clock: this.#options.nats.clock, holdsProcess: true });
       }
     }
+    if (this.#isInterrupted) throw brokerClosed(this.#options.nats.name);
     return undefined;
   }
 
@@ -335,13 +339,19 @@ export class JetStreamReader implements Subscription {
     return this.#closing;
   }
 
+  /** Closes it because its event system closes, which must not look like the end of the topic. */
+  async interrupt(): Promise<void> {
+    this.#isInterrupted = this.#closing === undefined;
+    await this.close();
+  }
+
   async #close(removeGroup: boolean): Promise<readonly Delivery[]> {
     const { ended, nats, topic, isTemporary } = this.#options;
     this.#failure = undefined;
     const state = { isDone: false };
     const closing = async (): Promise<readonly Delivery[]> => {
       if (removeGroup && !this.#trimmer) return this.#leave();
-      await (removeGroup ? this.#options.places.removeGroup(topic, this.#options.group) : this.#handBackAll());
+      await (removeGroup ? this.#trimmer?.removeConsumer(this.#options.group) : this.#handBackAll());
       state.isDone = true;
       return this.#trimmer?.takeLast() ?? [];
     };

@@ -14,13 +14,12 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { orUnsent, waitForRoom } from '../pause.ts';
+import { isRetryable, orUnsent, waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { OwnDrafts } from './drafts.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { fillLostEnd } from './lost-end.ts';
-import { labelOf } from './label.ts';
 import { Move } from './move.ts';
 import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
@@ -55,11 +54,10 @@ interface Known {
   isWhole?: boolean;
   /** The last messages have failed, so the stream may be without a leader. */
   hasFailed?: boolean;
-  /** The last look that found no reader, and was checked before a publication: one may have come in between. */
-  doubted?: StreamInfo;
 }
 
-const isUnread = ({ state, config }: StreamInfo): boolean => state.consumer_count === 0 && !labelOf(config).keep;
+const dropsAll = ({ state, config }: StreamInfo): boolean =>
+  config.retention === 'interest' && state.consumer_count === 0;
 
 /** How far a batch has come. */
 interface Progress {
@@ -174,8 +172,9 @@ class JetStream implements Topics {
     this.#opened.set(topic, opened);
     if (keep) await this.#places.setKeep(topic, stream, limitsOf(keep));
     opened.keep = keep ?? opened.keep;
+    const start = groups.length > 0 ? await this.#places.startOfGroup(topic) : undefined;
     for (const group of groups) {
-      await this.#places.haveGroup(topic, group, 'new');
+      await this.#places.haveGroup(topic, group, start);
       opened.groups.add(group);
     }
     if (producer === undefined || opened.producers.has(producer)) return;
@@ -250,11 +249,10 @@ class JetStream implements Topics {
       // The check after the publication decides. This one spares consumers an event without its value.
       if (left.some(({ hasObject }) => hasObject)) await room().then(() => drafts.check(left));
       await room();
-      if (isUnread(known.stream) && known.doubted !== known.stream) {
-        known.doubted = known.stream;
-        const now = await this.#places.info(topic);
-        if (now && isUnread(now)) options.onUnread?.();
-      }
+      await this.#mustKeep(topic, known).catch((error: unknown) => {
+        if (!isRetryable(error)) onUnsent?.(left);
+        throw error;
+      });
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
@@ -339,7 +337,7 @@ class JetStream implements Topics {
     const consumer = await this.#places.consumer(topic, group);
     if (consumer === undefined) return 'unknown';
     if (consumer.num_waiting > 0) return 'in use';
-    await this.#places.removeGroup(topic, group);
+    await this.#trimmer(topic).removeConsumer(group);
     await this.#trimmer(topic).leave();
     return 'removed';
   }
@@ -360,7 +358,7 @@ class JetStream implements Topics {
     this.#drafts.delete(`${topic} ${producer}`);
   }
 
-  async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
+  async subscribe(topic: string, { group, from }: SubscribeOptions = {}): Promise<Subscription> {
     const stream = await this.#look(topic);
     const consumer = group ?? this.#ids.next();
     const info = await this.#places.haveGroup(topic, consumer, from, group === undefined);
@@ -384,7 +382,7 @@ class JetStream implements Topics {
     for (const { producers } of this.#opened.values()) for (const { beat } of producers.values()) beat?.cancel();
     const trimmers = [...this.#trimmers.values()];
     this.#trimmers.clear();
-    const readers = Promise.all([...this.#readers].map((reader) => reader.close()));
+    const readers = Promise.all([...this.#readers].map((reader) => reader.interrupt()));
     const trimmed = readers.then(() =>
       Promise.all(trimmers.map(async (trimmer) => (await trimmer.stop()) && trimmer.leave())),
     );
@@ -398,18 +396,17 @@ class JetStream implements Topics {
   async #areNeeded(topic: string, { stream }: Known, objects: readonly number[]): Promise<readonly boolean[]> {
     // A message that is gone already has had its readers, who remove its object as well, or none.
     if (!isLog(stream)) return Promise.all(objects.map((place) => this.#places.has(topic, place)));
-    const trimmer = this.#trimmer(topic);
-    trimmer.soon();
-    const mayBeUnread = objects.length > 0 && (await this.#places.info(topic))?.state.consumer_count === 0;
-    if (!mayBeUnread) return objects.map(() => true);
-    const unread = await trimmer.take();
-    const own = new Set(objects);
-    await this.#places.spend(
-      topic,
-      unread.filter(({ place }) => !own.has(place)),
-    );
-    const gone = new Set(unread.map(({ place }) => place));
-    return objects.map((place) => !gone.has(place));
+    this.#trimmer(topic).soon();
+    return objects.map(() => true);
+  }
+
+  /** The server drops the messages of a stream that is no log while it has no consumer. One may have come since the last look. */
+  async #mustKeep(topic: string, known: Known): Promise<void> {
+    if (!dropsAll(known.stream)) return;
+    known.stream = await this.#haveTopic(topic);
+    if (!dropsAll(known.stream)) return;
+    const todo = 'give the producer "groups", or run "muster topics move"';
+    throw this.#nats.failure('refused', `the topic "${topic}" would drop events, since it has no group: ${todo}`);
   }
 
   #trimmer(topic: string): Trimmer {

@@ -5,6 +5,8 @@ export interface Label {
   /** The encoded name that owns a token which other names have too. */
   readonly owner?: string | undefined;
   readonly keep?: Keep | undefined;
+  /** With `keep`: the last place at the time when a group was last removed. The next first group begins behind it. */
+  readonly vacated?: number | undefined;
   /** `muster topics move` has not filled this stream yet. */
   readonly isMoving?: boolean | undefined;
 }

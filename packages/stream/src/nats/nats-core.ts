@@ -71,7 +71,7 @@ class NatsCore implements Publisher, Subscriber {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#inboxes].map((inbox) => inbox.close()));
+    await Promise.all([...this.#inboxes].map((inbox) => inbox.interrupt(this.name)));
     await this.#nats.close();
   }
 

@@ -63,6 +63,11 @@ export function isLog(stream: StreamInfo | undefined): boolean {
   return stream?.config.retention === 'limits';
 }
 
+/** Other consumers belong to one reader. */
+export function isGroup({ config }: ConsumerInfo): boolean {
+  return Boolean(config.durable_name);
+}
+
 /** Whether the stream refuses messages when it is full. */
 export function isBounded({ config }: StreamInfo): boolean {
   return config.discard === 'new' && (config.max_bytes > 0 || config.max_msgs > 0);
@@ -270,14 +275,20 @@ export class Places {
   }
 
   /** Makes the consumer of a group if there is none. */
-  async haveGroup(topic: string, group: string, from: From, isTemporary: boolean = false): Promise<ConsumerInfo> {
+  async haveGroup(
+    topic: string,
+    group: string,
+    from: From | undefined,
+    isTemporary: boolean = false,
+  ): Promise<ConsumerInfo> {
     await this.claim(topic, group);
     const name = this.group(topic, group);
     const known = isTemporary ? undefined : await this.consumer(topic, group);
     if (known) return checkedGroup(this.#nats, group, known, this.#kept);
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
-    const start = await startOf(from, this.#startFacts(topic, isTemporary));
+    const begin = from ?? (isTemporary ? 'new' : await this.startOfGroup(topic));
+    const start = await startOf(begin, this.#startFacts(topic, isTemporary));
     const add = (pending: number): Promise<ConsumerInfo | undefined> =>
       this.asked(({ consumers }) =>
         consumers.add(this.stream(topic), {
@@ -357,6 +368,24 @@ export class Places {
 
   #paddingOf(topic: string): Padding {
     return new Padding(this.subject(topic, true).length);
+  }
+
+  /** Where a new group begins by default. The first one gets what was stored while the topic had none. */
+  async startOfGroup(topic: string): Promise<From> {
+    const stream = await this.info(topic);
+    if (stream === undefined || !isLog(stream)) return 'new';
+    const consumers = stream.state.consumer_count > 0 ? await this.consumers(topic) : [];
+    // A consumer whose server is away has no name in the list.
+    if (consumers?.some((one) => one.name === '' || isGroup(one))) return 'new';
+    const { vacated } = labelOf(stream.config);
+    return vacated === undefined ? 'oldest' : { position: `${vacated + 1}` };
+  }
+
+  /** Before a group is removed: kept events up to here have had their group. */
+  async vacate(topic: string, stream: StreamInfo): Promise<void> {
+    if (labelOf(stream.config).keep === undefined) return;
+    const label = labelled(stream.config, { vacated: stream.state.last_seq });
+    await this.asked(({ streams }) => streams.update(this.stream(topic), label)).catch(this.#nats.warnOfRefusal);
   }
 
   async removeGroup(topic: string, group: string): Promise<void> {

@@ -5,7 +5,7 @@ import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { labelOf } from './label.ts';
-import { positionOf, timeOf, waitingFor, type Places, type Stored, type Survey } from './places.ts';
+import { isGroup, positionOf, timeOf, waitingFor, type Places, type Stored, type Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */
 type Remove = (objects: readonly Stored[]) => void;
@@ -16,6 +16,8 @@ export interface TrimmerOptions {
   readonly topic: string;
   /** The consumer of a reader. Absent for a producer. */
   readonly group?: string;
+  /** For a reader without a group: the last place before it came. */
+  readonly cameAfter?: number | undefined;
   /** Gets the objects that a pass in the background has freed. Undefined: they are left to any reader of the topic. */
   readonly remover?: () => Remove | undefined;
   readonly surveyed?: (survey: Survey) => void;
@@ -32,7 +34,8 @@ const overhead = 128;
 
 /**
  * Deletes the messages of a topic that all its consumers have acknowledged, and that it does not keep. Readers do so after their acknowledgements.
- * Producers do it too, for topics without readers, and for readers of a release that leaves it to the server.
+ * Producers do it too, for readers of a release that leaves it to the server. While a topic has no group, its messages wait for the first one,
+ * except those that were sent to a reader without a group, or to a group that was removed.
  */
 export class Trimmer {
   readonly #options: TrimmerOptions;
@@ -46,6 +49,10 @@ export class Trimmer {
   #first = 0;
   /** The position of the slowest consumer at the last pass. */
   #passed = 0;
+  /** While the topic has no group: messages up to this place wait for one, or are deleted. */
+  #spared: number;
+  /** The last place at the time when this process has removed a consumer. */
+  #removedAt = 0;
   /** Whether a later pass may find something. */
   #isDue = false;
   #running: Promise<unknown> = Promise.resolve();
@@ -58,6 +65,18 @@ export class Trimmer {
   constructor(options: TrimmerOptions, created?: string) {
     this.#options = options;
     this.#created = created;
+    this.#spared = options.cameAfter ?? Infinity;
+  }
+
+  /** Removes a consumer. The next pass deletes what only it has needed. */
+  async removeConsumer(group: string): Promise<void> {
+    const { places, topic, cameAfter } = this.#options;
+    const stream = await places.info(topic);
+    if (stream && cameAfter === undefined) await places.vacate(topic, stream);
+    await places.removeGroup(topic, group);
+    this.#created ??= stream?.created;
+    this.#removedAt = stream?.state.last_seq ?? 0;
+    if (cameAfter === undefined) this.#spared = 0;
   }
 
   /**
@@ -108,12 +127,13 @@ export class Trimmer {
   }
 
   /**
-   * Leaves the objects to the readers. Returns how many messages the slowest consumer has not acknowledged, if known.
+   * Leaves the objects to the readers. Returns how many messages the slowest consumer has not acknowledged, or wait for the first group, if known.
    * @throws ClusterError `unauthorized`, because a full topic would never get room
    */
   async leave(): Promise<number | undefined> {
     const survey = await this.#pass(undefined);
     if (this.#denial !== undefined) throw this.#denial;
+    if (survey?.consumers.length === 0 && !labelOf(survey.stream.config).keep) return survey.stream.state.messages;
     return survey && Math.max(0, ...survey.consumers.map((one) => waitingFor(one, survey.stream).most));
   }
 
@@ -146,7 +166,8 @@ export class Trimmer {
         if (error instanceof ClusterError && error.code === 'unauthorized') this.#denial = error;
         return this.#options.nats.warnOfRefusal(error);
       });
-      const isLeft = this.#options.group === undefined ? survey?.stream.state.messages !== 0 : this.#done.size > 0;
+      const isLeft =
+        this.#options.group === undefined ? survey !== undefined && mayShrink(survey) : this.#done.size > 0;
       this.#isDue ||= survey === undefined || isLeft;
       if (this.#isDue && this.#timer === undefined)
         this.#plan(Math.min(Math.max(2 * this.#delay, delays.reader), delays.max));
@@ -161,7 +182,7 @@ export class Trimmer {
     if (survey === undefined) return undefined;
     const { stream, consumers } = survey;
     this.#options.surveyed?.(survey);
-    if (stream.created !== this.#created) this.forget();
+    if (stream.created !== this.#created) this.#beginAnew();
     this.#created = stream.created;
     this.#first = stream.state.first_seq;
     for (const place of this.#done.keys()) if (place < this.#first) this.#done.delete(place);
@@ -170,12 +191,30 @@ export class Trimmer {
     if (keep) {
       this.forget();
       await this.#expire(keep, stream, Math.min(this.#passed, upTo), remove);
-    } else {
-      await this.#deleteUpTo(Math.min(this.#passed, upTo), remove);
+    } else if (consumers.some(isGroup)) {
+      await this.#deleteUpTo(this.#first, Math.min(this.#passed, upTo), remove);
       await this.#deleteAhead(survey, remove);
-    }
+    } else await this.#deleteUnlessWaiting(survey, remove);
     await this.#settleDoubts(remove);
     return survey;
+  }
+
+  /** The server has made the stream anew, and gives the same places to other messages. */
+  #beginAnew(): void {
+    this.forget();
+    this.#spared = this.#options.cameAfter === undefined ? Infinity : 0;
+    this.#removedAt = 0;
+  }
+
+  /** For a topic without a group. */
+  async #deleteUnlessWaiting(survey: Survey, remove: Remove | undefined): Promise<void> {
+    const { places, topic, group } = this.#options;
+    const isReading = group !== undefined && survey.consumers.some(({ name }) => name === places.group(topic, group));
+    const last = Math.min(this.#passed, isReading ? Infinity : this.#removedAt);
+    await this.#deleteUpTo(Math.max(this.#first, this.#spared + 1), last, remove);
+    this.#spared = Math.max(this.#spared, last);
+    for (const place of this.#done.keys()) if (place <= this.#spared) this.#done.delete(place);
+    await this.#deleteAhead(survey, remove);
   }
 
   /** Deletes what the own consumer has acknowledged ahead of its position, if all others have passed it. */
@@ -224,9 +263,9 @@ export class Trimmer {
     }
   }
 
-  async #deleteUpTo(last: number, remove: Remove | undefined): Promise<void> {
+  async #deleteUpTo(from: number, last: number, remove: Remove | undefined): Promise<void> {
     const { places, topic } = this.#options;
-    for (let first = Math.max(1, this.#first); first <= last;) {
+    for (let first = Math.max(1, from); first <= last;) {
       const all = Array.from({ length: Math.min(chunk, last - first + 1) }, (_, at) => first + at);
       await this.#delete(all, remove);
       first += chunk;
@@ -272,6 +311,11 @@ export class Trimmer {
       this.#doubtful.delete(place);
     }
   }
+}
+
+/** Whether a later pass of a producer may delete something. */
+function mayShrink({ stream, consumers }: Survey): boolean {
+  return stream.state.messages > 0 && (consumers.length > 0 || labelOf(stream.config).keep !== undefined);
 }
 
 /** The last place that none of these consumers needs. */

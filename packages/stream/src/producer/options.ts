@@ -1,9 +1,8 @@
 import { aFunction, anInteger, anObject, aText, checkOptions, ClusterError, isObject } from '@muster/base';
 import type { Clock, Entropy, Rule, Rules } from '@muster/base';
 import type { Store } from '@muster/store';
-import { aClock, amountOf, anAmount, aPublisher, aStore, mustBe, snapshotOf } from '../arguments.ts';
+import { aClock, amountOf, anAmount, aPublisher, aStore, aSyncFunction, mustBe, snapshotOf } from '../arguments.ts';
 import type { Publisher, TopicSettings } from '../events.ts';
-import { warnOfAsync } from '../warning.ts';
 import type { Batch } from './outbox.ts';
 
 export interface StreamProducerOptions extends TopicSettings {
@@ -35,7 +34,7 @@ export interface StreamProducerOptions extends TopicSettings {
    * `close` waits for that. With `Infinity` the values are left to the `ttl` of their store. Default 60,000.
    */
   readonly lease?: number | undefined;
-  /** Sends only the values for which this returns true. Nothing is stored of the others. */
+  /** Sends only the values for which this returns true. Nothing is stored of the others. A promise is refused. */
   readonly filter?: ((value: unknown, metadata: unknown, topic: string) => boolean) | undefined;
   /**
    * Makes one value of those that leave together, as `batch` says; `bytes` counts only if it is given. It gets copies of plain
@@ -71,7 +70,7 @@ const rules: Rules<StreamProducerOptions> = {
   room: someBytes,
   patience: aTime,
   lease: aTime,
-  filter: aFunction,
+  filter: aSyncFunction,
   aggregate: aFunction,
   groups: texts,
   behind: anInteger(1),
@@ -97,7 +96,6 @@ export function checked(options: StreamProducerOptions): StreamProducerOptions {
   checkOptions(keep ?? {}, keepRules, { of: 'a StreamProducer', within: 'keep.' });
   if (keep && keep.ms === undefined && keep.bytes === undefined)
     throw new ClusterError('bad_options', 'keep of a StreamProducer needs ms, bytes or both; got neither.');
-  warnOfAsync(options.filter, 'StreamProducer');
   return {
     ...snapshotOf(options, rules),
     batch: { ...snapshotOf(batch, batchRules), ms: amountOf(batch.ms) ?? 0 },

@@ -13,7 +13,7 @@ import {
 } from '@muster/base';
 import type { Clock, Rules, Timer } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
-import { aFlag, aSignal, checkKnown, checkTopic } from '../arguments.ts';
+import { aFlag, aSignal, checkKnown, checkTopic, refusalOfPromise } from '../arguments.ts';
 import { Borrowed } from '../borrowed.ts';
 import { signsOfLife } from '../brokers.ts';
 import { isDurable, type Draft, type Message, type PublishOptions } from '../events.ts';
@@ -72,7 +72,6 @@ interface Sending {
   signs?: Timer;
   /** Events have their numbers and are not accepted yet, so no sign may overtake them. */
   isPublishing?: boolean;
-  hasWarned?: boolean;
   /** Aborted when a closing gives up. */
   readonly stop: AbortController;
   /** Tells a closing that events were accepted. */
@@ -136,7 +135,7 @@ export class StreamProducer implements AsyncDisposable {
   }
 
   /**
-   * Sends a value. Resolves when the event system has accepted the event, and waits while consumers are too far behind. Events of a
+   * Sends a value. Resolves when the event system has accepted the event, and waits while the topic is full (`behind`). Events of a
    * topic keep their order. The value is copied at once, so you may use its objects and bytes again.
    * @throws ClusterError `bad_options`, `closed`, `cancelled`, `not_serializable`, `overloaded` when too much waits; StoreError when the value cannot be stored
    */
@@ -148,7 +147,10 @@ export class StreamProducer implements AsyncDisposable {
       const sending = this.#topic(topic);
       if (sending.closing || this.#isClosed) throw closed(topic);
       const { filter } = this.#options;
-      if (filter && !filter(value, options?.metadata, topic)) return Promise.resolve();
+      const passes = filter === undefined || filter(value, options?.metadata, topic);
+      if (!passes) return Promise.resolve();
+      const refusal = refusalOfPromise(passes, 'a StreamProducer');
+      if (refusal) throw refusal;
       const id = options?.id;
       if (id !== undefined && typeof id !== 'string')
         throw new ClusterError('bad_options', `id must be a string; got ${shown(id)}.`);
@@ -484,7 +486,6 @@ export class StreamProducer implements AsyncDisposable {
         signal,
         onProgress: () => (answered(), sending.progressed?.()),
         onFull: answered,
-        onUnread: () => warnOfUnread(topic, sending),
         // A later call cannot know what an earlier one has left with the event system.
         onUnsent: (calls += 1) === 1 ? onUnsent : undefined,
       });
@@ -524,14 +525,6 @@ export class StreamProducer implements AsyncDisposable {
     const [store, keys] = [this.#storeOf(topic), keysOf(events)];
     if (store && keys.length > 0 && ms < Infinity) this.#removal.removeLater((key) => store.ref(key), keys, ms);
   }
-}
-
-function warnOfUnread(topic: string, sending: Sending): void {
-  if (!sending.hasWarned)
-    warn(
-      `Events of "${topic}" are dropped, since it has no group and no consumer. To store them, give the producer "groups" or "keep".`,
-    );
-  sending.hasWarned = true;
 }
 
 function flushed({ aggregation, outbox }: Sending): Promise<void> {

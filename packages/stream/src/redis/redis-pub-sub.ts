@@ -23,7 +23,7 @@ class RedisPubSub implements Publisher, Subscriber {
   readonly #connection: EventsConnection;
   readonly #listener: EventsConnection;
   /** With the function that stops each. */
-  readonly #subscriptions = new Map<Subscription, () => void>();
+  readonly #subscriptions = new Map<Inbox, () => void>();
 
   constructor(connection: EventsConnection) {
     this.name = connection.name;
@@ -72,7 +72,7 @@ class RedisPubSub implements Publisher, Subscriber {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#subscriptions.keys()].map((subscription) => subscription.close()));
+    await Promise.all([...this.#subscriptions.keys()].map((inbox) => inbox.interrupt(this.name)));
     this.#connection.close();
   }
 

@@ -1,6 +1,6 @@
 import { isRefusal, type Script } from '@muster/backends/redis';
 import { backoffDelay, ClusterError, pause, type Timer } from '@muster/base';
-import { inTime, notHandedBack } from '../brokers.ts';
+import { brokerClosed, inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { EventsConnection } from './connection.ts';
@@ -14,7 +14,7 @@ export interface RedisReaderOptions {
   readonly key: string;
   readonly group: string;
   readonly consumer: string;
-  /** Where the group begins if it is new. */
+  /** Where the group begins if it is new. Empty: by default. */
   readonly start: string;
   readonly ended: () => void;
 }
@@ -60,6 +60,7 @@ export class RedisReader implements Subscription {
   readonly #options: RedisReaderOptions;
   readonly #keys: readonly string[];
   #isClosed = false;
+  #isInterrupted = false;
   /** The server has refused a sign of life, so others will get this reader's events. */
   #refusal: unknown;
   /** Bytes of the largest event that may come next, as far as it is known. */
@@ -91,9 +92,10 @@ export class RedisReader implements Subscription {
   async join(): Promise<void> {
     const { connection, group, start, consumer } = this.#options;
     await this.#live(false);
+    const joined = await connection.run<number>(scripts.join, this.#keys, group, start, consumer);
     // Only a new group waits for replicas, so that consumers can start while these are away.
-    if ((await connection.run(scripts.join, this.#keys, group, start, consumer)) === 1)
-      await connection.confirm(this.#keys);
+    if (joined > 0) await connection.confirm(this.#keys);
+    if (joined === 2) this.#left.push(...deliveriesIn(await connection.run(scripts.sweep, this.#keys)));
   }
 
   /** Ends without a word to the server. */
@@ -118,6 +120,7 @@ export class RedisReader implements Subscription {
         await this.#mend(error);
       }
     }
+    if (this.#isInterrupted && !this.#isOver) throw brokerClosed(this.#options.connection.name);
     return undefined;
   }
 
@@ -192,6 +195,12 @@ export class RedisReader implements Subscription {
       if (this.#held.size > 0 && group !== consumer) connection.warn(notHandedBack(topic, error));
       return []; // Other readers find that it is gone.
     }
+  }
+
+  /** Closes it because its event system closes, which must not look like the end of the topic. */
+  async interrupt(): Promise<void> {
+    this.#isInterrupted = true;
+    await this.close();
   }
 
   /** Redis is late with the end of a blocking call, so the last acknowledgement ends it here. */

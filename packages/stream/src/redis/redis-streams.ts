@@ -107,12 +107,11 @@ class RedisStreams implements Topics {
   async publish(
     topic: string,
     messages: readonly Message[],
-    { producer, signal, onProgress, onFull, onUnread, onUnsent }: PublishOptions,
+    { producer, signal, onProgress, onFull, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     await this.#expectSafe();
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
-    const unread: Message[] = [];
     let refusals = 0;
     for (let left = messages; left.length > 0;) {
       const first = left[0]?.number ?? 0;
@@ -122,15 +121,12 @@ class RedisStreams implements Topics {
       const opened = this.#opened.get(`${producer} ${topic}`);
       const { groups = [] } = opened ?? {};
       const args = [producer, `${first}`, `${known}`, `${opened ? groups.length : -1}`, ...groups, ...items];
-      const [accepted, readers, ...numbers] = await this.#connection.write<number[]>(scripts.publish, keys, ...args);
+      const [accepted, readers, isFenced] = await this.#connection.write<number[]>(scripts.publish, keys, ...args);
       if (opened && accepted === undefined) await this.#openAgain(opened);
       if (accepted === undefined) continue;
       // The messages are accepted, whatever becomes of this look.
       if (opened && readers !== opened.seen.length) await this.#openAgain(opened).catch(() => {});
-      if (numbers.some((number) => number < 0)) throw fenced(topic);
-      if (numbers.length > 0) onUnread?.();
-      const unwanted = new Set(numbers);
-      unread.push(...left.filter(({ number }) => unwanted.has(number)));
+      if (isFenced) throw fenced(topic);
       left = left.slice(accepted);
       if (accepted > 0) onProgress?.();
       else onFull?.();
@@ -142,7 +138,7 @@ class RedisStreams implements Topics {
       if (left.length > 0)
         await orUnsent(waitForRoom(refusals, this.#connection.clock, signal), left, { signal, onUnsent });
     }
-    return unread;
+    return [];
   }
 
   /** Readers do this too, but the dead one may have been the last. */
@@ -215,10 +211,10 @@ class RedisStreams implements Topics {
     return 'removed';
   }
 
-  async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
+  async subscribe(topic: string, { group, from }: SubscribeOptions = {}): Promise<Subscription> {
     const key = await this.#key(topic);
     const name = group === undefined ? undefined : await this.#group(topic, group);
-    const start = startOf(from);
+    const start = from === undefined && group !== undefined ? '' : startOf(from ?? 'new');
     const blocking = this.#connection.another(longestBlock);
     const consumer = group === undefined ? `~${this.#ids.next()}` : this.#ids.next();
     const reader = new RedisReader({
@@ -241,7 +237,7 @@ class RedisStreams implements Topics {
 
   async close(): Promise<void> {
     for (const { beat } of this.#opened.values()) beat?.cancel();
-    await Promise.all([...this.#readers].map((reader) => reader.close()));
+    await Promise.all([...this.#readers].map((reader) => reader.interrupt()));
     this.#connection.close();
   }
 

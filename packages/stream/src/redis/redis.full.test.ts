@@ -234,7 +234,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     await poll(async () => (await command(server, 'HGET', 'muster:{watched}:topic', 'grace')) ?? undefined);
     expect(await command(server, 'XLEN', 'muster:{watched}')).toBe(2);
     await command(server, 'HSET', 'muster:{watched}:topic', 'grace', 1);
-    expect(await publishing).toMatchObject([{ number: 3 }]);
+    expect(await publishing).toEqual([]);
     const next = await events.subscribe('watched');
     expect(new Set(bytesOf(await next.close()))).toEqual(new Set([1, 2]));
   });
@@ -268,7 +268,8 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     const late = await events.subscribe('forgotten', { group: 'b' });
     expect(bytesOf(await take(late, 1))).toEqual([1]);
     for (const reader of [early, late]) await reader.close({ removeGroup: true });
-    expect(await events.publish('forgotten', messages(2, 2), { producer: 'one' })).toHaveLength(1);
+    await events.publish('forgotten', messages(2, 2), { producer: 'one' });
+    expect(await command(server, 'XINFO', 'GROUPS', 'muster:{forgotten}')).toEqual([]);
   });
 
   it('lets a reader hand back an event that the server has lost', async () => {

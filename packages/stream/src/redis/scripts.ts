@@ -21,6 +21,8 @@ const countedPages = 160;
  *                       heard, the last sign of life of any consumer; listened, the first after a long silence;
  *                       grace, until when no group of one reader is removed;
  *                       outage, until when nobody is taken for dead; dismissed, some reader without a group was;
+ *                       waiting, how many events wait for the first group, and lastWaiting, the last of them;
+ *                       vacated, the last event at the time when a group of a topic with `keep` was last removed;
  *                       since:GROUP, the last event that was accepted before a group that reads older ones
  *     stream:readers    hash: by event, how many groups that existed then have not acknowledged it; without an entry: one.
  *                       Released consumers delete by this count, so it is kept right. Here, the groups' positions decide
@@ -86,11 +88,40 @@ local function groupsBut(name)
   for _, each in ipairs(groups()) do if each[2] ~= name then others[#others + 1] = fields(each) end end
   return others
 end
+local function hasGroup(all)
+  for _, each in ipairs(all or groups()) do if not isTemporary(each[2]) then return true end end
+end
+local lastWaiting
+local function isWaiting(id)
+  if lastWaiting == nil then
+    lastWaiting = call('HGET', key('topic'), 'lastWaiting')
+    if lastWaiting and hasGroup() then lastWaiting = false end
+  end
+  return lastWaiting and not isAfter(id, lastWaiting)
+end
+local function endWaiting()
+  lastWaiting = false
+  return call('HDEL', key('topic'), 'waiting', 'lastWaiting') > 0
+end
+local function lastId() return fields(call('XINFO', 'STREAM', stream))['last-generated-id'] end
+local function startOfGroup()
+  if hasGroup() or call('XLEN', stream) == 0 then return '$' end
+  return call('HGET', key('topic'), 'vacated') or '0'
+end
+local function createGroup(group, start)
+  call('XGROUP', 'CREATE', stream, group, start, 'MKSTREAM')
+  if start == '$' then return end
+  local last = lastId()
+  call('HSET', key('topic'), 'since:' .. group, last)
+  -- The caller's clock may be ahead, and the group would skip what comes until then.
+  if start ~= '0' and isAfter(start, last) then call('XGROUP', 'SETID', stream, group, '$') end
+end
 local function isNeeded(id, some)
   for _, info in ipairs(some) do
     if isAfter(id, info['last-delivered-id']) then return true end
     if info.pending > 0 and #call('XPENDING', stream, info.name, id, id, 1) > 0 then return true end
   end
+  return isWaiting(id)
 end
 local function delete(id, isPlain)
   local entry = not isPlain and call('XRANGE', stream, id, id)[1]
@@ -195,6 +226,10 @@ local function handBackAll(group, consumer, hasDied)
 end
 local function leave(group, last)
   local held, release = call('XPENDING', stream, group, '-', '+', 1000000), releaser(group)
+  if not isTemporary(group) then
+    endWaiting()
+    if limits() > 0 then call('HSET', key('topic'), 'vacated', lastId()) end
+  end
   call('XGROUP', 'DESTROY', stream, group)
   for _, each in ipairs(held) do
     call('HDEL', key('suspects'), each[1] .. ' ' .. group)
@@ -275,10 +310,11 @@ if producer ~= '' then
   local isGone = call('HGET', topic, 'p:' .. producer) ~= '1' or (isAgain and call('HGET', topic, 'h:' .. producer) == 'left')
   if name == '' and not isGone then call('HSET', topic, 'h:' .. producer, now()) end
 end
+local start = #ARGV >= 7 and startOfGroup()
 for i = 7, #ARGV do
   local isNamed = i < 7 + ARGV[6]
   local isWanted = not isAgain or ((isNamed or isLost) and not call('HGET', topic, 'g:' .. ARGV[i]))
-  if isWanted and not find(ARGV[i]) then call('XGROUP', 'CREATE', stream, ARGV[i], '$', 'MKSTREAM') end
+  if isWanted and not find(ARGV[i]) then createGroup(ARGV[i], start) end
   if isNamed and producer ~= '' then call('HSET', topic, 'g:' .. ARGV[i], 1) end
 end
 local names = {}
@@ -319,8 +355,8 @@ call('ZADD', key('drafts'), now() + ARGV[2], ARGV[1])
 
 /**
  * producer, number of the first message, milliseconds for which it is known, how many groups it has named (-1: it has not opened the
- * topic), their names; then m, or o and the number of its draft, and the bytes of each. Answers how many were accepted, how many groups there are, the numbers that
- * nobody reads, and, negative, the first whose object was removed. It stops before that one: if this answer is lost, the next attempt
+ * topic), their names; then m, or o and the number of its draft, and the bytes of each. Answers how many were accepted, how many groups there are, and
+ * 1 if the object of the next one was removed. It stops before that one: if this answer is lost, the next attempt
  * must not take it for accepted. Answers with nothing if the server has lost the producer or a named group.
  */
 export const publish: Script = script(`
@@ -335,19 +371,21 @@ end
 local readers, room, noted = #all, tonumber(call('HGET', key('topic'), 'behind') or '10000') - length + figure('kept'), largest()
 local keeps = limits() > 0
 if keeps and readers == 0 then checkKeeping() end
+local waits, waitsUpTo = readers == 0 and not keeps, nil
+-- A reader without a group frees no event that waits, so these must not keep new ones from it.
+if readers > 0 and not hasGroup(all) then room = room + math.min(length, figure('waiting')) end
 local size = length > 0 and noted or 0
 local answer = { 0, readers }
 for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
   if number + 1 > had then
-    if readers > 0 and room <= 0 then break end
+    if (readers > 0 or waits) and room <= 0 then break end
     local kind, draft = ARGV[i]:sub(1, 1), ARGV[i]:sub(2)
-    if readers == 0 and not keeps then answer[#answer + 1] = number + 1
-    elseif draft ~= '' and call('HDEL', key('drafts:' .. ARGV[1]), draft) == 0 then
-      answer[#answer + 1] = -1 - number
+    if draft ~= '' and call('HDEL', key('drafts:' .. ARGV[1]), draft) == 0 then
+      answer[3] = 1
       break
     else
       local id = call('XADD', stream, '*', kind, ARGV[i + 1])
-      if readers == 0 then keep(id, #ARGV[i + 1]) end
+      if waits then waitsUpTo = id elseif readers == 0 then keep(id, #ARGV[i + 1]) end
       if readers > 1 then call('HSET', key('readers'), id, readers) end
       if #ARGV[i + 1] > ${large} then size = math.max(size, #ARGV[i + 1]) end
       room = room - 1
@@ -357,6 +395,7 @@ for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
   answer[1] = answer[1] + 1
 end
 if answer[1] > 0 then call('SET', last, math.max(number, had), 'PX', ARGV[3]) end
+if waitsUpTo then call('HSET', key('topic'), 'lastWaiting', waitsUpTo, 'waiting', call('XLEN', stream) - figure('kept')) end
 if size ~= noted then call('HSET', key('topic'), 'largest', size) end
 isUnattended = true
 expire()
@@ -438,7 +477,10 @@ for _, each in ipairs(call('XINFO', 'CONSUMERS', stream, ARGV[1])) do names[#nam
 return names
 `);
 
-/** group, position after which it begins, consumer, 1 if that has joined before. Answers 1 if it is new, and -1 if it was removed because its reader seemed dead. */
+/**
+ * group, position after which it begins (empty: the default), consumer, 1 if that has joined before. Answers 1 if it is new, 2 if it has
+ * also skipped events whose objects are left to `sweep`, and -1 if it was removed because its reader seemed dead.
+ */
 export const join: Script = script(`
 evenIfFull()
 -- Redis itself lists a consumer only once it has got an event.
@@ -447,15 +489,12 @@ if find(ARGV[1]) then enter() return 0 end
 -- The mark of the reader expires. That of the topic goes only with a loss of data, after which the reader may go on.
 local mayBeDismissed = ARGV[4] == '1' and figure('dismissed') == 1
 if isTemporary(ARGV[1]) and (mayBeDismissed or call('GET', key('alive:' .. ARGV[1])) == 'gone') then return -1 end
-call('XGROUP', 'CREATE', stream, ARGV[1], ARGV[2], 'MKSTREAM')
+createGroup(ARGV[1], ARGV[2] == '' and startOfGroup() or ARGV[2])
 enter()
-if ARGV[2] ~= '$' then
-  local last = fields(call('XINFO', 'STREAM', stream))['last-generated-id']
-  call('HSET', key('topic'), 'since:' .. ARGV[1], last)
-  -- The caller's clock may be ahead, and the group would skip what comes until then.
-  if ARGV[2] ~= '0' and isAfter(ARGV[2], last) then call('XGROUP', 'SETID', stream, ARGV[1], '$') end
-end
-return 1
+if isTemporary(ARGV[1]) or not endWaiting() or ARGV[2] == '' then return 1 end
+isUnattended = true
+eachAfter('0', releaser(''))
+return #over > 0 and 2 or 1
 `);
 
 /**

@@ -37,7 +37,7 @@ class ServerEvents implements Publisher, Subscriber {
   readonly largest: number;
   readonly #clock: Clock;
   readonly #connector: ServerConnector;
-  readonly #readers = new Set<Subscription>();
+  readonly #readers = new Set<Inbox>();
   /** The last publish of each topic. One runs at a time, since a failure must leave no gap in the numbers. */
   readonly #publishing = new Map<string, Promise<unknown>>();
   #period: Period | undefined;
@@ -86,7 +86,7 @@ class ServerEvents implements Publisher, Subscriber {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#readers].map((reader) => reader.close()));
+    await Promise.all([...this.#readers].map((reader) => reader.interrupt(this.name)));
     await this.#connector.close();
   }
 
@@ -138,7 +138,7 @@ class ServerEvents implements Publisher, Subscriber {
         at = await this.#read(places, at, inbox, signal);
         failures = 0;
       } catch (error) {
-        if (error instanceof StoreError && error.code === 'closed') return void inbox.close();
+        if (error instanceof StoreError && error.code === 'closed') return void inbox.interrupt(this.name);
         if (error instanceof StoreError && error.code === 'server_gone') warnOfEnd();
         await pause(backoffDelay(backoff, failures, systemEntropy), { clock: this.#clock, signal, holdsProcess: true });
         failures += 1;

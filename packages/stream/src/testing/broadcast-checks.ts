@@ -40,6 +40,13 @@ export function broadcastChecks(check: Check): void {
     assert.equal(await read, undefined);
     await subscription.close();
   });
+  check('fails a consumer that waits when the event system is closed', async ({ subscriber }, topic) => {
+    const consumer = await StreamConsumer.open({ subscriber, topic });
+    const failing = assert.rejects(consumer.receive(), { code: 'closed' });
+    await subscriber.close();
+    await failing;
+    await consumer.close();
+  });
   check('ends a stream for every consumer when its producer has ended it', async ({ publisher, subscriber }, topic) => {
     const readers = await Promise.all([1, 2].map(() => StreamConsumer.open<number>({ subscriber, topic })));
     const sender = new StreamProducer({ publisher });

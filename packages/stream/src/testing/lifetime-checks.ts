@@ -32,12 +32,10 @@ export function lifetimeChecks(check: Check): void {
       assert.deepEqual(await acknowledge(two, theirs), [1]);
     },
   );
-  check('tells the publisher which messages nobody will read', async ({ publisher }, topic) => {
-    const unread = await publisher.publish(topic, messages(1, 2, true), { producer });
-    assert.deepEqual(
-      unread.map(({ number }) => number),
-      [1, 2],
-    );
+  check('keeps the objects of messages that wait for the first group', async ({ publisher, subscriber }, topic) => {
+    assert.deepEqual(await publisher.publish(topic, messages(1, 2, true), { producer }), []);
+    const first = await subscriber.subscribe(topic, { group: 'a' });
+    assert.deepEqual(await acknowledge(first, await take(first, 2)), [1, 2]);
   });
   check(
     'tells a reader without a group that leaves what nobody else will read',

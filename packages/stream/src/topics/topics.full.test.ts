@@ -150,7 +150,7 @@ for (const program of ['redis-server', 'nats-server'] as const)
       expect(await waiting(events)).toBe(2);
     });
 
-    it('a letter with a stored value stays if the last group of its topic is removed during the resend', async () => {
+    it('a letter waits for the first group if the last one of its topic is removed during the resend', async () => {
       const events = await open();
       await bury(events, [Buffer.alloc(50_000)]);
       const publish = events.publish.bind(events);
@@ -158,7 +158,8 @@ for (const program of ['redis-server', 'nats-server'] as const)
         await poll(async () => (await events.removeGroup('t', 'a')) === 'removed' || undefined);
         return publish(...all);
       });
-      expect([await resent(events, 't'), await waiting(events)]).toEqual([{ sent: 0, 'the topic has no group': 1 }, 1]);
+      expect([await resent(events, 't'), await waiting(events)]).toEqual([{ sent: 1 }, 0]);
+      expect(await events.describe('t')).toMatchObject({ events: 1, groups: [] });
     });
 
     it('a letter stays if its value is gone, or it holds no event', async () => {

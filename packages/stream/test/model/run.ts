@@ -283,6 +283,7 @@ class Run {
         group: reading.group && group,
         from,
         window: reading.window,
+        ordered: reading.window === 4 ? false : undefined,
         ...(!program.hasDefaults && { attempts: program.attempts, backoff: 0 }),
         filter: reading.group === 'picky' ? (label) => !skips((label as Label).n) : undefined,
         signal: reading.by.startsWith('dispatch') ? this.#over.signal : signal.signal,
@@ -342,7 +343,11 @@ class Run {
     this.#log(`${name} closes`);
     if (how === 'signal') signal.abort();
     if (how === 'signal') await running;
-    await (how === 'dispose' ? consumer[Symbol.asyncDispose]() : consumer.close({ removeGroup }));
+    const closing = how === 'dispose' ? consumer[Symbol.asyncDispose]() : consumer.close({ removeGroup });
+    await closing.catch((error: unknown) => {
+      // Without a group, it says so if it drops a retry.
+      if (reading.group !== undefined || codeOf(error) !== 'closed') throw error;
+    });
     await running;
     await process.exit();
     this.#log(`${name} has closed`);
