@@ -22,7 +22,7 @@ export const chaos = command({
       nonEmptyText,
     ),
     copies: option('N', '2 runs two copies of the service behind its port (default 1)', whole(1, 2)),
-    strict: toggle(''), // Every sweep is strict, but commands of 0.6 pass it.
+    strict: toggle('has no effect: every sweep is strict'),
     'strict-check': toggle('fails if the check fails after a fault, even if the next load repairs the data'),
     seed: option('N', 'chooses the moments at which running jobs are hit (default 1)', whole(0)),
     for: option('TIME', 'tries further moments until so much time has passed, such as 10m', timeSpan),
