@@ -570,7 +570,7 @@ it.skipIf(lacks('nats-server'))(
   async () => {
     const server = await natsServer();
     await (await jetStream({ servers: [server.url], storage: 'memory', report })).close();
-    const before = await open('nats-server', { url: server.url });
+    const before = await jetStream({ servers: [server.url], trustServer: true, report });
     for (const [at, topic] of ['x📦', 'x🚚'].entries()) {
       await before.open(topic, { groups: ['a'] });
       await before.publish(topic, messages(at + 1, at + 1), { producer });
