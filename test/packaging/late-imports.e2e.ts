@@ -2,6 +2,8 @@ import { isAscii } from 'node:buffer';
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+// @ts-expect-error -- plain JavaScript
+import { inAscii } from '../../scripts/ascii.mjs';
 import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
 import { packedIn } from '../harness/packed.ts';
@@ -91,6 +93,28 @@ it('The installed code is ASCII, which V8 keeps in one byte for each character',
   const files = readdirSync(lib, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.js'));
   expect(files.length).toBeGreaterThan(100);
   expect(files.filter((file) => !isAscii(readFileSync(join(lib, file))))).toEqual([]);
+});
+
+it('The build refuses to escape a character in a tagged template, whose text that would change', () => {
+  expect(() => inAscii('String.raw`[€]`')).toThrow('tagged template');
+  expect(inAscii('String.raw`${"€"}` + `€`')).toBe('String.raw`${"\\u20ac"}` + `\\u20ac`');
+});
+
+it('The installed code gives DuckDB patterns that it can read', async () => {
+  const folder = project(
+    'patterns',
+    `import { Cluster } from 'muster';
+    import { query, sql } from 'muster/sql';
+    const cluster = await Cluster.start(new URL('tables.mjs', import.meta.url), { temporary: true });
+    const [row] = await query(cluster, sql.raw('SELECT count(*)::INT AS n, sum(price) AS sum FROM sales')).toArray();
+    console.log(row.n, row.sum);
+    await cluster.close();`,
+  );
+  const tables = "export const tables = declareTables({ files: { sales: 'sales.csv' } });";
+  writeFileSync(join(folder, 'tables.mjs'), `import { declareTables } from 'muster/sql'; ${tables}`);
+  // DuckDB runs the patterns only beyond the first 512 rows.
+  writeFileSync(join(folder, 'sales.csv'), `price;deleted\n${'1,50 €;NULL\n'.repeat(600)}`);
+  expect(await outputOf(process.execPath, ['main.mjs'], folder)).toBe('600 900\n');
 });
 
 it('A service whose first connection finds the code for that missing is told so, and connects when it is back', async () => {

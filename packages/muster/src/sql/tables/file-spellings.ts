@@ -232,11 +232,17 @@ export const spellings: readonly Spelling[] = linked([
   ...days,
 ]);
 
-/** What people write for a missing number. */
-export const missingPattern: string = String.raw` *(?:[-–—?.]*|[Nn]/?[Aa]|[Nn]\.[Aa]\.|NULL|[Nn]ull|[Nn]one|\\N|#[A-Z/0]+[!?]?) *`;
+// The build allows only ASCII in `String.raw`.
+const dashes = '–—';
+const degree = '°';
+const sign = '-−+';
+const apostrophes = "'’";
 
-const unit = String.raw`%|[A-Z]{0,3}\p{Sc}|USD|EUR|GBP|CHF|JPY|[kmc]?[gml]|t|lbs?|h|min|m?s|[kKMGT]i?B|[kKM]|°[CF]?|pcs`;
-const figure = String.raw`[-−+]?\d+(?:[.,'’\s]\d+)*`;
+/** What people write for a missing number. */
+export const missingPattern: string = String.raw` *(?:[-${dashes}?.]*|[Nn]/?[Aa]|[Nn]\.[Aa]\.|NULL|[Nn]ull|[Nn]one|\\N|#[A-Z/0]+[!?]?) *`;
+
+const unit = String.raw`%|[A-Z]{0,3}\p{Sc}|USD|EUR|GBP|CHF|JPY|[kmc]?[gml]|t|lbs?|h|min|m?s|[kKMGT]i?B|[kKM]|${degree}[CF]?|pcs`;
+const figure = String.raw`[${sign}]?\d+(?:[.,${apostrophes}\s]\d+)*`;
 
 const anyCase = (pattern: string): string => `${pattern}|${pattern.toLowerCase()}|${pattern.toUpperCase()}`;
 const anyMonth = `(?:${anyCase(`${longName}|${shortName}|Sept`)})`;
@@ -245,9 +251,9 @@ const besideMonth = String.raw`(?:[\d\s,./:+'-]|(?<!\p{L})(?:${weekday}|[A-Z]{1,
 
 /** A number or time that may have no spelling, such as 12 kg. Only JavaScript runs it. */
 export const quantityPattern: string = [
-  String.raw`[-−+(]?(?:${unit})?\s?${figure}\s?(?:${unit})\)?|[-−+(]?[A-Z]{0,3}\p{Sc}\s?${figure}\)?`,
-  String.raw`${figure}\s\p{L}{1,3}\.?|(?:\p{L}{2,3}\.? )? ?[-−+]?\d+(?:[.,'\s]\d{2,3})*[.,]\d{1,2}`,
-  String.raw`(?:[A-Z]{3} )? ?[-−+]?\d+(?:,\d{2,3})*[.,]\d+(?: ?[A-Za-z/]{1,5})?`,
+  String.raw`[${sign}(]?(?:${unit})?\s?${figure}\s?(?:${unit})\)?|[${sign}(]?[A-Z]{0,3}\p{Sc}\s?${figure}\)?`,
+  String.raw`${figure}\s\p{L}{1,3}\.?|(?:\p{L}{2,3}\.? )? ?[${sign}]?\d+(?:[.,'\s]\d{2,3})*[.,]\d{1,2}`,
+  String.raw`(?:[A-Z]{3} )? ?[${sign}]?\d+(?:,\d{2,3})*[.,]\d+(?: ?[A-Za-z/]{1,5})?`,
   String.raw`(?:\d{1,2}[-./]\d{1,2}[-./]\d{4}|\d{1,2}/\d{1,2}/\d\d|\d{4}[-./]\d{1,2}[-./]\d{1,2}|\d{1,2}[.]? \p{L}{3,9}[.]? \d{4})(?:,?[ T]\d+:.*)?`,
   String.raw`${besideMonth}*${anyMonth}${besideMonth}*|${month}[-./]${year}`,
   String.raw`\d+:\d\d(?::\d\d)?(?: ?[AaPp][Mm])?`,
