@@ -13,6 +13,7 @@ import type { Session } from '../src/node/sessions.ts';
 import type { Script } from '../src/testing/script.ts';
 import type { ScriptedExecutorsOptions } from '../src/testing/scripted-executors.ts';
 import { ScriptedExecutors } from '../src/testing/scripted-executors.ts';
+import { Actors } from '../src/actor/agent/actors.ts';
 import { type Agent, withExtensions } from '../src/start/agent.ts';
 
 export const incarnation = 'aaaaaaaaaaaaaaaa';
@@ -51,6 +52,8 @@ export class JobsBench {
   readonly forgotten: number[] = [];
   /** Bytes of a value that a message can carry. */
   largest = Infinity;
+  /** Whether its plain actors count as suspended. */
+  lacksLease = false;
 
   constructor(
     { scripts, lanes, limits, room, executors, constants = {}, use, snapshots, logs }: JobsBenchOptions,
@@ -81,7 +84,11 @@ export class JobsBench {
         note: (event) => void this.notes.push(event),
       },
     });
-    this.jobs = withExtensions(jobs, { ...(snapshots && { snapshots }), ...(logs && { logs }) });
+    this.jobs = withExtensions(jobs, {
+      ...(snapshots && { snapshots }),
+      ...(logs && { logs }),
+      actors: (options) => new Actors({ ...options, lacksLease: () => this.lacksLease }),
+    });
   }
 
   #send(message: Message): void {

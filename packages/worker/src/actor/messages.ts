@@ -28,6 +28,9 @@ interface Detached {
   readonly releaseOutput: (() => void) | undefined;
 }
 
+/** How often a message without a caller looks whether its actor is suspended. */
+const suspensionCheckMs = 1_000;
+
 /** The actors of a node, whose code may not be loaded yet. */
 export interface LazyActors {
   readonly loaded: Actors | undefined;
@@ -45,7 +48,6 @@ export class Messages implements JobHost {
   readonly #jobs: Jobs;
   readonly #actors: LazyActors;
   readonly #detached: WeakMap<Job, Detached> = new WeakMap();
-  /** For messages whose actor can be stopped without its process. */
   readonly #turns: WeakMap<Job, Turn> = new WeakMap();
 
   constructor(jobs: Jobs, actors: LazyActors) {
@@ -76,7 +78,7 @@ export class Messages implements JobHost {
 
   #run(job: Job, turn: Turn): void {
     const events = turn.hold?.(new JobEvents(this.#jobs, job)) ?? new MessageEvents(this.#jobs, job, turn);
-    if ((turn.giveUp ?? turn.halt) !== undefined) this.#turns.set(job, turn);
+    this.#turns.set(job, turn);
     // The part's value was only needed to find the actor.
     const changes = { actor: turn.actor, shard: turn.address ?? nothing, args: turn.args ?? job.task.args };
     this.#jobs.run(job, turn.executor, events, changes);
@@ -179,16 +181,39 @@ export class Messages implements JobHost {
 
   /** The message leaves the table at once, so that neither a service that closes nor its next session waits for it. */
   #detach(job: Job, executor: Executor, ms: number, asks: boolean): void {
-    const { clock, constants, limiter, table, termination } = this.#jobs;
-    const { began = 0, limits } = job;
+    const { clock, limiter, table, termination } = this.#jobs;
     this.#detached.set(job, { until: Infinity, releaseOutput: asks ? termination.keepOutput(job) : undefined });
     table.detached.add(job);
-    if (asks) job.stillAsks = clock.after(ms, () => this.#outOfTime(job));
+    if (asks) this.#countDown(job, clock.now() + ms);
     else this.#cancelRequests(job);
     termination.finish(job);
     limiter.sample(job, executor);
+    this.#limit(job, ms, asks);
+  }
+
+  /** Sets anew when a detached message is killed. */
+  #limit(job: Job, ms: number, asks: boolean): void {
+    const { clock, constants } = this.#jobs;
+    const { began = 0, limits } = job;
+    const detached = this.#detached.get(job);
+    if (detached !== undefined) detached.until = Infinity;
     const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
     this.#killAfter(job, Math.min(asks ? ms + 2 * constants.killGrace : ms, wallLeft));
+  }
+
+  /** The time in which its actor is suspended does not count, since the handler cannot use it. */
+  #countDown(job: Job, end: number): void {
+    const { clock } = this.#jobs;
+    const since = clock.now();
+    job.stillAsks = clock.after(Math.min(end - since, suspensionCheckMs), () => {
+      const now = clock.now();
+      if (this.#turns.get(job)?.isSuspended?.() === true) {
+        const leftMs = Math.max(end - since, suspensionCheckMs);
+        this.#countDown(job, now + leftMs);
+        this.#limit(job, leftMs, true);
+      } else if (now < end) this.#countDown(job, end);
+      else this.#outOfTime(job);
+    });
   }
 
   /** Its requests fail first, so that a handler which only waits for one ends without a crash. */

@@ -20,6 +20,7 @@ class Bench extends JobsBench {
     const scripts: Record<string, Script> = {
       a: { isolation: 'shared', steps: [{ do: 'hang' }] },
       'a.quick': { actor, steps: [{ do: 'end', value: 'done' }] },
+      'a.$halt': { actor, steps: [{ do: 'end', value: 'done' }] },
       'a.record': { actor, steps: [record, { do: 'end', value: 'done' }] },
       'a.work': { actor, stops, steps: [{ do: 'hang' }], ...(wall !== undefined && { limits: { wall } }) },
     };
@@ -104,6 +105,21 @@ describe('A handler that may finish', () => {
     await b.clock.pass(300);
     expect([b.isKilled, b.ends(101)]).toEqual([true, ['reply done']]);
   });
+
+  it.each(['shared', 'exclusive'] as const)(
+    'loses none of its 30 s while its %s process is suspended',
+    async (isolation) => {
+      const b = await new Bench(Infinity, { isolation }).busy(100);
+      await b.clock.pass(10_100);
+      b.lacksLease = true;
+      await b.clock.pass(75_000);
+      b.lacksLease = false;
+      await b.clock.pass(19_000);
+      expect(b.isKilled).toBe(false);
+      await b.clock.pass(2_000);
+      expect(b.isKilled).toBe(true);
+    },
+  );
 
   it('keeps neither a kill nor its session waiting', async () => {
     const b = await hanging();

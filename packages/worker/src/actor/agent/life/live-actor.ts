@@ -476,7 +476,8 @@ export class LiveActor {
     const giveUp = instance.isInExtraProcess ? crash : undefined;
     const { executor, task: actor } = instance;
     const halt = instance.isShared && !message.concurrent ? () => this.#halt(instance, message) : undefined;
-    this.#persistence.deliver(message, { executor, actor, failed, giveUp, halt }, handlerEnded);
+    const isSuspended = (): boolean => this.#options.lacksLease?.(this.#options.kind) === true;
+    this.#persistence.deliver(message, { executor, actor, failed, giveUp, halt, isSuspended }, handlerEnded);
   }
 
   #halt(instance: Instance, { job }: Message): void {

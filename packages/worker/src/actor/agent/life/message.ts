@@ -20,6 +20,8 @@ export interface Turn {
    * kill of the process would lose.
    */
   readonly giveUp?: (() => void) | undefined;
+  /** Whether the actor stands still, since its copy lacks the lease. */
+  readonly isSuspended?: () => boolean;
   /** Stops the actor alone, for a handler that is out of time. Only if the handler occupies it, in a process that may have others. */
   readonly halt?: (() => void) | undefined;
   /** Delays the output of the message until the actor's log is durable. Absent: no delay. */
