@@ -223,10 +223,19 @@ it('A failed message outlives the deletion of its sender, whose log goes when it
   expect([await scene.shared.store.list?.('cart/'), runs]).toEqual([['cart/bob'], ['mail']]);
 });
 
-it('A reminder whose events cannot be undone, since the state is large, is kept as failed', async () => {
-  const { scene, call, failed, runs } = await started(true, [fails]);
+it('A reminder that fails in a large state is undone by a restart, and runs again', async () => {
+  const { scene, call, failed, runs } = await started(true, [
+    fails,
+    fails,
+    fails,
+    fails,
+    fails,
+    fails,
+    (add) => add('sent'),
+  ]);
   await call('ada', 'add', Array.from({ length: 20_000 }, Number));
   await call('ada', 'remind', 100);
-  await scene.pass(5_000);
-  expect([runs, await failed()]).toMatchObject([['mail'], [{ reminder: 'mail' }]]);
+  await scene.pass(300_000);
+  const items = (await call('ada', 'items')) as unknown[];
+  expect([runs.length, await failed(), items.slice(1)]).toEqual([7, [], ['sent']]);
 });

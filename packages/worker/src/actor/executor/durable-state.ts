@@ -85,7 +85,7 @@ function refuse(): never {
 
 /** A run that finds so many entries behind the newest snapshot takes one at once, because runs may all end before `snapshotMs`. */
 const overdueEntries = 32;
-/** Events can be undone in a state of up to so many values. To copy a larger one would slow each reminder and sent message down. */
+/** Events are undone in place in a state of up to so many values. To copy a larger one would slow each reminder and sent message down. */
 const maxUndoneValues = 10_000;
 
 /**
@@ -120,8 +120,10 @@ export class DurableState {
   readonly #warn: (text: string) => void;
   /** Only for a user's kind with events that began from a snapshot. */
   #restored: RestoredFields | undefined;
-  /** The state before the first event of a message that may be undone. `never`: it is too large, or has hidden parts. */
-  #beforeEvents: { readonly of: HostedTask; readonly checkpoint: Checkpoint } | 'never' | undefined;
+  /** The state before the first event of a message that may be undone. Without a checkpoint, that takes a restart. */
+  #beforeEvents: { readonly of: HostedTask; readonly checkpoint: Checkpoint | undefined } | undefined;
+  /** False: the state was too large for a checkpoint, or had hidden parts. */
+  #canBeCopied = true;
   /** Number of event lists since the last snapshot. */
   #recorded = 0;
   /** The same for replies and sent messages. They make the log longer, but do not change the state. */
@@ -283,27 +285,26 @@ export class DurableState {
       return this.stored.undo(this.#state);
     }
     const before = this.#beforeEvents;
-    // Events that cannot be undone are saved.
-    if (before === 'never') return true;
-    if (before?.of === by) before.checkpoint.restore();
     this.#beforeEvents = undefined;
     if (this.keyed.holdsFor(by)) this.keyed.discard();
-    return true;
+    if (before?.of !== by) return true;
+    before.checkpoint?.restore();
+    return before.checkpoint !== undefined;
   }
 
   /** The handler of a reminder has returned. The agent learns that before its last events, so that it saves both at once. */
   handled(by: HostedTask): void {
-    if (this.#beforeEvents !== 'never') this.#beforeEvents = undefined;
+    this.#beforeEvents = undefined;
     if (!this.#tellsHandled) return;
     if (this.keyed.holdsReminders(by)) this.output.catchUp();
     this.output.send({ type: 'request', task: by.id, request: 0, operation: 'handled', payload: empty });
   }
 
   #prepareUndo(by: HostedTask): void {
-    const before = this.#beforeEvents;
-    if (before === 'never' || before?.of === by || !this.keyed.mayUndo(by)) return;
-    const checkpoint = Checkpoint.of(this.#state, maxUndoneValues);
-    this.#beforeEvents = checkpoint.isWhole ? { of: by, checkpoint } : 'never';
+    if (this.#beforeEvents?.of === by || !this.keyed.mayUndo(by)) return;
+    const checkpoint = this.#canBeCopied ? Checkpoint.of(this.#state, maxUndoneValues) : undefined;
+    this.#canBeCopied = checkpoint?.isWhole === true;
+    this.#beforeEvents = { of: by, checkpoint: this.#canBeCopied ? checkpoint : undefined };
   }
 
   /** The actor has published so many messages in all its runs. */
