@@ -1,6 +1,6 @@
 import { isHarmless, isLazyField, isVacant } from './passing-values.ts';
 import type { Sort } from './state-objects.ts';
-import { bytesOf, entriesOf, refill, sortOf } from './state-objects.ts';
+import { bytesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
 /** Larger binaries are not checked, since each message would copy them. */
@@ -22,6 +22,8 @@ export class Loan {
   /** The number of values in it. */
   size = 0;
   readonly #contents: Map<object, Content> = new Map();
+  /** What `add` has put there, in that order. */
+  readonly #objects: object[] = [];
   /** Listeners and caches that handlers have put into the state. They outlast a loan. */
   readonly #unchecked: WeakSet<object>;
   /** What handlers have made themselves and put into a large object. To read it there does not make it a part of the state. */
@@ -33,24 +35,31 @@ export class Loan {
 
   /** Adds the part with all that it leads to. False: that is more than `room` values, or includes a large object. Nothing is added then. */
   add(part: object, room: number, isLarge: (object: object) => boolean): boolean {
-    const found = [part];
-    const added: object[] = [];
+    const count = this.#objects.length;
+    const size = this.#addTree(part, room, isLarge);
+    if (size !== Infinity) {
+      this.size += size;
+      return true;
+    }
+    for (const object of this.#objects.splice(count)) this.#contents.delete(object);
+    return false;
+  }
+
+  /** Returns the number of values that it has added, or Infinity if it has given up. */
+  #addTree(part: object, room: number, isLarge: (object: object) => boolean): number {
+    let found: object[] | undefined;
     let size = 0;
-    for (const object of found) {
+    for (let object: object | undefined = part; object !== undefined; object = found?.pop()) {
       if (this.#contents.has(object) || this.#unchecked.has(object) || this.#foreign?.has(object) === true) continue;
       const sort = sortOf(object);
       const content = isLarge(object) ? undefined : contentOf(object, sort, room - size);
-      if (content === undefined) {
-        for (const each of added) this.#contents.delete(each);
-        return false;
-      }
+      if (content === undefined) return Infinity;
       size += 1 + (sort === 'bytes' ? Math.min(bytesOf(object).length, maxBytes) / 256 : content.length);
       this.#contents.set(object, content);
-      added.push(object);
-      if (sort !== 'bytes') for (const value of content) if (isObject(value)) found.push(value);
+      this.#objects.push(object);
+      if (sort !== 'bytes') for (const value of content) if (isObject(value)) (found ??= []).push(value);
     }
-    this.size += size;
-    return true;
+    return size;
   }
 
   /** Adds a large object that is about to change, without its parts. `written`: what it gets. */
@@ -63,7 +72,9 @@ export class Loan {
   /** Undoes what has changed, but for listeners and caches. `fault`: a change that was not taken back. Undefined: all is as it was. */
   settle(): { readonly fault: Change | undefined } | undefined {
     const changed: object[] = [];
-    for (const [object, before] of this.#contents) if (!isUnchanged(object, before)) changed.push(object);
+    this.#contents.forEach((before, object) => {
+      if (!isUnchanged(object, before)) changed.push(object);
+    });
     if (changed.length === 0) return undefined;
     const replaced = new Map<object, object>();
     const verdicts = changed.map((object) => ({ object, verdict: this.#judge(object, replaced) }));
@@ -126,7 +137,7 @@ function contentOf(object: object, sort: Sort, room: number): Content | undefine
     case 'list':
       return (object as unknown[]).length > room ? undefined : [...(object as unknown[])];
     case 'map':
-      return 2 * (object as Set<unknown>).size > room ? undefined : entriesOf(object).flat();
+      return 2 * (object as Set<unknown>).size > room ? undefined : pairsOf(object as Map<unknown, unknown>);
     case 'set':
       return (object as Set<unknown>).size > room ? undefined : [...Set.prototype.values.call(object)];
     case 'date':
@@ -143,24 +154,51 @@ function wholeContentOf(object: object): Content {
 }
 
 function fieldsOf(object: object, sort: Sort, room: number): Content | undefined {
-  const names = Object.keys(object);
-  if (2 * names.length > room) return undefined;
-  const content: unknown[] = [];
+  const all = Object.keys(object);
+  if (2 * all.length > room) return undefined;
+  const names = sort === 'instance' ? all.filter((name) => !cacheName.test(name)) : all;
+  // oxlint-disable-next-line unicorn/no-new-array -- a list that grows takes three times the memory, for each row of a scan
+  const content = new Array<unknown>(2 * names.length);
+  let at = 0;
   for (const name of names) {
-    if (sort === 'instance' && cacheName.test(name)) continue;
     const field = Object.getOwnPropertyDescriptor(object, name);
-    content.push(name, field?.get === undefined ? field?.value : computed);
+    content[at++] = name;
+    content[at++] = field?.get === undefined ? field?.value : computed;
   }
   return content;
 }
 
+function pairsOf(map: Map<unknown, unknown>): Content {
+  const content: unknown[] = [];
+  Map.prototype.forEach.call(map, (value, key) => content.push(key, value));
+  return content;
+}
+
+/** It runs for each object that a handler has read, so it copies none of the usual ones. */
 function isUnchanged(object: object, before: Content): boolean {
-  if (sortOf(object) !== 'bytes') return isSame(before, wholeContentOf(object));
-  return before.length === 0 || bytesOf(object).equals(before[0] as Buffer);
+  const sort = sortOf(object);
+  if (sort === 'bytes') return before.length === 0 || bytesOf(object).equals(before[0] as Buffer);
+  if (sort === 'list') return isSame(before, object as unknown[]);
+  if (sort === 'date') return Object.is(before[0], (object as Date).getTime());
+  return (sort === 'record' && hasOnly(object, before)) || isSame(before, wholeContentOf(object));
+}
+
+/** False also for a record with getters. */
+function hasOnly(record: object, fields: Content): boolean {
+  let at = 0;
+  for (const name in record) {
+    const value = fields[at + 1];
+    if (name !== fields[at] || value === computed || !Object.is(value, (record as Record<string, unknown>)[name]))
+      return false;
+    at += 2;
+  }
+  return at === fields.length;
 }
 
 function isSame(before: Content, now: Content): boolean {
-  return before.length === now.length && before.every((value, at) => Object.is(value, now[at]));
+  if (before.length !== now.length) return false;
+  for (let at = 0; at < before.length; at += 1) if (!Object.is(before[at], now[at])) return false;
+  return true;
 }
 
 function keyed(sort: Sort, content: Content): Map<unknown, unknown> {
