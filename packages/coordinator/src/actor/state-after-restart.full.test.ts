@@ -1,9 +1,10 @@
 import { EventEmitter } from 'node:events';
 import { randomUUID } from 'node:crypto';
-import { isDeepStrictEqual, types } from 'node:util';
+import { inspect, isDeepStrictEqual, types } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import type { HandlerContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LivesScene } from '../../test/lives-scene.ts';
 
@@ -122,14 +123,91 @@ describe('The first state of a kind with events', () => {
     expect([await read(), state]).toEqual([state, { n: 6, secret: expect.any(String) }]);
   });
 
-  it('keeps a token beside an instance, and refuses one inside it', async () => {
-    const { run, restart } = await started({ apply, init: () => ({ id: randomUUID(), ledger: new Ledger(1) }) });
-    const id = await run((state) => state.id);
+  it('keeps a token inside an instance, also beside private fields of the state', async () => {
+    class Account {
+      #count = 0;
+      id = randomUUID();
+      createdAt = new Date();
+      ledger = new Ledger(randomUUID());
+      count(): number {
+        return (this.#count += 1);
+      }
+    }
+    const { run, restart } = await started({ apply, init: () => new Account() });
+    const look: Step = (state) => [state.id, state.createdAt, state.ledger.id, state.count()];
+    const before = await run(look);
     await restart();
-    expect(await run((state) => [state.id, state.ledger.id])).toEqual([id, 1]);
-    const inside = await started({ apply, init: () => ({ ledger: new Ledger(randomUUID()) }) });
-    expect(await inside.run(() => 1)).toMatch('state.ledger cannot be saved');
+    expect([await run(look), before]).toEqual([before, expect.any(Array)]);
   });
+
+  it.each<[string, unknown]>([
+    ['state.part', [{ qty: 1, format: () => '' }]],
+    ['state.part', new URL('http://localhost')],
+  ])('is refused with the path %s if an async init loads %o, which cannot be saved', async (path, part) => {
+    const { run } = await started({ apply, init: async () => ({ part }) });
+    expect(await run(() => 1)).toMatch(`${path} cannot be saved`);
+  });
+
+  it('waits for an init that makes the class of a saved instance', async () => {
+    const { run, restart } = await started({ apply, init: async () => ({ rows: [new Ledger(1)] }) });
+    await run(() => 1);
+    await restart({ init: async () => ({ rows: [] }) });
+    expect(await run(() => 1)).toMatch('state.rows.0 was saved as an instance of Ledger');
+    await restart({ init: async () => ({ rows: [], model: new Ledger(0) }) });
+    expect(await run(({ rows }) => [rows[0] instanceof Ledger, rows[0].id])).toEqual([true, 1]);
+  });
+
+  it('gets a loaded field with a new version, but no row of a dictionary, and loses none', async () => {
+    const { run, read, restart } = await started({ apply, init: async () => ({ n: 1, stock: { a: 5, b: 3 } }) });
+    await run(add);
+    const init = async () => ({ n: 6, stock: { a: 5, c: 7 }, limit: 9 });
+    await restart({ init, version: 2, migrateEvent: (event: unknown) => event });
+    expect(await read()).toEqual({ n: 6, stock: { a: 5, b: 3 }, limit: 9 });
+  });
+
+  it('is the acknowledged one after each restart, whatever an async init loads then', async () => {
+    /** Built like the decimals of some libraries. */
+    const methods = { plus: () => undefined };
+    function Amount(): void {}
+    const amount = (n: number): object => Object.assign(Object.create(methods) as object, { n, constructor: Amount });
+    const key = fc.constantFrom('a', 'b', 'c');
+    const number = fc.integer({ min: 1, max: 9 });
+    // Each start needs objects of its own, so these are functions that make them.
+    type Make = () => unknown;
+    const all = (fields: Record<string, Make>) => Object.entries(fields).map(([name, make]) => [name, make()] as const);
+    const { part, fields } = fc.letrec<{ part: Make; fields: Record<string, Make> }>((tie) => ({
+      fields: fc.dictionary(key, tie('part'), { minKeys: 1 }),
+      part: fc.oneof(
+        { maxDepth: 3 },
+        number.map((n) => () => n),
+        number.map((n) => () => new Date(n)),
+        number.map((n) => () => amount(n)),
+        tie('part').map((make) => () => new Ledger(make())),
+        tie('fields').map((each) => () => Object.fromEntries(all(each))),
+        tie('fields').map((each) => () => new Map(all(each))),
+        tie('fields').map((each) => () => all(each).map(([, value]) => value)),
+        tie('fields').map((each) => () => new Set(all(each).map(([, value]) => value))),
+      ),
+    }));
+    const loads = fc.array(fc.record({ part, fields }), { minLength: 3, maxLength: 3 });
+    const count = (state: Any, name: string) => void (state.counts[name] = (state.counts[name] ?? 0) + 1);
+    const shown: Step = (state) => [inspect(state, { depth: null })];
+    const property = fc.asyncProperty(loads, fc.boolean(), key, async (each, isClass, name) => {
+      const counts = {};
+      const inits = each.map((load) => async () => {
+        const state = { part: load.part(), models: [amount(1), new Ledger(1)], counts: { ...counts } };
+        return Object.assign(isClass ? new Ledger(1) : {}, state, Object.fromEntries(all(load.fields)));
+      });
+      const { run, restart } = await started({ apply: count, init: inits[0] });
+      for (const init of inits.slice(1)) {
+        const acknowledged = await run((state, ctx) => (ctx.record(name), shown(state, ctx)));
+        count({ counts }, name);
+        await restart({ init });
+        expect([await run(shown), acknowledged]).toEqual([acknowledged, expect.any(Array)]);
+      }
+    });
+    await fc.assert(property, { numRuns: 25 });
+  }, 30_000);
 
   it('takes the shape of a later release', async () => {
     const { run, read, restart } = await started({
@@ -144,7 +222,7 @@ describe('The first state of a kind with events', () => {
       init: () => ({ id: randomUUID(), items: new Set(), total: { cents: 0 } }),
       apply: (state: Any, item: number) => void state.items.add(item),
     });
-    expect(await read()).toEqual({ id, items: new Set([5]), total: { cents: 0 } });
+    expect(await read()).toEqual({ id, items: new Set([5]), total: { cents: 0 }, old: 1 });
   });
 
   it('goes into the objects that init holds, but not into a constant of the module', async () => {

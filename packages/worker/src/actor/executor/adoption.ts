@@ -1,20 +1,30 @@
+import { classKey, classOf, giveClass } from './class-data.ts';
 import { entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
 export interface AdoptionOptions {
-  /** The saved value has only some fields, so it removes none. */
+  /** The saved value has only some fields, so all others stay. */
   readonly isPartial: boolean;
-  /** It is of an earlier version of the kind, so fields that `init` no longer makes are dropped. */
-  readonly isOlder: boolean;
   /** Whether the object belongs to this state alone. To write to a constant of the module would change other actors. */
   readonly isOwn: (made: object) => boolean;
-  /** Whether a field that only the new element of a collection has is added to the saved one, which may be another row. */
-  readonly addsToElement: (value: unknown) => boolean;
+  /** Whether a saved record gets a field that it lacks. */
+  readonly adds: (field: NewField) => boolean;
   /** Whether the saved value gives way where `init` makes another type now. */
   readonly givesWay: (path: string, saved: unknown, made: unknown) => boolean;
+  /** An instance of that class, if `init` has made one. */
+  readonly modelOf: (name: string, path: string) => object | undefined;
 }
 
-/** Puts a saved first state into the one that `init` has just made, whose timers and getters may hold any part. Its shape is the new one. */
+export interface NewField {
+  /** That of its record. */
+  readonly path: string;
+  readonly key: unknown;
+  readonly value: unknown;
+  /** The saved record has a key that the new one lacks, as a dictionary may. */
+  readonly keysVary: boolean;
+}
+
+/** Puts a saved first state into the one that `init` has just made, whose timers and getters may hold any part. Saved values win. */
 export class Adoption {
   readonly #options: AdoptionOptions;
   /** By saved object, since several paths may lead to one. */
@@ -26,49 +36,64 @@ export class Adoption {
   }
 
   /** Returns what belongs in the place of `made`. The root is always changed in place. */
-  adopt(made: unknown, saved: unknown, path: string = 'state', isElement: boolean = false): unknown {
+  adopt(made: unknown, saved: unknown, path: string = 'state'): unknown {
     if (isObject(saved) && this.#results.has(saved)) return this.#results.get(saved);
-    if (!fits(made, saved))
+    const isRoot = path === 'state' && hasFields(made) && hasFields(saved);
+    if (!isRoot && !fits(made, saved))
       return this.#options.givesWay(path, saved, made) ? made : this.adopt(undefined, saved, path);
-    if (!isObject(saved)) return saved;
-    const canMerge = isObject(made) && containers.has(sortOf(saved)) && !this.#taken.has(made);
-    const result = canMerge ? this.#merge(made, saved, path, isElement) : this.#alone(saved, path);
+    if (!isObject(saved) || !containers.has(sortOf(saved))) return saved;
+    const place = isObject(made) && !this.#taken.has(made) ? made : undefined;
+    const model = isRoot ? place : this.#modelOf(place, saved, path);
+    Reflect.deleteProperty(saved, classKey);
+    const isInOnePlace = place !== undefined && model === place;
+    const result = isInOnePlace ? this.#merge(place, saved, path) : this.#alone(model, saved, path);
     this.#results.set(saved, result);
     return result;
   }
 
+  /** The object whose class the saved one gets. */
+  #modelOf(made: object | undefined, saved: object, path: string): object | undefined {
+    const name: unknown = Reflect.get(saved, classKey);
+    if (typeof name !== 'string' || (made !== undefined && classOf(made) === name)) return made;
+    return this.#options.modelOf(name, path) ?? made;
+  }
+
   /** It may lead to objects that have got another place. */
-  #alone(saved: object, path: string): object {
-    const entries = entriesOf(saved).map(([key, value]) => [key, this.adopt(undefined, value, path)] as const);
-    if (entries.length > 0) refill(saved, entries);
+  #alone(model: object | undefined, saved: object, path: string): object {
+    refill(saved, [...this.#adopted(new Map(), saved, path)]);
+    if (model !== undefined) giveClass(saved, model);
     return saved;
   }
 
-  #merge(made: object, saved: object, path: string, isElement: boolean): object {
+  #merge(made: object, saved: object, path: string): object {
     this.#taken.add(made);
-    const before = entriesOf(made);
-    const entries = this.#entries(new Map(before), saved, path, isElement);
+    const before = hasFields(made) ? Object.entries(made) : entriesOf(made);
+    const entries = this.#entries(new Map(before), saved, path);
     const isSame = (at: number): boolean => [0, 1].every((side) => Object.is(entries[at]?.[side], before[at]?.[side]));
     if (entries.length === before.length && entries.every((_, at) => isSame(at))) return made;
     const isInPlace = path === 'state' || (!Object.isFrozen(made) && (hasGetter(made) || this.#options.isOwn(made)));
     const result = isInPlace ? made : saved;
     refill(result, entries);
+    if (!isInPlace && sortOf(made) === 'instance') giveClass(saved, made);
     return result;
   }
 
-  #entries(made: Map<unknown, unknown>, saved: object, path: string, isElement: boolean): [unknown, unknown][] {
-    const { isPartial, isOlder, addsToElement } = this.#options;
-    const isRecord = sortOf(saved) === 'record';
-    const adopted = new Map<unknown, unknown>();
-    for (const [key, value] of entriesOf(saved))
-      adopted.set(key, this.adopt(made.get(key), value, `${path}.${String(key)}`, isElement || !isRecord));
-    if (!isRecord) return [...adopted];
+  #entries(made: Map<unknown, unknown>, saved: object, path: string): [unknown, unknown][] {
+    const { isPartial, adds } = this.#options;
+    const adopted = this.#adopted(made, saved, path);
+    if (sortOf(saved) !== 'record') return [...adopted];
     if (isPartial) return [...new Map([...made, ...adopted])];
-    // Records without a common field are dictionaries whose keys vary.
-    const isDictionary = adopted.size > 0 && ![...made.keys()].some((key) => adopted.has(key));
-    if (isDictionary && path !== 'state') return [...adopted];
-    const added = [...made].filter(([key, value]) => !adopted.has(key) && (!isElement || addsToElement(value)));
-    return [...[...adopted].filter(([key]) => !isOlder || made.has(key)), ...added];
+    const keysVary = [...adopted.keys()].some((key) => !made.has(key));
+    return [
+      ...adopted,
+      ...[...made].filter(([key, value]) => !adopted.has(key) && adds({ path, key, value, keysVary })),
+    ];
+  }
+
+  #adopted(made: Map<unknown, unknown>, saved: object, path: string): Map<unknown, unknown> {
+    return new Map(
+      entriesOf(saved).map(([key, value]) => [key, this.adopt(made.get(key), value, `${path}.${String(key)}`)]),
+    );
   }
 }
 
@@ -76,8 +101,17 @@ const containers = new Set(['record', 'list', 'map', 'set']);
 
 /** Whether both have one type. Nothing fits all. */
 export function fits(made: unknown, saved: unknown): boolean {
-  const typeOf = (value: unknown): string => (isObject(value) ? sortOf(value) : typeof value);
   return made === undefined || made === null || saved === null || saved === undefined || typeOf(made) === typeOf(saved);
+}
+
+function typeOf(value: unknown): string {
+  if (!isObject(value)) return typeof value;
+  return classKey in value ? 'instance' : sortOf(value);
+}
+
+/** Whether it is a record, or of a class that may have public fields. */
+export function hasFields(value: unknown): value is Record<string, unknown> {
+  return isObject(value) && ['record', 'instance', 'opaque'].includes(sortOf(value));
 }
 
 export function hasGetter(object: object): boolean {

@@ -1,6 +1,7 @@
 import { orUndefined, pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import type { ActorOptions, InitContext } from '../define/actor.ts';
+import { classKey } from './class-data.ts';
 import { childrenOf, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
@@ -94,9 +95,9 @@ export class FirstState {
 /** Most first states have only zeros, empty collections and the key, which chance is unlikely to have made. */
 function isBlank(value: unknown, key: string): boolean {
   if (!isObject(value)) return !value || value === key;
-  const children = [...childrenOf(value)];
-  if (sortOf(value) === 'record') return children.every((child) => isBlank(child, key));
-  return ['list', 'map', 'set'].includes(sortOf(value)) && children.length === 0;
+  if (sortOf(value) === 'record')
+    return Object.entries(value).every(([name, child]) => name === classKey || isBlank(child, key));
+  return ['list', 'map', 'set'].includes(sortOf(value)) && [...childrenOf(value)].length === 0;
 }
 
 /* oxlint-disable no-restricted-properties -- it only watches who draws a number */

@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/rexi';
 import type { Change } from './loan.ts';
 import { Loan } from './loan.ts';
-import { entriesOf, pathTo, refill, sortOf } from './state-objects.ts';
+import { emptyLike, entriesOf, pathTo, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
 // In a kind with `apply`, only events change the state. A small part of it, and so a small state, is lent to handlers as it is, and compared
@@ -144,6 +144,8 @@ export class StateGuard {
       get: (target, key, view) => {
         const value: unknown = Reflect.get(target, key, view);
         if (!isObject(value) || typeof key === 'symbol') return value;
+        // A small row is lent as it is, whatever its field allows.
+        if (Array.isArray(target) && this.#viewOf(value) === value) return value;
         const { enumerable, writable } = Reflect.getOwnPropertyDescriptor(target, key) ?? {};
         return enumerable === true && writable === true ? this.#viewOf(value) : value;
       },
@@ -220,14 +222,6 @@ export function unviewed(value: unknown, seen?: Map<object, unknown>): unknown {
   refill(empty, real);
   copies.set(value, empty);
   return empty;
-}
-
-function emptyLike(object: object): object | undefined {
-  const sort = sortOf(object);
-  if (sort === 'record') return {};
-  if (sort === 'list') return [];
-  if (sort === 'map') return new Map();
-  return sort === 'set' ? new Set() : undefined;
 }
 
 let canBeCloned = false;

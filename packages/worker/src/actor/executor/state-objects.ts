@@ -39,10 +39,12 @@ function sortOfInstance(object: object, prototype: object): Sort {
   return [own, ...inherited].some((text) => hiddenFields.test(text ?? '')) ? 'opaque' : 'instance';
 }
 
-/** All but `Object`. */
+/** All but `Object`. A prototype that was written by hand may name none. */
 function classesOf(prototype: object): unknown[] {
   const parent = Object.getPrototypeOf(prototype) as object | null;
-  return parent === null ? [] : [prototype.constructor, ...classesOf(parent)];
+  return parent === null
+    ? []
+    : [Object.hasOwn(prototype, 'constructor') ? prototype.constructor : '', ...classesOf(parent)];
 }
 
 const none: readonly never[] = [];
@@ -60,6 +62,14 @@ export function entriesOf(object: object): [key: unknown, value: unknown][] {
   const sort = sortOf(object);
   if (sort === 'record' || sort === 'instance') return Object.entries(object);
   return sort === 'map' ? [...Map.prototype.entries.call(object)] : [...[...childrenOf(object, sort)].entries()];
+}
+
+export function emptyLike(object: object): object | undefined {
+  const sort = sortOf(object);
+  if (sort === 'record') return {};
+  if (sort === 'list') return [];
+  if (sort === 'map') return new Map();
+  return sort === 'set' ? new Set() : undefined;
 }
 
 /** Replaces all that a record, list, Map or Set contains. */
