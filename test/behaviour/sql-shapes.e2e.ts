@@ -67,6 +67,7 @@ describe.skipIf(lacksPostgres() || lacksSqlite())('Jobs of muster/sql', () => {
     const refusal = /HAVING, avg\(\).*query of muster\/sql.*perShard: true/;
     await expect(rowsOf('unstated', args)).rejects.toThrow(refusal);
     await expect(rowsOf('own', args)).rejects.toThrow(refusal);
+    await expect(rowsOf('unstated', { text: 'SELECT sum(n) AS n FROM one' })).rejects.toThrow(/sum\(\).*db\.groups/);
     await expect(cluster.groups('unstatedGroups', args, { over }).toArray()).rejects.toThrow(refusal);
     await expect(cluster.reduce('unstatedGroups', args, { over })).rejects.toThrow(refusal);
   });

@@ -90,6 +90,7 @@ export const q13 = db.groups({
 export const customerCount = db.select({
   query: () => sql`
     SELECT count(*)::INTEGER AS customers FROM customer`,
+  perShard: true,
 });
 
 /** The share of promotions in a month's revenue. */

@@ -3,7 +3,7 @@ import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import { job, type Job, type JobContext, partials } from '@muster/worker/jobs';
 import { Connections } from './connections.ts';
 import type { Access, Driver, Row, Written } from './driver.ts';
-import { checkForms } from './forms.ts';
+import { checkForms, checkRows } from './forms.ts';
 import { type AnyRow, groupingOf, type Measures, type Results, type SqlGrouping } from './groups.ts';
 import { Insert } from './inserts.ts';
 import { type OrderField, orderOf, sorted, type SqlOrder } from './keyset.ts';
@@ -15,7 +15,7 @@ import { checkSameAtReplicas } from './volatile.ts';
 interface QueryOptions<Args, Query = Sql> extends Partial<Pick<Job, 'args' | 'lane' | 'limits' | 'isolation'>> {
   /** Returns the SQL for one shard. */
   readonly query: (args: Args, ctx: JobContext) => Query;
-  /** States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries are refused over several shards. */
+  /** States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries are refused over several shards, and in `select` also GROUP BY and aggregates. */
   readonly perShard?: boolean;
 }
 
@@ -134,7 +134,7 @@ export class Database {
     { perShard, ...manner }: { takesTurns?: boolean; perShard: boolean | undefined },
   ): AsyncGenerator<Found, void> {
     checked(query);
-    if (!perShard) checkForms(ctx, [query]);
+    if (!perShard) checkRows(ctx, query);
     await using transaction = await this.#connections.begin(ctx, 'read', manner);
     const batches = order
       ? sorted(transaction, query, order, ctx.startAfter as Row | undefined)

@@ -1,5 +1,6 @@
+import type { JobContext } from '@muster/worker/jobs';
 import { expect, it } from 'vitest';
-import { formsIn } from './forms.ts';
+import { checkRows, formsIn } from './forms.ts';
 import { sql } from './statement.ts';
 
 it.each([
@@ -30,3 +31,22 @@ it.each([
 ])('The statement %s has no such form', (text) => {
   expect(formsIn(sql.raw(text))).toEqual([]);
 });
+
+const selecting = (text: string, overShards: boolean) => () => checkRows({ overShards } as JobContext, sql.raw(text));
+
+it.each([
+  'SELECT k FROM t GROUP BY k',
+  'SELECT sum(n) * 1.0 / COUNT (*) FROM t',
+  'SELECT max(coalesce(n, 0)), 1 FROM t',
+  "SELECT string_agg(k, ',') FROM t",
+])('The rows of %s are refused, and only over several shards', (text) => {
+  expect(selecting(text, true)).toThrow(/db\.groups.*perShard: true/);
+  expect(selecting(text, false)).not.toThrow();
+});
+
+it.each(['SELECT max(abs(n), 0), checksum(k), "count", total FROM t', "SELECT 'sum(n)' FROM t -- GROUP BY k"])(
+  'The rows of %s add up',
+  (text) => {
+    expect(selecting(text, true)).not.toThrow();
+  },
+);

@@ -6,8 +6,10 @@ import { codeOf, type Sql } from './statement.ts';
 const unmergeable =
   'avg|mean|median|mode|mad|stddev\\w*|variance|var_pop|var_samp|corr|covar_\\w+|regr_\\w+|(?:approx_|reservoir_)?quantile\\w*|percentile\\w*|approx_count_distinct';
 
-/** Each with its name in the error. Undefined: the function that was found. */
-const forms: readonly (readonly [RegExp, string?])[] = [
+/** With its name in the error. Undefined: the function that was found. */
+type Form = readonly [RegExp, string?];
+
+const forms: readonly Form[] = [
   [/\bhaving\b/, 'HAVING'],
   [/(?<!\bis\s+(?:not\s+)?)\bdistinct\b/, 'DISTINCT'],
   [new RegExp(`\\b(?:${unmergeable})(?=\\s*\\()`)],
@@ -20,13 +22,23 @@ const forms: readonly (readonly [RegExp, string?])[] = [
   [/\bexcept\b/, 'EXCEPT'],
 ];
 
-export function formsIn(statement: Sql): string[] {
+const aggregates =
+  'count|count_?if|sum|total|product|list|every|any_value|arg_?(?:min|max)|(?:min|max)_by|(?:bool|bit)_(?:and|or|xor)|\\w+_agg|group_concat|json_group_\\w+';
+
+/** Only `groups` combines them. With two arguments, min and max of SQLite are no aggregates. */
+const groupings: readonly Form[] = [
+  [/\bgroup\s+by\b/, 'GROUP BY'],
+  [new RegExp(`\\b(?:${aggregates})(?=\\s*\\()`)],
+  [/\b(?:min|max)(?=\s*\((?!(?:[^(),]|\([^()]*\))*,))/],
+];
+
+export function formsIn(statement: Sql, sought: readonly Form[] = forms): string[] {
   const code = codeOf(statement)
     .replaceAll(/"[^"]*"/g, '""')
     .toLowerCase();
   // Of the definitions, only that of a table runs its query.
   if (/^\s*create\b(?!\s+(?:\w+\s+){0,3}table\b)/.test(code)) return [];
-  return forms.flatMap(([pattern, name]) => {
+  return sought.flatMap(([pattern, name]) => {
     const found = pattern.exec(code)?.[0];
     return found === undefined ? [] : (name ?? `${found}()`);
   });
@@ -35,9 +47,19 @@ export function formsIn(statement: Sql): string[] {
 /** @throws ClusterError `bad_options` if the request has several shards, whose answers to these statements would not add up */
 export function checkForms(ctx: JobContext, statements: readonly Sql[]): void {
   if (ctx.overShards !== true) return;
-  const found = [...new Set(statements.flatMap(formsIn))];
+  const found = [...new Set(statements.flatMap((each) => formsIn(each)))];
   if (found.length === 0) return;
   throw badOptions(
     `The SQL has ${found.join(', ')}, which each shard would apply to its own rows alone, so the answer could differ from that of one database. For the answer over all shards, use declareTables and query of muster/sql. If SQL for each shard is intended, give the job perShard: true.`,
+  );
+}
+
+/** For SQL whose rows are passed on as they are. @throws ClusterError `bad_options` if each of several shards would give its own groups */
+export function checkRows(ctx: JobContext, statement: Sql): void {
+  checkForms(ctx, [statement]);
+  const found = ctx.overShards === true ? formsIn(statement, groupings) : [];
+  if (found.length === 0) return;
+  throw badOptions(
+    `The SQL has ${found.join(', ')}, so each shard would give rows for its own part of a group. To combine them, use db.groups or db.partials, or query of muster/sql. If rows for each shard are intended, give the job perShard: true.`,
   );
 }
