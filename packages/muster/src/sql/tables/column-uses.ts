@@ -1,5 +1,6 @@
 // Follows the restricted columns of databases and files through a statement, and checks each use of them.
 // Where it cannot tell which column a name or a position means, it assumes all that may be meant.
+import { mayMiss } from './file-cells.ts';
 import { commonLanguage, type Sorted, type Sortings } from './language-order.ts';
 import { checkUse, type Origins, type Use } from './restrictions.ts';
 import type { Table } from './schema.ts';
@@ -118,13 +119,33 @@ function fieldsAt(scope: Scope | undefined, path: readonly string[]): readonly F
 const operandsOf = ({ left, right, input, lower, upper, child, children = [] }: Expression): Expression[] =>
   [left, right, input, lower, upper, child, ...children].flatMap((each) => each ?? []);
 
+/** The values of which its result is one, or a list. */
+function choicesOf(node: Expression & Parts): readonly Expression[] {
+  if (node.case_checks) return [...node.case_checks.map((each) => each.then_expr), node.else_expr ?? []].flat();
+  if (node.type === 'OPERATOR_COALESCE' || node.type === 'ARRAY_CONSTRUCTOR') return operandsOf(node);
+  const name = folded(node.function_name ?? '');
+  const given = node.arguments?.map(({ expression }) => expression) ?? [];
+  if (name === 'if') return given.slice(1);
+  if (/^(list_value|greatest|least|ifnull)$/.test(name)) return given;
+  return /^(min|max|median|mode|any_value|first|last|nullif|unnest)$/.test(name) ? given.slice(0, 1) : [];
+}
+
 const isTextType = (cast: Expression): boolean =>
   /^(text|varchar|string|(bp)?char\w*)$/i.test(cast.type_expr?.type_name ?? '');
 
 const unclearAmong = (origins: Origins): Origins => origins.filter(({ kind }) => kind === 'unclear');
 
 /** Beside a number or time, DuckDB would cast the cells, and read 1.200 in its own way. */
-const checkUnclear = (origins: Origins): void => checkUse(unclearAmong(origins), 'number');
+function checkUnclear(origins: Origins): void {
+  const inexact = unclearAmong(origins).filter(({ notation }) => notation !== 'digits');
+  checkUse(inexact, 'number');
+}
+
+/** '10' would miss the cell 10.00, and '2025-01-31' the cell 01/31/2025. */
+function checkSought(origins: Origins, texts: readonly string[]): void {
+  const missed = unclearAmong(origins).filter(({ notation }) => texts.some((text) => mayMiss(text, notation)));
+  checkUse(missed, 'number');
+}
 
 /**
  * `tree` has passed the guard. `hasCollation`: the user has chosen one for all texts. Returns where the statement sorts by language, if it does.
@@ -159,6 +180,8 @@ class Uses implements Sortings {
   /** Of tables, and of the entries of WITH, whose names are unique. */
   readonly #fields: Map<string, readonly Field[]>;
   readonly #values: readonly unknown[];
+  /** Those whose result is known to be no text. */
+  readonly #typedSubqueries = new Set<Expression>();
 
   constructor(fields: Map<string, readonly Field[]>, values: readonly unknown[]) {
     this.#fields = fields;
@@ -312,10 +335,12 @@ class Uses implements Sortings {
     if (node.subquery) {
       const fields = this.ofQuery(node.subquery.node, scope);
       const results = originsIn(fields);
+      const isTyped = node.subquery_type !== 'SCALAR' || fields.some((field) => field.isTyped);
+      if (isTyped) this.#typedSubqueries.add(node);
       if (node.subquery_type === 'ANY') {
         const origins = [...results, ...this.#ofAll(node.child, scope)];
         this.#compare(node, origins);
-        if (fields.some(({ isTyped }) => isTyped) || this.#isTyped(node.child, scope)) checkUnclear(origins);
+        if (fields.some((field) => field.isTyped) || this.#isTyped(node.child, scope)) checkUnclear(origins);
       }
       return node.subquery_type === 'SCALAR' ? results : [];
     }
@@ -344,6 +369,7 @@ class Uses implements Sortings {
     if (operands.some((each) => each.class === 'COLLATE')) return;
     if (nodesIn(node).some((each) => [this.#valueOf(each)].flat().some((value) => String(value).endsWith(' '))))
       checkUse(origins, 'spaces');
+    checkSought(origins, this.#textsOf(node));
     if (!/THAN|BETWEEN/.test(node.comparison_type ?? node.type ?? '')) return checkUse(origins, 'equality');
     if (!node.subquery && commonLanguage(origins)) {
       for (const value of operands) this.terms.set(value, { value, origins });
@@ -389,6 +415,14 @@ class Uses implements Sortings {
     const use = this.#useOf(name, second);
     checkUse(all, use);
     if (use === 'equality' && given.some(({ expression }) => this.#isTyped(expression, scope))) checkUnclear(all);
+    if (use === 'equality') {
+      // The second argument of `contains` is a part of a text, unless the first is a list.
+      const sought = name === 'contains' ? given.slice(0, 1) : given;
+      checkSought(
+        all,
+        sought.flatMap(({ expression }) => this.#textsOf(expression)),
+      );
+    }
     if (measures.test(name)) return [];
     if (use === 'order' || use === 'equality' || name === 'json_extract') return all;
     return [...inherited(all), ...(cuts.test(name) ? [] : unclearAmong(all))];
@@ -399,11 +433,25 @@ class Uses implements Sortings {
     if (!node) return false;
     if (node.column_names) return fieldsAt(scope, node.column_names).some(({ isTyped }) => isTyped);
     if (node.class === 'CAST') return !isTextType(node);
-    if (node.function_name === 'list_value')
-      return node.arguments?.some((each) => this.#isTyped(each.expression, scope)) ?? false;
+    if (node.subquery) return this.#typedSubqueries.has(node);
+    const choices = choicesOf(node);
+    if (choices.length > 0) return choices.some((each) => this.#isTyped(each, scope));
     if (node.literal) return !/STRING|NULL/.test(node.literal.kind);
     const values = [this.#valueOf(node) ?? ''].flat();
-    return computes.test(folded(node.function_name ?? '')) || values.some((value) => typeof (value ?? '') !== 'string');
+    const name = folded(node.function_name ?? '');
+    const isFigure = computes.test(name) || measures.test(name) || name.startsWith('count');
+    return isFigure || values.some((value) => typeof (value ?? '') !== 'string');
+  }
+
+  /** The constant texts that a value may be, or that a comparison has. */
+  #textsOf(node: Expression): string[] {
+    const selected = node.subquery && isSelect(node.subquery.node) ? node.subquery.node.select_list : [];
+    const operands = node.type?.startsWith('COMPARE_') || node.subquery ? operandsOf(node) : [];
+    const own = node.literal && node.literal.kind !== 'STRING' ? [] : [this.#valueOf(node)].flat();
+    return [
+      ...own.filter((value) => typeof value === 'string'),
+      ...[...selected, ...operands, ...choicesOf(node)].flatMap((each) => this.#textsOf(each)),
+    ];
   }
 
   #useOf(name: string, second: Expression | undefined): Use {

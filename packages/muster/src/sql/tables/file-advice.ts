@@ -40,7 +40,7 @@ const remedies: readonly (readonly [complaint: RegExp, advice: string, option: s
   ],
   [
     /Expected Number of Columns/,
-    'Mend the line. null_padding fills short lines, and skip passes over a title. To leave out such lines',
+    'Mend the line, or give the delim. null_padding fills short lines, and skip passes over a title. To leave out such lines',
     'ignore_errors: true',
   ],
   [/^/, 'Mend the line, or leave out such lines', 'ignore_errors: true'],
@@ -71,9 +71,9 @@ export const strangerError = (table: string, subject: string, names: readonly st
     `${subject} shares no column with the rest of the table "${table}": line 1 gives it ${names.slice(0, 20).join(', ')}. Mend its header, or give skip or names. If it belongs to the table as it is: ${optionsFor(table, 'union_by_name: true')}.`,
   );
 
-export const titleError = (table: string, path: string, columns: readonly Typed[]): Error =>
+export const titleError = (table: string, path: string, columns: readonly Typed[], skip: number): Error =>
   badOptions(
-    `The file ${path} has values in a column without a name: its first line gives the columns ${columns.map(({ name }) => name).join(', ')}. If a title is above the header, skip its lines: ${optionsFor(table, 'skip: 1')}. If that line is the header, say header: true.`,
+    `The file ${path} has values in a column without a name: its first line gives the columns ${columns.map(({ name }) => name).join(', ')}. If a title is above the header, skip its lines: ${optionsFor(table, `skip: ${skip}`)}. If that line is the header, say header: true.`,
   );
 
 export const headerError = (table: string, path: string, value: string): Error =>

@@ -1,7 +1,7 @@
 // Decides the type of a column from what its cells have shown, in all files of a table.
 import type { ReaderOptions } from './file-options.ts';
-import { codePattern, missingPattern, quantityPattern, type Spelling, spellings } from './file-spellings.ts';
-import type { Cells, Variant } from './messages.ts';
+import { codePattern, missingPattern, notations, quantityPattern, type Spelling, spellings } from './file-spellings.ts';
+import type { Cells, Restriction, Variant } from './messages.ts';
 import { folded } from './tree.ts';
 
 const compiled = new Map<string, RegExp>();
@@ -55,6 +55,20 @@ const commonWidth = (a: number | undefined, b: number | undefined): number | und
 export const isEven = (column: readonly Cells[]): boolean =>
   Boolean(column.map(({ width }) => width).reduce(commonWidth, undefined));
 
+function notationOf(values: readonly string[], least = 0): number {
+  const found = notations.findIndex(({ pattern }, at) => at >= least && values.every((each) => matches(pattern, each)));
+  return found < 0 ? notations.length : found;
+}
+
+export const commonNotation = (column: readonly Cells[]): Restriction['notation'] =>
+  notations[column.reduce((most, { notation = 0 }) => Math.max(most, notation), 0)]?.name;
+
+/** Whether text of a statement is a number or day that cells of this notation may spell in another way. */
+export function mayMiss(text: string, notation: Restriction['notation']): boolean {
+  const isValue = /^(-?\d+(\.\d+)?|\d{4}-\d\d-\d\d([ T]\d.*)?|\d\d:\d\d(:\d\d)?)$/.test(text);
+  return isValue && (notation === undefined || notationOf([text]) === notations.length);
+}
+
 /** The spellings that the user's options leave. A string of JSON is no number, since JSON has numbers. */
 export function spellingsFor(kind: string, given: ReaderOptions): Spelling[] {
   const { decimal_separator: decimal, thousands, dateformat, timestampformat } = given;
@@ -76,7 +90,8 @@ export function withValues(before: Cells, all: readonly string[], allowed: reado
   const values = written.length > 0 || before.fits?.length ? written : all;
   const distinct = [...new Set(values)];
   const width = distinct.map(widthOf).reduce(commonWidth, before.width);
-  const cells = { ...before, width, hasBlank: before.hasBlank || written.length < all.length || undefined };
+  const notation = notationOf(all, before.notation);
+  const cells = { ...before, width, notation, hasBlank: before.hasBlank || written.length < all.length || undefined };
   const fitting: Spelling[] = [];
   for (const spelling of allowed.filter((each) => !cells.fits || fitsAll(each, cells.fits)))
     if (
@@ -111,15 +126,17 @@ export function withValues(before: Cells, all: readonly string[], allowed: reado
 
 /** Counts numbers and words anew, in `values` from all over the file. Its first rows may be unlike the rest. */
 export function recounted(cells: Cells, values: readonly string[]): Cells {
-  const { quantities, texts, hasCode, width } = withValues({ ...cells, quantities: 0, texts: 0 }, values, []);
-  return quantities + texts === 0 ? cells : { ...cells, quantities, texts, hasCode, width };
+  const { quantities, texts, hasCode, width, notation } = withValues({ ...cells, quantities: 0, texts: 0 }, values, []);
+  return quantities + texts === 0 ? cells : { ...cells, quantities, texts, hasCode, width, notation };
 }
 
 /** The patterns that a further cell must match to show nothing new. Undefined: none can, since the column is text. */
-export function patternsOf({ fits, quantities, texts, hasBlank }: Cells): string[] | undefined {
+export function patternsOf({ fits, quantities, texts, hasBlank, notation = 0 }: Cells): string[] | undefined {
   if (fits === undefined) return [String.raw`[^\s\S]`];
   if (fits.length > 0) return named(fits).map(({ pattern }) => (hasBlank ? `${pattern}| *` : pattern));
-  return quantities + texts === 0 ? [missingPattern] : undefined;
+  if (quantities + texts === 0) return [missingPattern];
+  const plain = quantities > 0 ? notations[notation] : undefined;
+  return plain && [plain.pattern];
 }
 
 /** One entry for all with the same key. Its spellings are those that fit them all. */
@@ -142,6 +159,7 @@ function sumOf(a: Cells, b: Cells): Cells {
     hasCode: a.hasCode || b.hasCode,
     hasBlank: a.hasBlank || b.hasBlank,
     width: commonWidth(a.width, b.width),
+    notation: Math.max(a.notation ?? 0, b.notation ?? 0),
     example: b.fits?.length === 0 && a.fits?.length !== 0 ? b.example : (a.example ?? b.example),
   };
 }

@@ -1,6 +1,6 @@
 // Joins what the shards have said about the files of a table, as if they were all in one folder.
 import { doubtAbout, strangerError } from './file-advice.ts';
-import { byColumn, culpritOf, isText, spelledType } from './file-cells.ts';
+import { byColumn, commonNotation, culpritOf, isText, spelledType } from './file-cells.ts';
 import { strangerAmong } from './file-dialects.ts';
 import type { ReaderOptions } from './file-options.ts';
 import type { Cells, Restriction, ShardId, TableFacts } from './messages.ts';
@@ -40,7 +40,10 @@ export function restrictionsOfFiles({ name: table, columns }: Table, shards: Fac
   const cells = cellsOf(shards);
   const kind = shards.find(([, { reading }]) => reading?.cells)?.[1].reading?.kind ?? 'csv';
   return columns.flatMap(({ name, type }) => {
-    const culprit = isText(type) ? culpritOf(cells.get(folded(name)) ?? []) : undefined;
-    return culprit ? { column: name, kind: 'unclear', has: doubtAbout(table, kind, culprit) } : [];
+    const own = cells.get(folded(name)) ?? [];
+    const culprit = isText(type) ? culpritOf(own) : undefined;
+    // A column of the type JSON has numbers beside strings, and DuckDB compares those in its own way.
+    const notation = type === 'VARCHAR' ? commonNotation(own) : commonNotation(own) && 'plain';
+    return culprit ? { column: name, kind: 'unclear', has: doubtAbout(table, kind, culprit), notation } : [];
   });
 }

@@ -46,6 +46,9 @@ describe('the type of a column', () => {
     ['9 100 TBD TBD TBD', 'doubt TBD'],
     ['(1) (2)', 'doubt'],
     ['192.168.100.200 172.217.168.206', 'doubt'],
+    ['01/31/2025 02/30/2025', 'doubt 02/30/2025'],
+    ['29.02.2024 31.04.2025', 'doubt 31.04.2025'],
+    ['29-Feb-24 29-Feb-25', 'doubt 29-Feb-25'],
     ['2024-02-29 2025-02-29', 'doubt 2025-02-29'],
   ])('with the cells %s is %s', (files, verdict) => {
     expect(verdictOn(files)).toBe(verdict);
@@ -62,6 +65,11 @@ describe('the type of a column', () => {
     ['Friday, January 31, 2025', 'dateformat'],
     ['31-jan-2025', 'dateformat'],
     ['Jan-25', 'dateformat'],
+    ['31.1.25', 'dateformat'],
+    ['1-31-25', 'dateformat'],
+    ['31-Okt-25', 'dateformat'],
+    ['Feb 30, 2025', 'dateformat'],
+    ['USD 900', 'replace'],
     ['12/2024', 'dateformat'],
     ['₹1,200.00', 'replace'],
     ['R$ 900', 'replace'],
@@ -76,7 +84,7 @@ describe('the type of a column', () => {
     expect(message).not.toContain('nullstr');
   });
 
-  it.each(['12 May Street', 'Room 12', 'Marathon 5', 'SKU-123', 'v1.2'])('is text for %s', (value) => {
+  it.each(['12 May Street', 'Room 12', 'Marathon 5', 'SKU-123', 'SKU 123', 'v1.2'])('is text for %s', (value) => {
     expect(culpritOf([cellsWith(value)])).toBeUndefined();
   });
 

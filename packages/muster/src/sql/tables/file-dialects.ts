@@ -30,17 +30,53 @@ export function attemptsFor({ dialect, columns }: Shape): Shape[] {
 
 const isYear = (cell: unknown): boolean => /^ *(19|20)\d\d$/.test(String(cell));
 
-/** Whether the only numbers of the first row are years, above cells that are not. The sniffer takes such a header for a row. */
-export function beginsWithYears([first = [], ...below]: readonly (readonly unknown[])[]): boolean {
+const isMonth = (cell: unknown): boolean => /^ *(19|20)\d\d(0[1-9]|1[0-2])$/.test(String(cell));
+
+const stepsOf = (cells: readonly unknown[]): number[] => [
+  ...new Set(cells.slice(1).map((cell, at) => Number(cell) - Number(cells[at]))),
+];
+
+/** Whether the numbers of the first row look like names, unlike those below: years, months, or 1, 2, 3. The sniffer takes them for a row. */
+export function beginsWithLabels([first = [], ...below]: readonly (readonly unknown[])[]): boolean {
   const places = [...first.keys()].filter((at) => /^[-+ ]*\d/.test(first[at] as string));
-  const isAboveOthers = (at: number): boolean => below.some((row) => row[at] !== null && !isYear(row[at]));
-  return places.length > 0 && places.every((at) => isYear(first[at]) && isAboveOthers(at));
+  const areAll = (isLabel: (cell: unknown) => boolean): boolean =>
+    places.every((at) => isLabel(first[at]) && below.some((row) => row[at] !== null && !isLabel(row[at])));
+  const countsUp = (row: readonly unknown[]): boolean => String(stepsOf(places.map((at) => row[at]))) === '1';
+  // Two numbers often count up by chance. pandas writes them after an empty cell.
+  const isSeries = countsUp(first) && (first[0] === null || (places.length > 2 && !below.every(countsUp)));
+  return isSeries || (places.length > 0 && areAll(isYear)) || (places.length > 1 && areAll(isMonth));
 }
 
-/** Amounts do not count up or down like that. */
+/** Amounts do not count up or down like that. Any two of them have one step, though. */
 export function areSuccessiveYears(names: readonly string[]): boolean {
-  const steps = new Set(names.slice(1).map((name, at) => Number(name) - Number(names[at])));
-  return names.every(isYear) && steps.size === 1 && [...steps].every((step) => Math.abs(step) <= 10);
+  const steps = stepsOf(names);
+  const widest = names.length > 2 ? 10 : 1;
+  return names.every(isYear) && steps.length === 1 && steps.every((step) => Math.abs(step) <= widest);
+}
+
+/** How many lines have no value, after the first `skip` lines of this text. */
+export function blankLinesIn(head: string, skip: number): number {
+  const lines = head.split(/\r?\n/).slice(skip);
+  return Math.max(
+    0,
+    lines.findIndex((line) => /[^,;|\t" ]/.test(line)),
+  );
+}
+
+/** Whether a space follows each delimiter in the first two lines, as in `1, Oslo`. */
+export function isSpaced(head: string, delim: string, skip = 0): boolean {
+  const lines = head
+    .split('\n', skip + 2)
+    .slice(skip)
+    .filter(Boolean);
+  const cellsOf = (line: string): string[] =>
+    line
+      .replaceAll(/"[^"]*"/g, '""')
+      .trimEnd()
+      .split(delim)
+      .slice(1);
+  const cells = lines.map(cellsOf);
+  return cells.length > 0 && cells.every((all) => all.some(Boolean) && all.every((cell) => /^( |$)/.test(cell)));
 }
 
 /** The sniffer may split such lines at their decimal commas. */
@@ -52,10 +88,12 @@ export function withoutOddQuote(dialect: ReaderOptions): ReaderOptions | undefin
   return dialect['quote'] === '"' && dialect['delim'] === '\t' ? { ...dialect, quote: '', escape: '' } : undefined;
 }
 
-/** The first line, if another file with that line shows how this text is written. Odd quotes need a look of their own. */
+/** The first line, if another file with that line shows how this text is written. Odd quotes and spaces need a look of their own. */
 export function headerIn(text: string): string | undefined {
   const hasOddQuote = /[\n,;|\t]'/.test(text) || (text.includes('\t') && text.includes('"'));
-  return hasOddQuote ? undefined : /^.+\r?\n/.exec(text)?.[0];
+  const header = /^.+\r?\n/.exec(text)?.[0];
+  const hasSpaces = [',', ';', '|'].some((delim) => isSpaced(text, delim));
+  return hasOddQuote || hasSpaces ? undefined : header;
 }
 
 /** Whether DuckDB has made up the name of the column at this place. */

@@ -10,7 +10,7 @@ import type { Knowledge } from './file-study.ts';
 type Known = ReadonlyMap<string, Knowledge>;
 
 /** Raise it if the spellings or the form of `Knowledge` change. */
-const version = 2;
+const version = 3;
 
 /** Less than this is learned again faster than it is saved. A file costs as much as `bytesPerFile` of rows. */
 const worthSaving = 2 ** 20;

@@ -1,7 +1,15 @@
 // Lets DuckDB read every row of one file of CSV or JSON, or of a piece of it, to find out what the cells of each column are.
 import type { Session } from './engine.ts';
 import { patternsOf, recounted, spellingsFor, withValues } from './file-cells.ts';
-import { attemptsFor, beginsWithYears, choose, hasDecimalCommas, isPlain, withoutOddQuote } from './file-dialects.ts';
+import {
+  attemptsFor,
+  beginsWithLabels,
+  choose,
+  hasDecimalCommas,
+  isPlain,
+  isSpaced,
+  withoutOddQuote,
+} from './file-dialects.ts';
 import { textAt } from './file-ends.ts';
 import {
   escaped,
@@ -48,7 +56,7 @@ export async function shapesOf({ session, kind, given }: Scanner, path: string):
   if (stated && given['auto_detect'] === false) return [{ dialect: { delim: ',', quote: '"' }, columns: stated }];
   // A guessed mark for comments would drop rows that begin with it.
   const asked = { comment: '', ...options, columns: undefined };
-  const { dialect, columns } = await bestShape(session, path, asked);
+  const { dialect, columns } = await withSpaces(session, path, asked, await bestShape(session, path, asked));
   const readerFor = (own: ReaderOptions): string => {
     const texts = (stated ?? columns).map(({ name }) => ({ name, type: 'VARCHAR' }));
     return readerOf(
@@ -59,7 +67,7 @@ export async function shapesOf({ session, kind, given }: Scanner, path: string):
   };
   if (dialect['header'] === false && !namesColumns(given)) {
     const first = await unlessFaulty(session.run(`FROM ${readerFor(dialect)} LIMIT 20`));
-    if (beginsWithYears((await first?.getRows()) ?? []))
+    if (beginsWithLabels((await first?.getRows()) ?? []))
       return shapesOf({ session, kind, given: { ...given, header: true } }, path);
   }
   const unquoted = 'quote' in given ? undefined : withoutOddQuote(dialect);
@@ -86,6 +94,14 @@ async function bestShape(session: Session, path: string, asked: ReaderOptions): 
   const strict = await unlessFaulty(sniff(session, path, asked));
   if (strict && isPlain(strict, asked)) return strict;
   return choose(strict, await sniff(session, path, { ...asked, ignore_errors: true }));
+}
+
+/** DuckDB trims names and numbers, but would keep the space before a text. A later line without the spaces then fails by its number. */
+async function withSpaces(session: Session, path: string, asked: ReaderOptions, shape: Shape): Promise<Shape> {
+  const { delim, skip } = shape.dialect as { delim: string; skip: number };
+  if ('delim' in asked || !isSpaced(textAt(path, 0, 2 ** 16), delim, skip)) return shape;
+  const spaced = await unlessFaulty(sniff(session, path, { ...asked, delim: `${delim} `, skip, ignore_errors: true }));
+  return spaced && spaced.columns.length > 1 ? spaced : shape;
 }
 
 async function sniff(session: Session, path: string, options: ReaderOptions): Promise<Shape> {

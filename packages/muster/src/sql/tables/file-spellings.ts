@@ -44,7 +44,8 @@ const plain: Definition[] = [
   },
 ];
 
-const digit = '[0-9０-９]';
+const numerals = '0-9０-９';
+const digit = `[${numerals}]`;
 const leading = '[1-9１-９]';
 const minus = '[-−–－]';
 const spaces = "[ '’\u00a0\u202f]";
@@ -91,13 +92,10 @@ function numberOf(cell: string, mark: string): string {
   return String.raw`regexp_replace(translate(${cell}, ${literal(from)}, '0123456789----..'), '^(.+)-$', '-\1')`;
 }
 
-const day = String.raw`(?:0?[1-9]|[12]\d|3[01])`;
 const month = '(?:0?[1-9]|1[0-2])';
-const fullDay = String.raw`(?:0[1-9]|[12]\d|3[01])`;
-const fullMonth = '(?:0[1-9]|1[0-2])';
-const shortName = '(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)';
-const longName = '(?:January|February|March|April|May|June|July|August|September|October|November|December)';
-const monthName = `(?:${shortName}|${shortName.toUpperCase()}|${longName})`;
+const monthNames = 'January February March April May June July August September October November December'.split(' ');
+const shortName = `(?:${monthNames.map((name) => name.slice(0, 3)).join('|')})`;
+const longName = `(?:${monthNames.join('|')})`;
 const year = String.raw`\d{4}`;
 const shortYear = String.raw`\d\d`;
 
@@ -105,15 +103,42 @@ const clock = String.raw`(?:[01]?\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?`;
 const halfClock = String.raw`${month}:[0-5]\d(?::[0-5]\d)? [AaPp][Mm]`;
 const clockFormats = ['%H:%M', '%H:%M:%S', '%H:%M:%S %n', '%I:%M %p', '%I:%M:%S %p'];
 
+const leapYear = String.raw`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|(?:[02468][048]|[13579][26])00)`;
+
+/** The patterns of the parts of a date. */
+type Parts = Readonly<Record<'d' | 'dd' | 'm' | 'mm' | 'name' | 'yy' | 'yyyy', string>>;
+
+function partsOf(day: string, months: readonly number[], yy = shortYear, yyyy = year): Parts {
+  const anyOf = (write: (number: number) => string): string => `(?:${months.map(write).join('|')})`;
+  const nameOf = (number: number): string => {
+    const long = monthNames[number - 1] as string;
+    return `${long}|${long.slice(0, 3)}|${long.slice(0, 3).toUpperCase()}`;
+  };
+  return {
+    d: `(?:${day})`,
+    dd: `(?:${day.replace('0?', '0')})`,
+    m: anyOf((number) => (number < 10 ? `0?${number}` : `${number}`)),
+    mm: anyOf((number) => String(number).padStart(2, '0')),
+    name: anyOf(nameOf),
+    yy,
+    yyyy,
+  };
+}
+
+const calendar = [
+  partsOf(String.raw`0?[1-9]|1\d|2[0-8]`, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]),
+  partsOf('29|30', [1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]),
+  partsOf('31', [1, 3, 5, 7, 8, 10, 12]),
+  partsOf('29', [2], '(?:[02468][048]|[13579][26])', leapYear),
+];
+
+/** Only days that exist, since one that does not would fail each read of its whole column. */
+const existing = (write: (parts: Parts) => string): string => calendar.map(write).join('|');
+
 const joined = (parts: readonly string[], marks = ['/', '-', '[.]']): string =>
   marks.map((mark) => parts.join(mark)).join('|');
 
-const leapYear = String.raw`(?:\d\d(?:0[48]|[2468][048]|[13579][26])|(?:[02468][048]|[13579][26])00)`;
-
-/** Only days that exist, since one that does not would fail the cast of its whole column. */
-const isoDayWith = (mark: string): string =>
-  String.raw`${year}${mark}(?:${month}${mark}(?:0?[1-9]|1\d|2[0-8])|(?:0?[13-9]|1[0-2])${mark}(?:29|30)|(?:0?[13578]|1[02])${mark}31)|${leapYear}${mark}0?2${mark}29`;
-const isoDay = ['-', '/'].map(isoDayWith).join('|');
+const isoDay = existing(({ d, m, yyyy }) => joined([yyyy, m, d], ['-', '/']));
 
 const loggedClock = String.raw`(?:[01]?\d|2[0-3]):[0-5]\d:[0-5]\d,\d{1,9}`;
 const offset = String.raw`[-+]\d\d(?::?\d\d)?`;
@@ -196,20 +221,35 @@ const dayIsMonth = Array.from({ length: 12 }, (_, at) => (at < 9 ? `0?${at + 1}`
 const american = ['/', '-'];
 
 /** 03/02/25 is a day of 2025 far more often than one of 2003. */
-const yearFirst = [joined([shortYear, fullMonth, fullDay], ['-']), joined([String.raw`[1-9]\d`, fullMonth, fullDay])];
+function yearFirst({ dd, mm, yy }: Parts): string {
+  const fromTen = yy === shortYear ? String.raw`[1-9]\d` : '(?:[2468][048]|[13579][26])';
+  return `${yy}-${mm}-${dd}|${joined([fromTen, mm, dd])}`;
+}
 
 // Without a long year, 1.2.10 is rather a version.
+const layouts = {
+  dmY: existing(({ d, m, yyyy }) => joined([d, m, yyyy])),
+  mdY: existing(({ d, m, yyyy }) => joined([m, d, yyyy], american)),
+  Ymd: existing(({ d, m, yyyy }) => joined([yyyy, m, d], ['[.]'])),
+  dmy: existing(({ d, dd, m, mm, yy }) => `${d}/${m}/${yy}|${joined([dd, mm, yy])}`),
+  mdy: existing(({ d, dd, m, mm, yy }) => `${m}/${d}/${yy}|${mm}-${dd}-${yy}`),
+  ymd: existing(yearFirst),
+  dbY: existing(({ d, name, yyyy }) => `${d}[ -]${name}[ -]${yyyy}`),
+  bdY: existing(({ d, name, yyyy }) => `${name} ${d},? ${yyyy}`),
+  dby: existing(({ d, name, yy }) => `${d}-${name}-${yy}`),
+};
+
 const days = [
   ...daysIn('d=m', `(?:${dayIsMonth})[-./]${year}`, ['%d %m %Y']),
-  ...daysIn('dmY', joined([day, month, year]), ['%d %m %Y'], 'dmy', 'd=m'),
-  ...daysIn('mdY', joined([month, day, year], american), ['%m %d %Y'], 'mdy', 'd=m'),
-  ...daysIn('Ymd', joined([year, month, day], ['[.]']), ['%Y %m %d']),
-  ...daysIn('dmy', `${day}/${month}/${shortYear}|${joined([fullDay, fullMonth, shortYear])}`, ['%d %m %y'], 'dmy'),
-  ...daysIn('mdy', `${month}/${day}/${shortYear}|${fullMonth}-${fullDay}-${shortYear}`, ['%m %d %y'], 'mdy'),
-  ...daysIn('ymd', yearFirst.join('|'), ['%y %m %d'], 'ymd'),
-  ...daysIn('dbY', `${day}[ -]${monthName}[ -]${year}`, ['%d %b %Y', '%d %B %Y']),
-  ...daysIn('bdY', `${monthName} ${day},? ${year}`, ['%b %d %Y', '%B %d %Y']),
-  ...daysIn('dby', `${day}-${monthName}-${shortYear}`, ['%d %b %y', '%d %B %y']),
+  ...daysIn('dmY', layouts.dmY, ['%d %m %Y'], 'dmy', 'd=m'),
+  ...daysIn('mdY', layouts.mdY, ['%m %d %Y'], 'mdy', 'd=m'),
+  ...daysIn('Ymd', layouts.Ymd, ['%Y %m %d']),
+  ...daysIn('dmy', layouts.dmy, ['%d %m %y'], 'dmy'),
+  ...daysIn('mdy', layouts.mdy, ['%m %d %y'], 'mdy'),
+  ...daysIn('ymd', layouts.ymd, ['%y %m %d'], 'ymd'),
+  ...daysIn('dbY', layouts.dbY, ['%d %b %Y', '%d %B %Y']),
+  ...daysIn('bdY', layouts.bdY, ['%b %d %Y', '%B %d %Y']),
+  ...daysIn('dby', layouts.dby, ['%d %b %y', '%d %B %y']),
 ];
 
 function linked(definitions: readonly Definition[]): Spelling[] {
@@ -241,7 +281,8 @@ const apostrophes = "'’";
 /** What people write for a missing number. */
 export const missingPattern: string = String.raw` *(?:[-${dashes}?.]*|[Nn]/?[Aa]|[Nn]\.[Aa]\.|NULL|[Nn]ull|[Nn]one|\\N|#[A-Z/0]+[!?]?) *`;
 
-const unit = String.raw`%|[A-Z]{0,3}\p{Sc}|USD|EUR|GBP|CHF|JPY|[kmc]?[gml]|t|lbs?|h|min|m?s|[kKMGT]i?B|[kKM]|${degree}[CF]?|pcs`;
+const money = String.raw`[A-Z]{0,3}\p{Sc}|USD|EUR|GBP|CHF|JPY|CAD|AUD|CNY|INR|SEK|NOK|DKK|PLN|BRL`;
+const unit = String.raw`%|${money}|[kmc]?[gml]|t|lbs?|h|min|m?s|[kKMGT]i?B|[kKM]|${degree}[CF]?|pcs`;
 const figure = String.raw`[${sign}]?\d+(?:[.,${apostrophes}\s]\d+)*`;
 
 const anyCase = (pattern: string): string => `${pattern}|${pattern.toLowerCase()}|${pattern.toUpperCase()}`;
@@ -251,16 +292,24 @@ const besideMonth = String.raw`(?:[\d\s,./:+'-]|(?<!\p{L})(?:${weekday}|[A-Z]{1,
 
 /** A number or time that may have no spelling, such as 12 kg. Only JavaScript runs it. */
 export const quantityPattern: string = [
-  String.raw`[${sign}(]?(?:${unit})?\s?${figure}\s?(?:${unit})\)?|[${sign}(]?[A-Z]{0,3}\p{Sc}\s?${figure}\)?`,
+  String.raw`[${sign}(]?(?:${unit})?\s?${figure}\s?(?:${unit})\)?|[${sign}(]?(?:${money})\s?${figure}\)?`,
   String.raw`${figure}\s\p{L}{1,3}\.?|(?:\p{L}{2,3}\.? )? ?[${sign}]?\d+(?:[.,'\s]\d{2,3})*[.,]\d{1,2}`,
   String.raw`(?:[A-Z]{3} )? ?[${sign}]?\d+(?:,\d{2,3})*[.,]\d+(?: ?[A-Za-z/]{1,5})?`,
-  String.raw`(?:\d{1,2}[-./]\d{1,2}[-./]\d{4}|\d{1,2}/\d{1,2}/\d\d|\d{4}[-./]\d{1,2}[-./]\d{1,2}|\d{1,2}[.]? \p{L}{3,9}[.]? \d{4})(?:,?[ T]\d+:.*)?`,
+  String.raw`(?:\d{1,2}[-./]\d{1,2}[-./]\d{4}|\d{1,2}[-./]\d{1,2}[-./]\d\d|\d{1,2}-\p{L}{3,4}-\d{2,4}|\d{4}[-./]\d{1,2}[-./]\d{1,2}|\d{1,2}[.]? \p{L}{3,9}[.]? \d{4})(?:,?[ T]\d+:.*)?`,
   String.raw`${besideMonth}*${anyMonth}${besideMonth}*|${month}[-./]${year}`,
   String.raw`\d+:\d\d(?::\d\d)?(?: ?[AaPp][Mm])?`,
 ].join('|');
 
 export const isLikeTime = (value: string): boolean =>
-  new RegExp(String.raw`${anyMonth}|\d:\d|\d[-./]\d+[-./]\d|^\d\d?[-/]\d{4}$`).test(value);
+  new RegExp(String.raw`${anyMonth}|\d:\d|\d[-./]\d+[-./]\d|\d-\D{3,4}-\d|^\d\d?[-/]\d{4}$`).test(value);
 
 /** Such as a postcode with a leading zero, a telephone number, or C536379. */
 export const codePattern: string = String.raw` *(?:0\d+|\+\d{7,}|\d{39,}|\d{5}-\d{4}|[A-Za-z]+-?\d+|\d+-?[A-Za-z]{1,2}) *`;
+
+const plainPattern = String.raw`-?\d+|\d{4}-\d\d-\d\d|[^${numerals}]*|[A-Za-z]+-?\d+|\d+-?[A-Za-z]+`;
+
+/** Each includes the one before. A cast of `digits` is exact. `plain` cells have only one way to write each number and day. */
+export const notations: readonly { readonly name: 'digits' | 'plain'; readonly pattern: string }[] = [
+  { name: 'digits', pattern: String.raw`\d{1,15}` },
+  { name: 'plain', pattern: plainPattern },
+];

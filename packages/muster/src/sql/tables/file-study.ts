@@ -1,6 +1,6 @@
 // Studies one file of CSV or JSON. DuckDB reads a file only to its end, so one that may grow is given to it in small pieces, and later
 // only the pieces that are new.
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { createReadStream, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -62,14 +62,24 @@ const maxOpenLines = 20;
 const stampOf = ({ ino, size, ctimeMs }: Pick<LocalFile, 'ino' | 'size' | 'ctimeMs'>): string =>
   `${ino} ${size} ${ctimeMs}`;
 
-/** Of all its bytes, since an editor may change one cell and add a row. */
-async function markOf({ path, ino }: LocalFile, length: number): Promise<string | undefined> {
-  if (length < sniffedBytes) return undefined;
-  const hash = createHash('sha256').update(String(ino));
-  for await (const bytes of createReadStream(path, { end: length - 1, highWaterMark: smallBytes }))
-    hash.update(bytes as Buffer);
-  return hash.digest('base64');
+/** Of the first `length` bytes of a file. It has all of them, since an editor may change one cell and add a row. */
+interface Digest {
+  readonly hash: Hash;
+  readonly length: number;
 }
+
+/** It reads only the bytes that `before` lacks. */
+async function digestOf({ path, ino }: LocalFile, length: number, before?: Digest): Promise<Digest | undefined> {
+  if (length < sniffedBytes) return undefined;
+  const hash = before?.hash.copy() ?? createHash('sha256').update(String(ino));
+  const start = before?.length ?? 0;
+  if (start < length)
+    for await (const bytes of createReadStream(path, { start, end: length - 1, highWaterMark: smallBytes }))
+      hash.update(bytes as Buffer);
+  return { hash, length };
+}
+
+const markOf = (digest: Digest | undefined): string | undefined => digest?.hash.copy().digest('base64');
 
 const nothing = (shape: Shape): Studied => ({ shape, length: 0, rows: 0, lastFilled: 0, cells: [] });
 
@@ -77,9 +87,10 @@ const nothing = (shape: Shape): Studied => ({ shape, length: 0, rows: 0, lastFil
 export async function study(student: Student, file: LocalFile, known?: Knowledge): Promise<Knowledge | undefined> {
   if (known?.stamp === stampOf(file) && !known.rest?.includes('\n')) return known;
   if (file.size === 0) return undefined;
-  if (known?.mark && known.size < file.size && known.mark === (await markOf(file, known.body.length))) {
+  const digest = known?.mark && known.size < file.size ? await digestOf(file, known.body.length) : undefined;
+  if (digest && known?.mark && known.mark === markOf(digest)) {
     // After a misfit, another dialect may fit the whole file.
-    const grown = await inPieces(student, file, known.body).catch(() => undefined);
+    const grown = await inPieces(student, file, known.body, digest).catch(() => undefined);
     if (grown) return grown;
   }
   const isLined = hasLines(file);
@@ -95,8 +106,10 @@ export async function study(student: Student, file: LocalFile, known?: Knowledge
   for (const shape of await shapesFor(student, file, isAtRest)) {
     try {
       const knowledge = await studyAs(shape);
-      const { header: hasHeader, skip, quote } = shape.dialect;
-      const isUsual = hasHeader === true && skip === 0 && quote === '"' && shape.columns.length > 1;
+      const { header: hasHeader, skip, quote, escape } = shape.dialect;
+      // A backslash that escapes in one file may be a character in the next.
+      const hasUsualQuotes = quote === '"' && escape === '"';
+      const isUsual = hasHeader === true && skip === 0 && hasUsualQuotes && shape.columns.length > 1;
       if (header !== undefined && isUsual) student.shapes.set(header, shape);
       return knowledge;
     } catch (error) {
@@ -122,17 +135,17 @@ async function inPlace(student: Student, file: LocalFile, shape: Shape, isLined:
   const scanned = await naming(student, file, file.path, 0, () => scan(student, file.path, shape, true));
   const body = { ...scanned, shape, length: file.size };
   const stamp = stampOf(file);
-  const mark = isLined ? await markOf(file, file.size) : undefined;
+  const mark = isLined ? markOf(await digestOf(file, file.size)) : undefined;
   if (stampOf(statSync(file.path)) !== stamp) throw new Stale();
   return { stamp, size: file.size, body, whole: body, mark };
 }
 
-async function inPieces(student: Student, file: LocalFile, start: Studied): Promise<Knowledge> {
+async function inPieces(student: Student, file: LocalFile, start: Studied, digest?: Digest): Promise<Knowledge> {
   const stamped = async (body: Studied): Promise<Knowledge> => ({
     stamp: stampOf(file),
     size: file.size,
     body,
-    mark: await markOf(file, body.length),
+    mark: markOf(await digestOf(file, body.length, digest)),
     whole: body,
   });
   const body = await withFinishedRows(student, file, start);

@@ -1,3 +1,4 @@
+import { Hash } from 'node:crypto';
 import {
   appendFileSync,
   mkdirSync,
@@ -18,7 +19,7 @@ import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vites
 import type { Declaration } from './declaration.ts';
 import { declareTables } from './declare.ts';
 import { Session } from './engine.ts';
-import { culpritOf } from './file-cells.ts';
+import { commonNotation, culpritOf } from './file-cells.ts';
 import { shareCount } from './file-list.ts';
 import { checkedOptions, type ReaderOptions } from './file-options.ts';
 import { FileTables } from './file-tables.ts';
@@ -348,6 +349,19 @@ describe('a large file that grows', () => {
     expect(run).not.toHaveBeenCalled();
   });
 
+  it('is hashed only once for each statement', async () => {
+    const text = `k,n\n${'a,100\n'.repeat(20_000)}`;
+    write({ 'a.csv': text });
+    await queriesOf();
+    const update = vi.spyOn(Hash.prototype, 'update');
+    for (const line of ['b,1\n', 'c,2\n']) {
+      appendFileSync(pathOf('a.csv'), line);
+      await queriesOf();
+    }
+    const bytes = update.mock.calls.reduce((sum, [data]) => sum + data.length, 0);
+    expect(Math.round(bytes / text.length)).toBe(2);
+  });
+
   it('is studied again if a cell in its middle has changed too', async () => {
     const half = 'a,100\n'.repeat(10_000);
     write({ 'a.csv': `k,n\n${half}a,100\n${half}` });
@@ -469,6 +483,12 @@ describe('a file that does not fit', () => {
     ['a title', 'Sales,\ncity,n\nRom,1\n', /without a name/, { skip: 1 }],
     ['a comma too many in a last line', 'city,n\nRom,1\nParis, TX,2', /line 3 is Paris/, { ignore_errors: true }],
     ['a row that may be a header', 'Rom,$1.50\nGraz,$3.10\n', /a header or a row/, { header: false }],
+    ['weeks as names', 'city,1,2,3\nRom,10,20,30\n', /a header or a row/, { header: true }],
+    ['months as names', 'city,202412,202501\nRom,10,20\n', /a header or a row/, { header: true }],
+    ['the names of pandas', ',0,1\n0,1.5,2.5\n1,3.5,4.5\n', /a header or a row/, { header: true }],
+    ['amounts like years', 'rent,2000,2010\nfood,300,320\n', /a header or a row/, { header: false }],
+    ['a title and an empty row', 'Sales,,\n,,\ncity,n,m\nRom,1,2\n', /skip: 2/, { skip: 2 }],
+    ['spaces in only some lines', 'city, n\nRom, 1\nGraz,3\nBonn, 4\n', /line 3 is Graz/, { delim: ',' }],
     ['a header that may be a row', 'city,2024\nRom,1\nGraz,3\n', /a header or a row/, { header: true }],
   ])('fails for %s with its name, the cause and an option that helps', async (what, text, cause, options) => {
     write({ 'a.csv': clean, 'b.csv': text });
@@ -481,6 +501,19 @@ describe('a file that does not fit', () => {
     expect(message).toContain(pathOf('b.csv'));
     expect(message).toContain(Object.keys(options).join());
     expect(await read({ path: pathOf('b.csv'), options })).not.toEqual([]);
+  });
+
+  it('fails if skip ends above an empty row', async () => {
+    write({ 'a.csv': 'Sales,,\n,,\ncity,item,n\nRom,lamp,1\n' });
+    await expect(read({ options: { skip: 1 } })).rejects.toThrow('skip: 2');
+  });
+
+  it.each([
+    ['k,t\n1,"say \\"hi\\", ok"\n', 'k,t\n2,"C:\\temp, y"\n', '2 C:\\temp, y'],
+    ['k, t\n1,x\n', 'k, t\n2, y\n', '2 y'],
+  ])('does not take the dialect of %j for %j', async (first, second, row) => {
+    write({ 'a.csv': first, 'b.csv': second });
+    expect((await read())[1]).toBe(row);
   });
 
   it.each([
@@ -499,6 +532,9 @@ it.each([
   ['city,2024,2025\nOslo,10,20\n', 'Oslo 10 20'],
   ['city,2025,2024\nOslo,1.5,N/A\nRom,2.5,3\n', 'Oslo 1.5 N/A|Rom 2.5 3'],
   ['Oslo,2024,2025\nRom,2020,2021\n', 'Oslo 2024 2025|Rom 2020 2021'],
+  ['1,2,3\n4,5,6\n', '1 2 3|4 5 6'],
+  ['id, city, v\n1, Oslo, 2.5\n2, "Paris, TX", 3\n3, , 4\n', '1 Oslo 2.5|2 Paris, TX 3|3 null 4'],
+  ['id, city\n1,Oslo\n', '1 Oslo'],
   ['firm,n\nShell,1\nBP,2\nTotal,3\n', 'Shell 1|BP 2|Total 3'],
   ['id,v,\n1,2,\n2,3,check\n', '1 2 null|2 3 check'],
   ["id,town,v\n1,'s-Hertogenbosch,5\n2,Ede,6\n3,Kings',7\n", "1 's-Hertogenbosch 5|2 Ede 6|3 Kings' 7"],
@@ -560,6 +596,8 @@ describe('the type of a column', () => {
     ['31.01.2024|1.2.2024|2024-03-01', '2024-01-31|2024-02-01|2024-03-01'],
     ['01/01/2024|02/02/2024', '2024-01-01|2024-02-02'],
     ['2024/01/31| 2024-02-01 ', '2024-01-31|2024-02-01'],
+    ['01/31/2025|02/30/2025', '01/31/2025|02/30/2025'],
+    ['2/29/24|12/31/24', '2024-02-29|2024-12-31'],
     ['1/31/24|2/1/24', '2024-01-31|2024-02-01'],
     ['31 Jan 2024|1-FEB-2024|3 March 2024', '2024-01-31|2024-02-01|2024-03-03'],
     ['Jan 31, 2024 1:05 PM|May 1, 2024', '2024-01-31 13:05:00|2024-05-01 00:00:00'],
@@ -593,6 +631,17 @@ describe('the type of a column', () => {
     write({ 'a.csv': `v\n${'pending\n'.repeat(pending)}${'7\n'.repeat(numbers)}${rest.join('')}` });
     const { cells = [] } = await tablesOf({}).list('t');
     expect(culpritOf(cells) ? 'unclear' : 'text').toBe(verdict);
+  });
+
+  it.each([
+    ['007', '12', 'digits'],
+    ['007', 'M', 'plain'],
+    ['N/A', '2025-01-31', 'plain'],
+    ['N/A', '10.00', undefined],
+  ])('knows from %s, 5,000 whole numbers and %s that its notation is %s', async (first, odd, notation) => {
+    write({ 'a.csv': `k,v\na,${first}\n${'a,10\n'.repeat(5000)}a,${odd}\n` });
+    const { cells = [] } = await tablesOf({}).list('t');
+    expect(commonNotation(cells.slice(1))).toBe(notation);
   });
 
   it('has a comma for thousands if another column of its file has a decimal point', async () => {

@@ -3,7 +3,7 @@ import { badOptions } from '@muster/base';
 import type { Session } from './engine.ts';
 import { headerError, strangerError, titleError } from './file-advice.ts';
 import { byColumn, isCaption, isLikeCell, merged, spelledType, withMark } from './file-cells.ts';
-import { areSuccessiveYears, isUnnamed, overlap, strangerAmong } from './file-dialects.ts';
+import { areSuccessiveYears, blankLinesIn, isUnnamed, overlap, strangerAmong } from './file-dialects.ts';
 import { type LocalFile, textAt } from './file-ends.ts';
 import { mixOf } from './file-folders.ts';
 import { addedBy, checkType, markedLayouts, partitioning, shareBytes, sum } from './file-list.ts';
@@ -183,7 +183,14 @@ function cellsOf({ kind, table, given }: Student, path: string, { whole }: Knowl
   const all = withMark(shape.dialect['delim'], cells).map((each) => ({ ...each, file: path }));
   if (kind !== 'csv') return all;
   const unnamed = all.filter(({ name }, at) => isUnnamed(name, at));
-  if (namesColumns(given) || 'null_padding' in given || unnamed.length === all.length) return all;
+  if (namesColumns(given) || 'null_padding' in given) return all;
+  const skip = Number(given['skip'] ?? shape.dialect['skip'] ?? 0);
+  const pastBlanks = (lines: number): number => lines + blankLinesIn(textAt(path, 0, 4096), lines);
+  if (unnamed.length === all.length) {
+    // Below a line of only delimiters, the header would count as a row.
+    if (all.length > 1 && pastBlanks(skip) > skip) throw titleError(table, path, shape.columns, pastBlanks(skip));
+    return all;
+  }
   const named = all.filter((each) => !unnamed.includes(each));
   if (!named.some(isCaption)) {
     const numbered = named.filter(({ name }) => /\d/.test(name));
@@ -191,7 +198,8 @@ function cellsOf({ kind, table, given }: Student, path: string, { whole }: Knowl
     const numbers = numbered.map(({ name }) => name).filter((name) => /^\d/.test(name));
     if (value && !areSuccessiveYears(numbers)) throw headerError(table, path, value.name);
     // pandas and R write the numbers of the rows in a first column without a name.
-    if (unnamed.some((each) => each.fits && each !== all[0])) throw titleError(table, path, shape.columns);
+    if (unnamed.some((each) => each.fits && each !== all[0]))
+      throw titleError(table, path, shape.columns, pastBlanks(skip + 1));
   }
   return all.filter((each) => each.fits || each.type || !unnamed.includes(each));
 }

@@ -106,6 +106,8 @@ export interface Cells extends Variant {
   readonly hasCode?: boolean | undefined;
   /** The length that all its whole numbers have. 0: they differ, or some have a sign or a fraction. */
   readonly width?: number | undefined;
+  /** The first of the `notations` that all of them have. Their number, if there is none. */
+  readonly notation?: number | undefined;
   /** A value that is ambiguous or has no spelling, and its file. */
   readonly example?: string | undefined;
   readonly file?: string;
@@ -269,6 +271,8 @@ export interface Restriction {
   readonly has: string;
   /** Of an `order` that `language-order.ts` can follow. */
   readonly language?: string | undefined;
+  /** Of an `unclear` column: one of the `notations` that all its cells have. */
+  readonly notation?: 'digits' | 'plain' | undefined;
 }
 
 /** A table on one shard. */
