@@ -9,10 +9,9 @@ import { expectMoved } from '../actor/agent/archive/unmoved-folder.ts';
 import { showNodes, signMs } from '../actor/agent/copies/rivals.ts';
 import type { RollEntry } from '../actor/agent/copies/roll.ts';
 import { rollLog } from '../actor/agent/copies/roll.ts';
-import { showSoleCopy } from '../actor/agent/copies/sole-copy.ts';
 import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
 import { newestOf, withLog } from '../actor/agent/journal/whole-log.ts';
-import { hasPlacedActors, localCopyOf, mustBeSoleCopy } from '../actor/agent/open.ts';
+import { hasPlacedActors } from '../actor/agent/open.ts';
 import type { Log } from '../log/log.ts';
 import type { Extension } from '../node/extension.ts';
 import type { NodeTree } from '../node/tree.ts';
@@ -22,13 +21,10 @@ import type { NodeOptions } from './extensions.ts';
 export function watchService(options: NodeOptions, tree: NodeTree<readonly Extension[]>, { logs }: Actors): void {
   const folder = unusedFolder(options);
   if (folder !== undefined) warnOfFolder(folder, logs, tree.log);
-  const { jobs } = tree.executors;
+  if (options.logs?.kind !== 'postgres' || !hasPlacedActors(tree.executors.jobs)) return;
   const ending = new AbortController();
   void tree.ended.then(() => ending.abort());
-  const waits = { clock: tree.agent.jobs.clock, signal: ending.signal };
-  if (mustBeSoleCopy(options, jobs))
-    void localCopyOf(options).then((copy) => showSoleCopy(() => logs.unchecked(), copy, waits));
-  else if (options.logs?.kind === 'postgres' && hasPlacedActors(jobs)) void keepCopiesOut(logs, tree.log, waits);
+  void keepCopiesOut(logs, tree.log, { clock: tree.agent.jobs.clock, signal: ending.signal });
 }
 
 /**

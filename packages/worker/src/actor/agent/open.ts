@@ -48,13 +48,13 @@ export function hasPlacedActors(jobs: ReadonlyMap<string, JobEntry>): boolean {
 }
 
 /** Whether the node belongs to a copy of a service, whose actors are in a shared store that carries no messages between copies. */
-export function mustBeSoleCopy({ logs, copies }: Options, jobs: ReadonlyMap<string, JobEntry>): boolean {
+function mustBeSoleCopy({ logs, copies }: Options, jobs: ReadonlyMap<string, JobEntry>): boolean {
   const kind = logs?.kind ?? '';
   return copies !== undefined && isSharedKind(kind) && kind !== 'postgres' && hasPlacedActors(jobs);
 }
 
 /** The name that the nodes of a local cluster share. Each such cluster has a secret of its own. */
-export async function localCopyOf({ secret }: Options): Promise<string> {
+async function localCopyOf({ secret }: Options): Promise<string> {
   const { createHmac } = await import('node:crypto');
   return createHmac('sha256', secretBytes(secret)).update('copy').digest('hex').slice(0, 24);
 }
@@ -62,8 +62,13 @@ export async function localCopyOf({ secret }: Options): Promise<string> {
 /** Refuses a setup in which one name would have two actors or queues. @throws ClusterError `bad_options` */
 async function expectOneOwner(node: Options, logs: ActorLogs, { clock, executors }: ActorsHost): Promise<void> {
   const roles = [...executors.jobs.values()].flatMap(({ actor }) => actor ?? []);
-  if (mustBeSoleCopy(node, executors.jobs))
-    return (await import('./copies/sole-copy.ts')).expectSoleCopy(logs.unchecked(), await localCopyOf(node), clock);
+  if (mustBeSoleCopy(node, executors.jobs)) {
+    const { expectSoleCopy, showSoleCopy } = await import('./copies/sole-copy.ts');
+    const copy = await localCopyOf(node);
+    await expectSoleCopy(logs.unchecked(), copy, clock);
+    void showSoleCopy(() => logs.unchecked(), copy, { clock, signal: logs.closing });
+    return;
+  }
   if (node.logs?.kind !== 'postgres' || roles.length === 0) return;
   const { expectNoCopies, expectNoNodes } = await import('./copies/rivals.ts');
   const isPlaced = hasPlacedActors(executors.jobs);

@@ -18,7 +18,7 @@ export async function expectMoved(folder: string, logs: LogStoreConfig): Promise
   const target = logs.kind === 'postgres' && logs['schema'] === undefined ? '$DATABASE_URL' : 'logs.json';
   const file = target === 'logs.json' ? `, where that file describes the store, as in {"kind": "${logs.kind}", …}` : '';
   const remedy = isUsed
-    ? 'The database is already in use, so it cannot take that state. Remove or rename the folder.'
+    ? 'The database is already in use, so it cannot take that state. Remove or rename the folder. If it has SQL databases or other files of jobs, remove only snapshots, and logs and log-store in n1, n2 and so on.'
     : `Stop the service that uses it, and run "muster actors move ${folder} ${target}"${file}.`;
   throw new ClusterError(
     'bad_options',

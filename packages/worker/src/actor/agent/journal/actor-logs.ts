@@ -52,6 +52,7 @@ export class ActorLogs {
   readonly vanished: VanishedLogs;
   /** Only PostgreSQL has one, since it takes one request at a time on each connection. */
   readonly startLine: StartLine | undefined;
+  readonly #closing = new AbortController();
   readonly #config: LogStoreConfig | LogStore;
   readonly #memory: StoreMemory | undefined;
   readonly #entropy: Entropy;
@@ -233,7 +234,13 @@ export class ActorLogs {
     return this.#open();
   }
 
+  /** Aborted when the logs begin to close. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
   async close(): Promise<void> {
+    this.#closing.abort();
     await (await this.#store?.catch(() => undefined))?.close();
   }
 
