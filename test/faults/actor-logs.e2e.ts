@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
 import { Engine } from '@muster/engine';
+import { lacks, startRedis } from '@muster/rigs/servers';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { actors as runActors } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
@@ -126,3 +127,22 @@ it('A local cluster begins new runs after the logs of a node were moved to anoth
   await execute(1, 'abcdefg');
   expect(readFileSync(file, 'utf8').replaceAll('\n', '')).toBe('abcdefg');
 });
+
+it.skipIf(lacks('redis-server'))(
+  'No node starts on a Redis without an append-only file, but its logs can move away',
+  async () => {
+    const redis = await startRedis(['--appendonly', 'no']);
+    onTestFinished(() => redis.stop());
+    const stock = { kind: 'redis', url: redis.url };
+    const addOn = async (logs: { kind: string; [option: string]: unknown }, name: string): Promise<unknown> => {
+      await using cluster = await Cluster.local({ jobs, logs, dataDir: join(lab.dir, name), nodes: 1, spares: 0 });
+      return await add(cluster);
+    };
+    expect(await addOn({ ...stock, trustServer: true }, 'trusting')).toBe(1);
+    await expect(addOn(stock, 'trusting')).rejects.toThrow(/did not start.*appendonly yes.*trustServer/);
+    const [file, directory] = [join(lab.dir, 'stock.json'), join(lab.dir, 'from-stock')];
+    writeFileSync(file, JSON.stringify(stock), { mode: 0o600 });
+    expect(await actors(['move', file, directory])).toMatch(/^0 Moved the logs of 1 actor\./);
+    expect(await addOn({ kind: 'lmdb', directory }, 'trusting')).toBe(2);
+  },
+);

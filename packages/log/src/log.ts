@@ -81,6 +81,8 @@ export interface LogStore {
    * Absent: the store cannot list its logs. @throws LogError
    */
   list?(prefix: string): Promise<string[]>;
+  /** Why the settings of its server make it refuse all appends, as far as it has found. @internal */
+  readonly refusal?: string | undefined;
   /** Closes all logs that were opened, and the connection. Removals finish; a list fails with `closed`. May be called twice. */
   close(): Promise<void>;
 }

@@ -16,6 +16,8 @@ const warned = new Set<string>();
 export class WriteGuard {
   /** Writes need no `check`. */
   isOpen: boolean;
+  /** Why the last check has refused. */
+  refusal: string | undefined;
   readonly #connection: RedisConnection;
   readonly #options: GuardOptions;
   #checking: Promise<void> | undefined;
@@ -44,8 +46,10 @@ export class WriteGuard {
     const { grave, slight } = risksIn(await this.#connection.settings(), expires);
     if (grave.length > 0) {
       const remedy = 'If the server keeps its data in another way, or may lose it, pass trustServer: true';
-      throw new BackendError('refused', `data could be lost, since its Redis ${grave.join(', and ')}. ${remedy}`);
+      this.refusal = `data could be lost, since its Redis ${grave.join(', and ')}. ${remedy}`;
+      throw new BackendError('refused', this.refusal);
     }
+    this.refusal = undefined;
     this.isOpen = true;
     if (slight.length === 0) return;
     const text = `The ${kind} can lose its last writes in a crash: its Redis ${slight.join(', and ')}.`;

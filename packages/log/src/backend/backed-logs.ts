@@ -82,6 +82,10 @@ export class BackedLogs implements LogStore {
     if (pages) this.list = (prefix = '') => this.#list(pages, prefix);
   }
 
+  get refusal(): string | undefined {
+    return this.#backend.refusal;
+  }
+
   open(name: string): Log {
     checkName(name);
     this.#refuseClosed();

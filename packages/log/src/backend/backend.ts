@@ -41,6 +41,8 @@ export interface LogBackend {
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void;
   /** Counts the server's answers, if one call can need several. While it grows, calls that wait in line do not time out. */
   readonly answers?: { count: number };
+  /** See `LogStore`. */
+  readonly refusal?: string | undefined;
   /** Calls or followers are active: only then should a connection keep the process alive. */
   busy?(is: boolean): void;
   close(): Promise<void>;

@@ -149,11 +149,10 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
  */
 class NatsBackend implements LogBackend {
   readonly answers: { count: number };
+  readonly refusal: string | undefined;
   readonly #nats: NatsConnection;
   readonly #messages: Messages;
   readonly #wanted: WantedStream;
-  /** Why appends are refused. */
-  readonly #loss: string | undefined;
   readonly #replicas: ReplicaCheck;
   readonly #mayHaveReplicas: boolean;
   readonly #watchers: Watchers = new Watchers();
@@ -168,13 +167,13 @@ class NatsBackend implements LogBackend {
   #firstLook: Promise<void> | undefined;
   #looking: Timer | undefined;
 
-  constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream, loss: string | undefined) {
+  constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream, refusal: string | undefined) {
     this.#nats = nats;
     this.#messages = new Messages(nats, stream);
     this.answers = this.#messages.answers;
     this.#mayHaveReplicas = nats.isInCluster || stream.config.num_replicas > 1;
     this.#wanted = wanted;
-    this.#loss = loss;
+    this.refusal = refusal;
     this.#replicas = new ReplicaCheck(nats, wanted);
     nats.hold(false);
     nats.observe({
@@ -186,7 +185,7 @@ class NatsBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind, isGivenUp }: Span): Promise<boolean> {
-    if (this.#loss !== undefined) throw new BackendError('refused', this.#loss);
+    if (this.refusal !== undefined) throw new BackendError('refused', this.refusal);
     if (this.#replicas.isDue) await this.#replicas.run();
     let end = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));
     while (end !== undefined) {

@@ -166,6 +166,10 @@ class RedisBackend implements LogBackend {
     this.#timeout = timeout;
   }
 
+  get refusal(): string | undefined {
+    return this.#guard.refusal;
+  }
+
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
     if (!this.#guard.isOpen) await this.#guard.check();
     const value = Buffer.from(record.buffer, record.byteOffset, record.length);

@@ -61,6 +61,8 @@ export async function openStore(word: string, isSource: boolean): Promise<LogSto
   const config = isStoreFile(logsPlace(word, 'logs')) ? readStoreFile('logs', word) : logStoreAt(word);
   const { kind, directory } = config as { readonly kind: string; readonly directory?: unknown };
   if (kind === 'memory') throw badUsage(`${word} describes logs in memory, which end with this command.`);
+  // A move seals its source, and is the way to leave a server that could lose data.
+  if (isSource && (kind === 'redis' || kind === 'nats')) return openLogs({ ...config, trustServer: true });
   if (kind !== 'lmdb' || typeof directory !== 'string') return openLogs(config);
   if (isSource && !existsSync(join(directory, 'logs.mdb')))
     throw badUsage(`There are no logs in ${directory}. By default, a node keeps them in "logs" in its data directory.`);

@@ -7,7 +7,7 @@ import type { JobEntry } from '../../contract/executor.ts';
 import type { Log } from '../../log/log.ts';
 import { type BaseNodeOptions, ofOption } from '../../node/options.ts';
 import type { NodeParts } from '../../node/tree.ts';
-import { hasSnapshots } from '../define/actor-rules.ts';
+import { hasSnapshots, keepsState } from '../define/actor-rules.ts';
 import { isSharedKind, keepsSnapshotsInLogs } from '../log-code.ts';
 import type { StorageOptions } from '../options.ts';
 import type { ActorsHost, ActorsOptions } from './actors-options.ts';
@@ -31,7 +31,8 @@ export async function openActors(node: Options, host: ActorsHost, parts: NodePar
   const onDisk = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true };
   const config = node.logs ?? (temporary === undefined ? onDisk : { kind: 'memory' });
   const logs = new ActorLogs(id, config, { memory: fileMemory(dataDir, config), entropy: parts.entropy });
-  await expectOneOwner(node, logs, host).catch(async (error: unknown) => {
+  const checked = expectSafeServer(node, logs, host).then(() => expectOneOwner(node, logs, host));
+  await checked.catch(async (error: unknown) => {
     await logs.close();
     throw error;
   });
@@ -45,6 +46,15 @@ export async function openActors(node: Options, host: ActorsHost, parts: NodePar
 /** Whether a module has actors other than queues, which find their one owner through a claim on any node. */
 export function hasPlacedActors(jobs: ReadonlyMap<string, JobEntry>): boolean {
   return [...jobs.values()].some(({ actor }) => actor !== undefined && actor.rules.claimMs === undefined);
+}
+
+/** Stops a deployment whose actors and queues would all fail. @throws ClusterError `bad_options` */
+async function expectSafeServer(node: Options, logs: ActorLogs, { clock, executors }: ActorsHost): Promise<void> {
+  const needsLogs = [...executors.jobs.values()].some(({ actor }) => actor && keepsState(actor.rules));
+  if (!needsLogs || (node.logs?.kind !== 'redis' && node.logs?.kind !== 'nats')) return;
+  const { unlessAway } = await import('./copies/rivals.ts');
+  const refusal = (await unlessAway(logs.unchecked(), clock))?.refusal;
+  if (refusal !== undefined) throw badOptions(`The store of logs cannot be used: ${refusal}.`);
 }
 
 /** Whether the node belongs to a copy of a service, whose actors are in a shared store that carries no messages between copies. */
