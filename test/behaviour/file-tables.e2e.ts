@@ -206,20 +206,23 @@ describe('tables of files', () => {
     expect(new Set(rows.plan?.queries[0]?.shards.map(({ node }) => node))).toEqual(new Set(['a']));
   });
 
-  it.each(['a', 'b'])("reads a shard's dates and numbers in the format that a shard on node %s proves", async (node) => {
-    const sharded = await lab.cluster(addresses, { shards: shardsOn('a', node) });
-    const days = () => rowsOf(sharded, 'SELECT list(day ORDER BY day) AS days FROM days', 'ownFiles');
-    write('days/0.csv', 'day\n03/11/2025\n');
-    write('days/1.csv', 'day\n13/03/2025\n');
-    expect(await days()).toEqual([{ days: ['2025-03-13', '2025-11-03'] }]);
-    write('days/1.csv', 'day\n03/13/2025\n');
-    expect(await days()).toEqual([{ days: ['2025-03-11', '2025-03-13'] }]);
-    write('days/1.csv', 'day\n03/12/2025\n');
-    await expect(days()).rejects.toThrow(/column "day".*dateformat/);
-    write('days/0.csv', 'day;n\n;1.200\n');
-    write('days/1.csv', 'day;n\n;9,5\n');
-    expect(await rowsOf(sharded, 'SELECT max(n) AS n FROM days', 'ownFiles')).toEqual([{ n: 1200 }]);
-  });
+  it.each(['a', 'b'])(
+    "reads a shard's dates and numbers in the format that a shard on node %s proves",
+    async (node) => {
+      const sharded = await lab.cluster(addresses, { shards: shardsOn('a', node) });
+      const days = () => rowsOf(sharded, 'SELECT list(day ORDER BY day) AS days FROM days', 'ownFiles');
+      write('days/0.csv', 'day\n03/11/2025\n');
+      write('days/1.csv', 'day\n13/03/2025\n');
+      expect(await days()).toEqual([{ days: ['2025-03-13', '2025-11-03'] }]);
+      write('days/1.csv', 'day\n03/13/2025\n');
+      expect(await days()).toEqual([{ days: ['2025-03-11', '2025-03-13'] }]);
+      write('days/1.csv', 'day\n03/12/2025\n');
+      await expect(days()).rejects.toThrow(/column "day".*dateformat/);
+      write('days/0.csv', 'day;n\n;1.200\n');
+      write('days/1.csv', 'day;n\n;9,5\n');
+      expect(await rowsOf(sharded, 'SELECT max(n) AS n FROM days', 'ownFiles')).toEqual([{ n: 1200 }]);
+    },
+  );
 
   it('shows a column of numbers with a word in it, but computes with it only with the option that it advises', async () => {
     expect(await rowsOf(cluster, 'SELECT price FROM prices')).toEqual([{ price: '1,5' }, { price: 'N/A' }]);

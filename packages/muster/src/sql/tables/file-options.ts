@@ -60,10 +60,7 @@ export const without = (options: ReaderOptions, names: RegExp): ReaderOptions =>
 const ofColumns = /^(names|normalize_names|all_varchar|auto_type_candidates|union_by_name|types)$/;
 
 /** The options with which DuckDB reads a file of this shape without another look. With no columns, it finds them itself. */
-export function optionsOf(
-  { dialect, columns }: Shape,
-  given: ReaderOptions,
-): ReaderOptions {
+export function optionsOf({ dialect, columns }: Shape, given: ReaderOptions): ReaderOptions {
   return {
     ...dialect,
     ...without(given, ofColumns),
