@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { types } from 'node:util';
 import type { Checkpoint } from './registration.ts';
+import { orderOf } from './versions.ts';
 
 /** What a node says of the code of a job. */
 export interface CodePrint {
@@ -90,6 +91,10 @@ export interface Change {
   readonly why: string;
   /** It applies unless the caller chooses one for all changes. */
   readonly treatment: Treatment;
+  /** It is not registered any more. */
+  readonly isGone?: boolean;
+  /** It is gone, and one that is left to run resembles it. Keeping it could do its work twice. */
+  readonly mayBeRenamed?: boolean;
 }
 
 export interface Changes {
@@ -112,8 +117,7 @@ export function changesOf(known: Known): Changes {
   for (const { name, fingerprint: before } of known.completed) {
     const checkpoint = registered.get(name);
     if (checkpoint === undefined) {
-      if (before.isRetired !== true)
-        changed.set(name, { name, why: 'is not registered any more', treatment: 'refuse' });
+      if (before.isRetired !== true) changed.set(name, absenceOf(name, before, known));
       continue;
     }
     const now = fingerprintOf(checkpoint, known.codeOf(checkpoint.job));
@@ -141,23 +145,45 @@ export function outdatedBy(name: string): string {
 /** The changes for which a checkpoint is not simply kept, in the order of completion. */
 export function unkept({ changed }: Changes, choice: Treatment | undefined): Change[] {
   return [...changed.values()]
-    .map((change) => ({ ...change, treatment: choice ?? change.treatment }))
+    .map((change) => ({ ...change, treatment: treatmentOf(change, choice) }))
     .filter(({ treatment }) => treatment !== 'keep');
 }
 
-/** Only a raised version asks for undoing. `conflict`: why what was done is not what is registered now. */
+function treatmentOf({ treatment, mayBeRenamed }: Change, choice: Treatment | undefined): Treatment {
+  return choice === 'keep' && mayBeRenamed === true ? 'refuse' : (choice ?? treatment);
+}
+
+/** A name is often that of the job too, and a deployment may edit more than the name. So any one likeness counts. */
+function absenceOf(name: string, before: Fingerprint, { checkpoints, completed, codeOf }: Known): Change {
+  const done = new Set(completed.map((step) => step.name));
+  const open = checkpoints.filter((checkpoint) => !done.has(checkpoint.name));
+  const similar =
+    open.find(({ job }) => job === before.job) ??
+    open.find(({ job }) => before.parsed !== undefined && codeOf(job).parsed === before.parsed) ??
+    open.find(({ args }) => hashOf(args) === before.args);
+  const change = { name, why: 'is not registered any more', treatment: 'refuse', isGone: true } as const;
+  if (similar === undefined) return change;
+  return { ...change, why: `${change.why}, and may have been renamed to ${similar.name}`, mayBeRenamed: true };
+}
+
+/**
+ * Only a raised version asks for undoing. A lower one comes from a deployment that was rolled back, or from an old copy.
+ * `conflict`: why what was done is not what is registered now.
+ */
 function changeOf(name: string, before: Fingerprint, now: Fingerprint, conflict?: string): Change | undefined {
   const edit = otherDefinition(before, now);
-  if (edit !== undefined && isRaised(before.version, now.version)) return { name, why: edit, treatment: 'again' };
+  const order =
+    now.version === undefined || now.version === before.version ? 0 : orderOf(before.version ?? '1', now.version);
+  if (edit !== undefined && before.version !== undefined && order === 1) return { name, why: edit, treatment: 'again' };
   if (conflict !== undefined) return { name, why: conflict, treatment: 'refuse' };
+  // A first version above 1 may ask for a repetition, or only name the code that there is.
+  if (order === undefined || order === 1) return { name, why: unclearVersion(before, now), treatment: 'refuse' };
   return edit === undefined ? undefined : { name, why: edit, treatment: 'keep' };
 }
 
-/** A lower number comes from a deployment that was rolled back, or from an old copy. Other texts have no order. */
-function isRaised(before: string | undefined, now: string | undefined): boolean {
-  if (before === undefined || now === undefined || before === now) return false;
-  const areNumbers = [before, now].every((version) => /^v?\d+(?:[.-]\d+)*$/.test(version));
-  return !areNumbers || now.localeCompare(before, 'en', { numeric: true }) > 0;
+function unclearVersion(before: Fingerprint, now: Fingerprint): string {
+  if (before.version === undefined) return `was completed without a version, and now has version ${now.version}`;
+  return `was completed in version ${before.version}, and now has version ${now.version}, which may be higher or lower`;
 }
 
 function otherWork(before: Fingerprint, now: Fingerprint): string | undefined {

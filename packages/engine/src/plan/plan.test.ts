@@ -227,11 +227,50 @@ describe('A plan', () => {
   it.each([
     [9, 10, ['a']],
     ['1.9.0', '1.10.0', ['a']],
-    ['draft', 'beta', ['a']],
+    [1.5, 2, ['a']],
+    ['2027-01-31', '2027-02-01', ['a']],
+    [2, 'v1', []],
+    ['1.2', '1.2.0', []],
+    [undefined, '1.0.0', []],
     [10, 9, []],
     ['v1.10', 'v1.9', []],
   ])('from version %s to %s undoes %j', (then, now, undo) => {
     expect(planOf(known({ a: { version: now } }, 'a', { a: { version: then } })).undo).toEqual(undo);
+  });
+
+  it.each([
+    ['2.0.0-rc.2', '2.0.0-rc.1'],
+    ['2.0.0', '2.0.0-1'],
+    ['9fceb02', 'e83c516'],
+    [3, '2027-01-08'],
+    [1.5, 1.25],
+    [1.25, 1.5],
+    [undefined, 2],
+    [undefined, 'beta'],
+  ])('refuses to guess whether version %s to %s asks for a repetition', (then, now) => {
+    const facts = known({ a: { version: now } }, 'a', { a: { version: then } });
+    expect(() => planOf(facts)).toThrow(new RegExp(`version ${now}.*changed: 'again'`));
+    expect(planOf(facts, { changed: 'again' }).undo).toEqual(['a']);
+    expect(planOf(facts, { changed: 'keep' }).undo).toEqual([]);
+  });
+
+  it.each<[string, CheckpointOptions, typeof printOf]>([
+    ['job', { job: 'charge', args: 2 }, () => printOf('edited')],
+    ['arguments', { args: 1 }, printOf],
+    ['code', { args: 2 }, () => printOf('charge')],
+  ])('does not run what has the %s of a checkpoint that is gone, even if it is to keep changes', (_, pay, codeOf) => {
+    const renamed = known({ pay }, 'charge', { charge: { args: 1 } }, codeOf);
+    for (const changed of [undefined, 'keep'] as const)
+      expect(() => planOf(renamed, { changed })).toThrow(/charge is not registered.*renamed to pay.*its old name/);
+    expect(() => planOf(renamed)).not.toThrow("'keep'");
+    expect(planOf(renamed, { changed: 'again' }).undo).toEqual(['charge']);
+  });
+
+  it('keeps a removed checkpoint if it is told to, and none that is left to run resembles it', () => {
+    const before = { a: { args: 1 }, b: { args: 1 }, c: { args: 2 } };
+    const removed = known({ b: before.b, c: before.c }, 'a b', before);
+    expect(does(planOf(removed, { changed: 'keep' }))).toEqual({ b: 'keep', c: 'run' });
+    expect(() => planOf(removed)).toThrow(/its old name.*'keep'/);
   });
 
   it('repeats a checkpoint with a raised version also if its arguments have changed', () => {

@@ -1,5 +1,5 @@
 /** Decides what an execution will do, from the registered and the completed checkpoints. */
-import { EngineError } from '../errors.ts';
+import { engineCodes, EngineError } from '../errors.ts';
 import type { Change, Changes, Known } from './changes.ts';
 import { changesOf, followersOf, unkept } from './changes.ts';
 import { bad } from './registration.ts';
@@ -14,6 +14,7 @@ export interface PlanOptions {
   /**
    * For a completed checkpoint that has changed: undo it and run it `again`, `keep` it this time, or `refuse` to run.
    * Default: other code is kept, a raised `version` runs again, and other arguments or another order are refused.
+   * One that may have been renamed is refused also with `keep`.
    */
   readonly changed?: 'again' | 'keep' | 'refuse' | undefined;
 }
@@ -73,7 +74,16 @@ function breakOf({ completed }: Known, change: Change | undefined): Break {
 }
 
 function refusalOf(changes: readonly Change[]): EngineError {
-  return new EngineError('changed', { detail: changes.map(({ name, why }) => `${name} ${why}`).join('; ') });
+  const detail = changes.map(({ name, why }) => `${name} ${why}`).join('; ');
+  return new EngineError('changed', { detail, todo: adviceOn(changes) });
+}
+
+function adviceOn(changes: readonly Change[]): string {
+  const usual = engineCodes.changed.todo;
+  if (!changes.some(({ isGone }) => isGone)) return usual;
+  const rename = 'If you have renamed one, give it its old name again, or its work is done twice.';
+  if (!changes.some(({ mayBeRenamed }) => mayBeRenamed)) return `${rename} ${usual}`;
+  return `${rename} Accept only one that you have removed. To undo them and all later ones first, pass \`changed: 'again'\` or \`--changed again\`.`;
 }
 
 /** @throws EngineError `bad_options` if a name is unknown, or the run cannot start there; `changed` */

@@ -11,7 +11,7 @@ import type { Plan } from '../plan/plan.ts';
 import { Progress } from '../plan/progress.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import type { Outcome, RunOrder } from './attempt.ts';
-import { textOf } from './failure.ts';
+import { textOf, type FailureText } from './failure.ts';
 import type { Ended, EngineCluster, JobCall } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
@@ -47,6 +47,8 @@ export interface ConductorOptions {
   readonly concurrency: number;
   readonly onStep: (step: StepView, percent: number) => void;
   readonly onLine: (line: LogLine) => void;
+  /** An attempt has failed. `error`: what its function has thrown, if that is why. */
+  readonly onFailure: (name: string, error: FailureText | undefined) => void;
 }
 
 /** The run's entry in the list of runs, which the run records with each status. */
@@ -304,7 +306,11 @@ export class Conductor {
       return this.#take({ is: 'returned', name });
     }
     failures.add();
-    await this.#failed(name, { again: ended.isLost, isConflict: ended.isConflict, isFinal: ended.isFinal });
+    await this.#failed(
+      name,
+      { again: ended.isLost, isConflict: ended.isConflict, isFinal: ended.isFinal },
+      ended.error,
+    );
   }
 
   async #attempt({ name, job, args, timeout }: Checkpoint, attempt: number): Promise<Ended> {
@@ -387,8 +393,9 @@ export class Conductor {
   }
 
   /** Resources go back at once. Until the next execution, others may write to them. */
-  async #failed(name: string, failure: Failure): Promise<void> {
+  async #failed(name: string, failure: Failure, thrown?: FailureText): Promise<void> {
     this.#hasFailure = true;
+    this.#options.onFailure(name, thrown);
     if (this.#undoesAtOnce(name) && !this.#cancel.signal.aborted)
       await this.#wayBack.clean(name).catch((error: unknown) => this.#explain(name, error));
     this.#take({ is: 'failed', name, ...failure });

@@ -297,6 +297,7 @@ export class Engine extends Run {
         checkpoints: new Map(survey.checkpoints.map((checkpoint) => [checkpoint.name, checkpoint])),
         onStep: (step, percent) => handle.tell(step, percent),
         onLine: (line) => void handle.emit('line', line),
+        onFailure: (name, error) => handle.noteFailure(name, error),
       });
       if (confirm !== undefined && !isDryRun && plan.undo.length + plan.clean.length > 0) {
         const answer: unknown = await within(Promise.resolve(confirm(plan)), { signal });

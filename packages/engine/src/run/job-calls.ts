@@ -37,6 +37,8 @@ export type Ended =
       readonly isConflict?: boolean;
       /** Its error says that a further attempt is pointless. */
       readonly isFinal?: boolean;
+      /** What its function has thrown. */
+      readonly error?: FailureText;
       readonly message: string;
       readonly node: string;
     };
@@ -146,7 +148,7 @@ export class JobCalls {
   #failed(lines: LineReader, error: FailureText, mayRun: boolean, repeatsConflict: boolean = false): Ended {
     const { isConflict = false, isFinal = false, message } = error;
     this.#complain(lines, error, isConflict && repeatsConflict && !isFinal);
-    return { is: 'failed', isLost: isConflict, isConflict, isFinal, mayRun, message, node: lines.node };
+    return { is: 'failed', isLost: isConflict, isConflict, isFinal, error, mayRun, message, node: lines.node };
   }
 
   /** Waits for the processes of a job that has not returned. False: nobody knows whether they have ended. */

@@ -10,6 +10,9 @@ const dir = suiteFolder('muster-run-handle-');
 const jobs = {
   check: checkpoint(() => undefined),
   migrate: checkpoint(() => Promise.reject(new Error('The column exists already.'))),
+  charge: checkpoint((final: boolean) => {
+    throw Object.assign(new Error('The card is declined.'), { code: 'declined', final });
+  }),
   wait: checkpoint((_, { signal }) => signal.aborted || once(signal, 'abort')),
 };
 const open = () => new Engine(clusterHere(jobs, dir), { run: 'test' });
@@ -31,6 +34,17 @@ describe('`done`', () => {
     await expect(handle.done).rejects.toMatchObject({ code: 'cancelled', result, final: true });
   });
 
+  it.each([false, true])('has the error of the checkpoint as its cause, and is as final (%s)', async (final) => {
+    const { done } = open().register('charge', { args: final }).execute();
+    await expect(done).rejects.toMatchObject({ final, cause: { message: 'The card is declined.', code: 'declined' } });
+  });
+
+  it('is final if the error of any failed checkpoint is', async () => {
+    const engine = open().register('migrate').register('charge', { args: true, parallel: true });
+    const { done } = engine.execute({ stopOnError: false, concurrency: 1 });
+    await expect(done).rejects.toMatchObject({ final: true, cause: { code: 'declined' } });
+  });
+
   it('resolves after a pause', async () => {
     const { done } = open().register('check').register('migrate').execute({ pauseBefore: 'migrate' });
     expect(await done).toEqual({ status: 'paused', failed: [] });
@@ -41,6 +55,13 @@ describe('`done`', () => {
     engine.execute();
     await expect.poll(() => engine.overview(), { timeout: 30_000 }).toMatchObject({ status: 'failed', isHeld: false });
   });
+});
+
+it('A pause resolves also if the execution ends otherwise, so nobody has to await it', async () => {
+  const handle = open().register('wait').execute();
+  const paused = handle.pause();
+  await handle.cancel();
+  expect(await paused).toEqual({ status: 'cancelled', failed: [] });
 });
 
 it('An execution says that it keeps an edited checkpoint', async () => {

@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { EngineError, type RunResult } from '../errors.ts';
+import type { FailureText } from './failure.ts';
 import type { Level, LogLine } from './lines.ts';
 import type { RunView, StepView } from './live-run.ts';
 import type { Order } from './records.ts';
@@ -24,6 +25,8 @@ export class RunHandle extends EventEmitter<RunEvents> {
   readonly #steps: Map<string, StepView> = new Map();
   /** The last error of each checkpoint. */
   readonly #errors: Map<string, string> = new Map();
+  /** What each checkpoint has thrown in its last failed attempt. */
+  readonly #thrown: Map<string, FailureText | undefined> = new Map();
   readonly #begun: Promise<void>;
 
   constructor(start: (handle: RunHandle, accept: () => void) => Promise<RunResult>, order: (order: Order) => void) {
@@ -45,7 +48,11 @@ export class RunHandle extends EventEmitter<RunEvents> {
     // A queue that tried its job again would continue what somebody has cancelled.
     if (status === 'cancelled') throw Object.assign(new EngineError(status, { result }), { final: true });
     const detail = failed.map((name) => [name, this.#errors.get(name)].filter(Boolean).join(': ').replace(/\.$/, ''));
-    throw new EngineError(status, { result, detail: detail.join('; ') });
+    const thrown = failed.flatMap((name) => this.#thrown.get(name) ?? []);
+    // A queue that tried its job again would repeat every failed checkpoint, so one final error is enough.
+    const reason = thrown.find(({ isFinal }) => isFinal) ?? thrown[0];
+    const error = new EngineError(status, { result, detail: detail.join('; '), cause: reason && errorOf(reason) });
+    throw Object.assign(error, { final: reason?.isFinal === true });
   }
 
   /**
@@ -72,10 +79,10 @@ export class RunHandle extends EventEmitter<RunEvents> {
     return this.done.catch(resultOf);
   }
 
-  /** Starts nothing more, and resolves when everything that runs has completed. @throws as `done` */
+  /** Starts nothing more, and resolves when everything that runs has ended, also if it has failed. */
   async pause(): Promise<RunResult> {
     this.#order({ is: 'pause' });
-    return this.done;
+    return this.done.catch(resultOf);
   }
 
   /** Sets the level of the lines that are kept, of one checkpoint or of all. Default `info`. */
@@ -91,6 +98,16 @@ export class RunHandle extends EventEmitter<RunEvents> {
     this.emit('step', step);
     if (isNew) this.emit('progress', this.#percent);
   }
+
+  /** For the engine: an attempt has failed. */
+  noteFailure(name: string, error: FailureText | undefined): void {
+    this.#thrown.set(name, error);
+  }
+}
+
+/** The error itself has stayed on its node, since it may hold secrets. */
+function errorOf({ message, code, stack }: FailureText): Error {
+  return Object.assign(new Error(message), code !== undefined && { code }, stack !== '' && { stack });
 }
 
 /** How an execution has ended whose `done` has rejected. @throws the error if it has no result */

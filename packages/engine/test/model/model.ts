@@ -58,7 +58,11 @@ export class Model {
     if (!this.#hasChanged(then)) return 'keep';
     if (changed !== undefined) return changed;
     if ((this.stepOf(then.name)?.version ?? 0) > (then.version ?? Infinity)) return 'again';
-    return this.#isOtherWork(then) ? 'refuse' : 'keep';
+    return this.#isOtherWork(then) || this.#skipsFirstVersion(then) ? 'refuse' : 'keep';
+  }
+
+  #skipsFirstVersion({ name, version }: Step): boolean {
+    return version === undefined && (this.stepOf(name)?.version ?? 1) > 1;
   }
 
   #isOtherWork({ name, args }: Step): boolean {
@@ -67,7 +71,7 @@ export class Model {
 
   #hasChanged(then: Step): boolean {
     const now = this.stepOf(then.name);
-    if (now === undefined || this.#isOtherWork(then)) return true;
+    if (now === undefined || this.#isOtherWork(then) || this.#skipsFirstVersion(then)) return true;
     if (now.version !== undefined && then.version !== undefined) return now.version !== then.version;
     return now.own !== then.own || now.helper !== then.helper;
   }
@@ -97,7 +101,8 @@ export class Model {
   begin(): void {
     for (const { step } of this.done) {
       if (!this.#hasChanged(step)) this.accept(step.name);
-      else if (!this.#isOtherWork(step)) step.version ??= this.stepOf(step.name)?.version;
+      else if (!this.#isOtherWork(step) && !this.#skipsFirstVersion(step))
+        step.version ??= this.stepOf(step.name)?.version;
     }
   }
 
