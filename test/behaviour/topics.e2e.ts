@@ -8,7 +8,7 @@ import { StreamConsumer, StreamProducer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { expect, it, onTestFinished } from 'vitest';
-import { lacks, startBroker } from '@muster/rigs/servers';
+import { lacks, startBroker, startRedis } from '@muster/rigs/servers';
 import { muster } from '../harness/command.ts';
 import { root } from '../harness/pages.ts';
 
@@ -102,6 +102,23 @@ it.for(['redis-server', 'nats-server'] as const)(
     expect(files.filter((one) => one.isFile()).map(({ name }) => name)).toEqual([]);
   },
 );
+
+it.skipIf(lacks('redis-server'))('muster topics sends dead letters again on a Redis that may lose data', async () => {
+  const server = await startRedis(['--appendonly', 'no']);
+  onTestFinished(() => server.stop());
+  const events = await redisStreams({ url: server.url, trustServer: true });
+  onTestFinished(() => events.close());
+  const sender = new StreamProducer({ publisher: events, groups: ['a'] });
+  await Promise.all([sender.send('mails', 1), sender.close()]);
+  const failing = await StreamConsumer.open({ subscriber: events, topic: 'mails', group: 'a' });
+  for await (const event of failing) await event.reject('no');
+  await failing.close();
+  expect(await topics('resend', 'mails', '--redis', server.url)).toEqual([
+    0,
+    'Sent 1 dead letter to "mails" again.\n',
+    '',
+  ]);
+});
 
 it.each([
   [/Give one of --redis/, []],

@@ -143,6 +143,30 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       },
     );
 
+    it('a send to a full topic that nobody reads fails, and a later keep makes room', async () => {
+      const publisher = await open(kind);
+      const ours = new StreamProducer({ publisher, behind: 2, patience: 50 });
+      for (const n of [1, 2]) await ours.send('unheard', n);
+      const message = expect.stringMatching(/"unheard".*"groups".*keep/);
+      await expect(ours.send('unheard', 3)).rejects.toMatchObject({ code: 'timeout', message });
+      await publisher.open('unheard', { keep: { ms: 600_000 } });
+      await Promise.all([ours.send('unheard', 4), ours.close()]);
+      await using consumer = await StreamConsumer.open({ subscriber: publisher, topic: 'unheard', group: 'a' });
+      expect(await collect(consumer.values())).toEqual([1, 2, 4]);
+    });
+
+    it('events that have waited for the first group expire with a later keep', async () => {
+      const events = await open(kind);
+      await events.open('stale', { behind: 2 });
+      await events.publish('stale', messages(1, 2), { producer });
+      await events.open('stale', { keep: { bytes: 1 } });
+      await events.publish('stale', messages(3, 3), { producer });
+      const reader = await events.subscribe('stale', { group: 'a' });
+      await events.open('stale', { behind: 10 });
+      await events.publish('stale', messages(4, 4), { producer });
+      expect(bytesOf(await take(reader, 1))[0]).toBeGreaterThan(2);
+    });
+
     it('a first group gets the kept events that no earlier group has had', async () => {
       const events = await open(kind);
       await events.open('vacant', { keep: { ms: 60_000 } });

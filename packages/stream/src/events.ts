@@ -27,8 +27,11 @@ export interface PublishOptions {
   readonly signal?: AbortSignal | undefined;
   /** Call it when some of the messages were accepted and others wait for room. A producer that closes then goes on waiting. */
   readonly onProgress?: (() => void) | undefined;
-  /** Call it each time the event system answers that the topic is full. An outage after that gets the producer's whole `patience`. */
-  readonly onFull?: (() => void) | undefined;
+  /**
+   * Call it each time the event system answers that the topic is full. An outage after that gets the producer's whole `patience`.
+   * Pass `unread` if the topic has neither group nor reader: the producer then waits only for its `patience`.
+   */
+  readonly onFull?: ((topicIs?: 'unread') => void) | undefined;
   /** Call it when `signal` ends a wait for room, with the last messages, which were certainly not accepted. Their objects are removed. */
   readonly onUnsent?: ((messages: readonly Message[]) => void) | undefined;
 }
@@ -62,7 +65,7 @@ export interface TopicSettings {
   /**
    * Keeps acknowledged events and their values for replay, until they are `ms` old or exceed `bytes` in the event system, whichever
    * comes first. The topic remembers it; `{ ms: 0 }` ends it. Default: they go at once.
-   * Events that wait for the first group then stay only as long, and hold up no producer.
+   * Events that wait for the first group, also earlier ones, then stay only as long, and hold up no producer.
    *
    * `bytes` leaves out values in the store; on JetStream it includes unacknowledged events. Consumers remove expired values, so one must
    * run now and then.

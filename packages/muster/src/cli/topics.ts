@@ -77,7 +77,8 @@ async function open(args: Arguments, terminal: Terminal): Promise<Topics> {
   const [place, prefix] = [needed(args, kind), args.prefix];
   const report = (text: string): void => terminal.err(`muster topics: ${text}\n`);
   const { jetStreamTopics, redisTopics } = await import('@muster/stream/topics');
-  if (kind === 'redis') return redisTopics({ url: place, prefix, report });
+  // The commands only move events within the server, so they put none at a new risk.
+  if (kind === 'redis') return redisTopics({ url: place, prefix, report, trustServer: true });
   if (kind === 'nats') return jetStreamTopics({ servers: place.split(','), prefix, report });
   if (prefix !== undefined) throw badUsage('--prefix cannot be combined with --events: set it in that module.');
   const events = await load(place);

@@ -109,7 +109,7 @@ export class Decisions {
 
   /**
    * The event is acknowledged only when its dead letter is complete. If that fails or takes long, the caller goes on with other events,
-   * and the letter is tried again until the consumer closes.
+   * and the letter is tried again until the consumer closes. A refusal of the settings stops the consumer.
    */
   async #bury(
     arrival: Pick<Arrival, 'delivery' | 'left'>,
@@ -157,7 +157,7 @@ export class Decisions {
     this.#unburied += 1;
     const again = (count: number): Promise<T> => (count === 0 ? Promise.reject(error) : this.#pending.add(attempt()));
     const backoff = { first: 200, max: 30_000 };
-    return retry(again, { clock, signal, backoff, isTemporary: () => true, holdsProcess: true }).finally(
+    return retry(again, { clock, signal, backoff, isTemporary: mayPass, holdsProcess: true }).finally(
       () => (this.#unburied -= 1),
     );
   }
@@ -165,6 +165,11 @@ export class Decisions {
   #untilClosed<T>(work: Promise<T>): Promise<T> {
     return untilAborted(work, this.#stop.signal);
   }
+}
+
+/** Settings that are refused, such as those of a server that may lose data, would keep a loop from its end for ever. */
+function mayPass(error: unknown): boolean {
+  return !(error instanceof ClusterError && error.code === 'bad_options');
 }
 
 const nothing: Promise<void> = Promise.resolve();

@@ -59,7 +59,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     const start = topic.startOfGroup;
     for (const group of groups) if (!topic.groups.has(group)) topic.join(group, start);
     if (producer !== undefined) topic.register(producer, role);
-    if (keep !== undefined) topic.keep = limitsOf(keep);
+    if (keep !== undefined) topic.setKeep(limitsOf(keep));
     this.#changed(topic);
   }
 
@@ -76,7 +76,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
         if (hasNews) this.#changed(topic);
         if (hasNews) onProgress?.();
         hasNews = false;
-        onFull?.();
+        onFull?.(topic.groups.size === 0 ? 'unread' : undefined);
         await orUnsent(this.#change(topic, signal), messages.slice(messages.indexOf(message)), { signal, onUnsent });
         this.#mustBeOpen();
       }

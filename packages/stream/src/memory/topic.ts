@@ -12,9 +12,9 @@ export class Topic {
   readonly groups: Map<string | symbol, Group> = new Map();
   /** Room for so many entries. */
   behind = 10_000;
-  keep: Keep = limitsOf();
   /** Deleted entries whose objects wait for a reader that removes them. */
   readonly spent: Delivery[] = [];
+  #keep: Keep = limitsOf();
   readonly #entries = new Map<number, StoredMessage>();
   /** The positions of entries that are stored only because of `keep`. */
   readonly #kept = new Set<number>();
@@ -93,7 +93,7 @@ export class Topic {
     if (draft !== undefined) this.#drafts.get(producer)?.delete(draft);
     const at = (this.#end += 1);
     this.#entries.set(at, { at, bytes, hasObject, time, came, position: `${at}`, attempt: 1 });
-    if (this.groups.size === 0 && this.keep.ms === 0) this.#waiting.add(at);
+    if (this.groups.size === 0 && this.#keep.ms === 0) this.#waiting.add(at);
     this.release(at);
   }
 
@@ -111,7 +111,13 @@ export class Topic {
     return group;
   }
 
-  /** The first group has come. What it skips is not needed any more. */
+  /** The limits also hold for the entries that wait for the first group. */
+  setKeep(keep: Keep): void {
+    this.#keep = keep;
+    if (keep.ms > 0) this.#endWaiting();
+  }
+
+  /** From now on, an entry stays only for a group that needs it, or for `keep`. */
   #endWaiting(): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
@@ -135,7 +141,7 @@ export class Topic {
   release(at: number): StoredMessage | undefined {
     const entry = this.#entries.get(at);
     if (entry === undefined || this.#kept.has(at) || this.#isNeeded(at)) return undefined;
-    if (this.keep.ms === 0) {
+    if (this.#keep.ms === 0) {
       this.#entries.delete(at);
       return entry.hasObject ? entry : undefined;
     }
@@ -148,7 +154,7 @@ export class Topic {
   expire(now: number): number {
     // Even the first entry of a map takes long to find behind many deleted ones.
     if (this.#kept.size === 0) return Infinity;
-    const { ms, bytes } = this.keep;
+    const { ms, bytes } = this.#keep;
     for (const entry of this.#entries.values()) {
       if (this.#kept.size === 0) break;
       if (!this.#kept.has(entry.at)) continue;

@@ -504,7 +504,7 @@ class JetStream implements Topics {
       const waiting = (isFull ? await this.#trimmer(topic).leave() : undefined) ?? stored;
       known.room = Math.ceil((known.behind - waiting) / 2);
       if (known.room > 0) return;
-      onFull?.();
+      onFull?.(known.stream.state.consumer_count === 0 ? 'unread' : undefined);
       await waitForRoom(attempt, clock, signal);
     }
   }

@@ -271,6 +271,25 @@ describe('A producer', () => {
 });
 
 describe('A send', () => {
+  it('fails with all behind it when its topic was full and without readers for a minute, and leaves no values', async () => {
+    const producer = lab.producer({ ...stored, groups: [], behind: 1, batch: { count: 1 } });
+    await lab.within(0, producer.send('t', 1));
+    const sends = Promise.allSettled([producer.send('t', 2), producer.send('t', 3)]);
+    expect(await lab.within(60_000, sends)).toMatchObject([2, 3].map(() => ({ reason: { code: 'timeout' } })));
+    await lab.within(0, producer.close());
+    expect(lab.connector.count).toBe(1);
+  });
+
+  it('waits without a limit once a group has come to its full topic', async () => {
+    const producer = lab.producer({ groups: [], behind: 1 });
+    await lab.within(0, producer.send('t', 1));
+    const sending = producer.send('t', 2).then(() => producer.close());
+    await lab.clock.pass(59_000);
+    await lab.events.open('t', { groups: ['g'] });
+    await lab.clock.pass(600_000);
+    expect((await lab.within(0, Promise.all([lab.rest(), sending])))[0]).toEqual(['1/1', '2/1']);
+  });
+
   it.each([5, null, Buffer.from('a')])('is refused for the id %o, and the rest of its batch leaves', async (id) => {
     const producer = lab.producer();
     const [first, second] = [producer.send('t', 1), producer.send('t', 2, { id: id as never })];

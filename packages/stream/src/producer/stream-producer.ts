@@ -137,7 +137,8 @@ export class StreamProducer implements AsyncDisposable {
   /**
    * Sends a value. Resolves when the event system has accepted the event, and waits while the topic is full (`behind`). Events of a
    * topic keep their order. The value is copied at once, so you may use its objects and bytes again.
-   * @throws ClusterError `bad_options`, `closed`, `cancelled`, `not_serializable`, `overloaded` when too much waits; StoreError when the value cannot be stored
+   * @throws ClusterError `bad_options`, `closed`, `cancelled`, `not_serializable`, `overloaded` when too much waits, `timeout` when a full
+   * topic has had neither group nor consumer for `patience`; StoreError when the value cannot be stored
    */
   send(topic: string, value: unknown, options?: SendOptions): Promise<void> {
     try {
@@ -480,16 +481,34 @@ export class StreamProducer implements AsyncDisposable {
     onUnsent?: PublishOptions['onUnsent'],
   ): Promise<readonly Message[]> {
     let calls = 0;
+    const { patience = 60_000 } = this.#options;
+    // Only a reader makes room, and none may ever come. The events behind these would each wait as long.
+    const giveUp = (): void => sending.outbox.abort(nobodyReads(topic, patience));
+    let unread: Timer | undefined;
+    const stopWaiting = (): void => {
+      unread?.cancel();
+      unread = undefined;
+    };
     const publish = async (answered: () => void): Promise<readonly Message[]> =>
       this.#options.publisher.publish(topic, messages, {
         producer: this.#id,
         signal,
-        onProgress: () => (answered(), sending.progressed?.()),
-        onFull: answered,
+        onProgress: () => {
+          answered();
+          stopWaiting();
+          sending.progressed?.();
+        },
+        onFull: (topicIs) => {
+          answered();
+          if (topicIs !== 'unread') stopWaiting();
+          else if (!signal.aborted) unread ??= this.#clock.after(patience, giveUp);
+        },
         // A later call cannot know what an earlier one has left with the event system.
         onUnsent: (calls += 1) === 1 ? onUnsent : undefined,
       });
-    return this.#retrying((answered) => sending.underWay.add(publish(answered)), signal);
+    const attempt = (answered: () => void): Promise<readonly Message[]> =>
+      sending.underWay.add(publish(answered)).finally(stopWaiting);
+    return this.#retrying(attempt, signal).finally(stopWaiting);
   }
 
   /** Retries until the event system is back, or for as long as `patience` says. That and the pauses begin anew after `answered`. */
@@ -534,6 +553,11 @@ function flushed({ aggregation, outbox }: Sending): Promise<void> {
 
 async function kept(store: Store, event: PackedEvent, signal: AbortSignal): Promise<PackedEvent> {
   return withKey(event, (await putBody(store, event, { signal })).key);
+}
+
+function nobodyReads(topic: string, ms: number): ClusterError {
+  const text = `The topic "${topic}" has been full for ${ms} ms, and has neither group nor consumer. Start a consumer with a group, or give the producer "groups" to wait for one, or "keep: { ms: 1000 }" to let unread events expire. Events that were sent together may have been accepted in part.`;
+  return new ClusterError('timeout', text, { detail: topic });
 }
 
 function closed(topic: string): ClusterError {

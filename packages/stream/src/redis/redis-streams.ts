@@ -129,7 +129,7 @@ class RedisStreams implements Topics {
       if (isFenced) throw fenced(topic);
       left = left.slice(accepted);
       if (accepted > 0) onProgress?.();
-      else onFull?.();
+      else onFull?.(readers === 0 ? 'unread' : undefined);
       refusals = accepted > 0 ? 0 : refusals + 1;
       if (refusals % refusalsPerLook === 1) await this.#dismissDead(key).catch(() => {}); // The next look may succeed.
       // After a failure the whole batch comes again, however long its rest has waited.

@@ -3,7 +3,7 @@ import { closing } from '@muster/rigs/cleanup';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
 import { lacks, poll, startRedis, type TestServer } from '@muster/rigs/servers';
-import { StreamProducer } from '../index.ts';
+import { StreamConsumer, StreamProducer } from '../index.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { EventsConnection } from './connection.ts';
@@ -314,6 +314,21 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     };
     await expect(send({})).rejects.toThrow(/volatile-lru.*trustServer: true/);
     await expect(send({ trustServer: true })).resolves.toBeUndefined();
+  });
+
+  it('ends a loop with the refusal of its dead letter by an unsafe server, and keeps the event', async () => {
+    const own = await lab.server('appendonly no');
+    const trusting = await closing(redisStreams({ url: own.url, trustServer: true }));
+    const sender = new StreamProducer({ publisher: trusting, groups: ['g'] });
+    await Promise.all([sender.send('t', 1), sender.close()]);
+    const subscriber = await closing(redisStreams({ url: own.url }));
+    const consumer = await closing(StreamConsumer.open({ subscriber, topic: 't', group: 'g' }));
+    const loop = async (): Promise<void> => {
+      for await (const event of consumer) void event.reject('bad');
+    };
+    await expect(loop()).rejects.toThrow('trustServer: true');
+    await consumer.close();
+    expect(await take(await trusting.subscribe('t', { group: 'g' }), 1)).toMatchObject([{ attempt: 1 }]);
   });
 
   it('confirms no new group that the replicas lack', async () => {

@@ -317,6 +317,17 @@ for i = 7, #ARGV do
   if isWanted and not find(ARGV[i]) then createGroup(ARGV[i], start) end
   if isNamed and producer ~= '' then call('HSET', topic, 'g:' .. ARGV[i], 1) end
 end
+-- The limits of keep also hold for the events that wait for the first group.
+if limits() > 0 and figure('waiting') > 0 and not hasGroup() then
+  checkKeeping()
+  endWaiting()
+  local all = groupsBut()
+  eachAfter('0', function(id)
+    if not isNeeded(id, all) then keep(id, #call('XRANGE', stream, id, id)[1][2][2]) end
+  end)
+  isUnattended = true
+  expire()
+end
 local names = {}
 for _, each in ipairs(groups()) do names[#names + 1] = each[2] end
 return names
