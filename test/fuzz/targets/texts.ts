@@ -74,7 +74,7 @@ export const texts: Targets = {
       claims.writeChallenge(about),
       claims.writeClaim({ about, shown }),
       claims.writeEvidence(shown),
-      writeBuild('client', about, bytes, { version: '1.0', capabilities: ['one', 'two'] })!,
+      writeBuild('client', about, bytes, { version: '1.0', capabilities: ['one', 'two'] }),
     ],
     (text) => {
       trip(text, claims.readChallenge, claims.writeChallenge);

@@ -72,7 +72,9 @@ async function runMove(
 }
 
 async function isBack(coordinator: Coordinator, node: string | undefined, { signal }: MoveOptions): Promise<boolean> {
-  for (let waited = 0; node !== undefined && waited < maxAbsence && !signal?.aborted; waited += patience) {
+  if (node === undefined) return false;
+  for (let waited = 0; waited < maxAbsence; waited += patience) {
+    if (signal?.aborted) return false;
     await pause(patience, { clock: coordinator.current().clock });
     if (coordinator.current().node(node)?.state === 'up') return true;
   }
