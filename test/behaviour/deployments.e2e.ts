@@ -69,6 +69,23 @@ it('Snapshots follow their actors through a restart under the load of two servic
   expect(warnings()).toEqual([]);
 }, 120_000);
 
+it('Snapshots wait for a lost node that a later service does not list, also after a restart, until it is given up', async () => {
+  const { a, b, cluster } = await pair();
+  await add(cluster, 100);
+  await stop(b, 'SIGKILL');
+  await cluster.close();
+  await stop(a);
+  const back = await again(a);
+  const later = await lab.cluster([a.address]);
+  const refusal = { code: 'unavailable', message: expect.stringContaining('muster actors give-up b') as unknown };
+  await expect(add(later, 0)).rejects.toMatchObject(refusal);
+  const command = await muster('actors', 'give-up', 'b', '--nodes', a.address, '--secret', lab.secretFile);
+  expect([command.errors, command.ending]).toEqual(['', { code: 0 }]);
+  await stop(back);
+  await again(a);
+  expect(new Set(await add(await lab.cluster([a.address]), 1, 'new '))).toEqual(new Set([1]));
+}, 120_000);
+
 it('Snapshots go to a shared log store as its nodes restart with it, and a node with an empty disk finds them there', async () => {
   const redis = await startRedis();
   onTestFinished(() => redis.stop());
@@ -86,7 +103,9 @@ it('Snapshots go to a shared log store as its nodes restart with it, and a node 
   expect(await add(await lab.cluster([c.address]), 1)).toEqual([102]);
   await stop(c);
   const unasked = await lab.node('d', { jobs, args: ['--logs', logs] });
-  expect(await add(await lab.cluster([unasked.address]), 1)).toEqual([103]);
+  const last = await lab.cluster([unasked.address]);
+  expect(await add(last, 1)).toEqual([103]);
+  await expect(last.actor('counter', 'a', { node: 'd' }).call('add', 1)).rejects.toMatchObject({ code: 'bad_options' });
 }, 120_000);
 
 it('A name that is pinned to several nodes has its own snapshot on each, also after a drain', async () => {
@@ -98,6 +117,18 @@ it('A name that is pinned to several nodes has its own snapshot on each, also af
   await again(a);
   await whenUp(cluster, 2);
   expect([await at('a', 'both', 1), await at('a', 'one', 1)]).toEqual([11, 11]);
+}, 120_000);
+
+it('An actor with a snapshot in a shared store refuses to be called both with and without its node', async () => {
+  const a = await lab.node('a', { jobs, args: ['--snapshots', join(lab.dir, 'shared')] });
+  const cluster = await lab.cluster([a.address]);
+  const plain = (key: string) => cluster.actor('counter', key).call('add', 1);
+  const pinned = (key: string) => cluster.actor('counter', key, { node: 'a' }).call('add', 1);
+  const refusal = { code: 'bad_options', detail: 'node' };
+  expect([await plain('one'), await pinned('two')]).toEqual([1, 1]);
+  await expect(pinned('one')).rejects.toMatchObject(refusal);
+  await expect(plain('two')).rejects.toMatchObject(refusal);
+  expect([await plain('one'), await pinned('two')]).toEqual([2, 2]);
 }, 120_000);
 
 it('A node that knows its peers hands its snapshots over while no service is connected', async () => {

@@ -25,6 +25,8 @@ export type SnapshotOrder =
   | { readonly do: 'claim'; readonly fence?: number }
   /** No actor has to wait for the snapshots of the nodes with these names or addresses; `await` takes that back. */
   | { readonly do: 'release' | 'await'; readonly nodes: readonly string[] }
+  /** The nodes with these names may have snapshots on their own disks, until they are released. */
+  | { readonly do: 'remember'; readonly nodes: readonly string[] }
   | { readonly do: 'reclaim'; readonly ids?: readonly string[] }
   | { readonly do: 'read'; readonly id: string; readonly offset: number }
   | { readonly do: 'take'; readonly pieces: readonly SnapshotPiece[] };
@@ -44,4 +46,6 @@ export interface SnapshotAnswer {
   readonly pieces?: readonly SnapshotPiece[];
   /** The nodes that have drained, or were given up. */
   readonly released?: readonly string[];
+  /** The nodes that it was told to remember. Absent: it keeps no such list. */
+  readonly holders?: readonly string[];
 }

@@ -91,6 +91,7 @@ export class ClusterActors {
     this.#snapshots = new SnapshotMoves({
       clock: options.clock ?? systemClock,
       patience: options.patience,
+      isComplete: () => this.rosters.isComplete,
       nodes: () => options.nodes().all,
       ask: async ({ name: node }, name, order) => {
         const departure = { actor: actorOf(name), node };

@@ -1,7 +1,8 @@
 import { systemClock } from '@muster/base';
-import type { SnapshotAnswer } from '@muster/rexi';
+import type { SnapshotAnswer, SnapshotOrder } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
+import type { SnapshotMovesOptions } from './snapshot-moves.ts';
 import { SnapshotMoves } from './snapshot-moves.ts';
 
 const jobs = new Map([[`counter${movingMark}`, {}]]);
@@ -91,5 +92,54 @@ describe('While a node is away', () => {
 
   it('actors begin if the snapshots are in a shared store', async () => {
     await expect(withLostNode('logs').start()).resolves.toBeUndefined();
+  });
+});
+
+describe('Nodes remember who has snapshots:', () => {
+  const actor = { kind: 'counter', key: 'one' };
+
+  function among(answers: Record<string, SnapshotAnswer>, options: Partial<SnapshotMovesOptions> = {}) {
+    const nodes = Object.keys(answers).map((name) => ({ name, address: name, state: 'up', jobs }));
+    const told: [string, SnapshotOrder][] = [];
+    const moves = new SnapshotMoves({
+      clock: systemClock,
+      nodes: () => nodes,
+      async ask({ name }, _actor, order) {
+        if ('nodes' in order) told.push([name, order]);
+        return order.do === 'release' ? { released: order.nodes } : { store: `node ${name}`, ...answers[name] };
+      },
+      ...options,
+    });
+    const start = () => moves.bring(actor, () => nodes[0], false);
+    return { told, start, searches: () => moves.concerns(actor, nodes[0]) };
+  }
+
+  it('one that has missed a drain forgets the drained node, for which nobody waits', async () => {
+    const { told, start } = among({ a: { holders: ['a', 'c'] }, b: { holders: ['a'], released: ['c'] } });
+    await start();
+    expect(told).toEqual([['a', { do: 'release', nodes: ['c'] }]]);
+  });
+
+  it('one that joins learns of a node whose actor runs already', async () => {
+    const { told, start } = among({ a: { holders: ['a'], state: 'live' }, b: { holders: [] } });
+    await start();
+    await expect.poll(() => told).toEqual([['b', { do: 'remember', nodes: ['a'] }]]);
+  });
+
+  it('one that is missing for longer than giveUpActorsAfter is given up for all services', async () => {
+    let now = 0;
+    const { told, start } = among({ a: { holders: ['a', 'b'] } }, { patience: { ms: 1_000, now: () => now } });
+    await expect(start()).rejects.toMatchObject({ code: 'unavailable' });
+    now = 1_000;
+    await start();
+    expect(told).toEqual([['a', { do: 'release', nodes: ['b'] }]]);
+  });
+
+  it('a single node is asked once if it keeps no such list, and never if no other can exist', async () => {
+    const { told, start, searches } = among({ a: {} });
+    expect(searches()).toBe(true);
+    await start();
+    expect([searches(), told]).toEqual([false, []]);
+    expect(among({ a: {} }, { isComplete: () => true }).searches()).toBe(false);
   });
 });

@@ -9,6 +9,8 @@ import type { RostersOptions } from './rosters.ts';
 export interface SnapshotMovesOptions extends Pick<RostersOptions, 'patience'> {
   readonly clock: Clock;
   readonly nodes: () => readonly ActorHost[];
+  /** Whether the nodes are known to be all that exist. Default: no. */
+  readonly isComplete?: () => boolean;
   readonly ask: (node: ActorHost, name: ActorName, order: SnapshotOrder) => Promise<SnapshotAnswer>;
 }
 
@@ -27,12 +29,14 @@ const maxFailures = 5;
 /**
  * Brings snapshots to the nodes of their actors. Unlike a log, a snapshot does not decide where its actor lives. So nobody records where
  * they are: a draining node gives them to any other, and a search asks all nodes. While one is away with its disk, an actor whose
- * snapshot no other holds does not start.
+ * snapshot no other holds does not start. Nodes remember which of them have got any, for services whose list lacks one.
  */
 export class SnapshotMoves {
   readonly #options: SnapshotMovesOptions;
   /** By node: where it keeps snapshots, as far as it has said. */
   readonly #stores: Map<string, string | undefined> = new Map();
+  /** By node: the holders that it has named since its state has changed. Undefined: it keeps no such list. */
+  readonly #holders: Map<string, readonly string[] | undefined> = new Map();
   /** The addresses of the nodes that are away with their snapshots, by name. They may have left the list of nodes since. */
   readonly #lost: Map<string, string> = new Map();
   /** By node: since when an actor has waited for it. */
@@ -49,11 +53,14 @@ export class SnapshotMoves {
 
   /** Whether another node may have the snapshot of an actor that is to run on this one. */
   concerns({ kind }: ActorName, home: ActorHost | undefined): boolean {
-    return home?.jobs.has(kind + movingMark) === true && this.#options.nodes().length + this.#lost.size > 1;
+    if (home?.jobs.has(kind + movingMark) !== true) return false;
+    const { nodes, isComplete } = this.#options;
+    return nodes().length + this.#lost.size > 1 || (isComplete?.() !== true && this.#mayKeepHolders(home));
   }
 
   changed(node: ActorHost): void {
     if (!takesPart(node)) return;
+    this.#holders.delete(node.name);
     if (reachable.has(node.state)) this.#reachedUntil.set(node.name, Infinity);
     else if (this.#reachedUntil.get(node.name) === Infinity)
       this.#reachedUntil.set(node.name, this.#options.clock.now());
@@ -105,11 +112,14 @@ export class SnapshotMoves {
   async #search(name: ActorName, home: ActorHost, wasRefused: boolean): Promise<boolean> {
     const { ask, nodes } = this.#options;
     const own = await this.#hear(home, name, { do: 'where' });
-    if (own.state === 'live') return true;
+    if (own.state === 'live') {
+      this.#introduce(own).catch(() => undefined);
+      return true;
+    }
     if (this.#mayRunUnseen(own)) return false;
     const where = { do: 'where', home: home.name } as const;
     const heard = await Promise.all(this.#others(home).map((node) => this.#hear(node, name, where)));
-    await Promise.all([own, ...heard].map((each) => this.#awaitAgain(each)));
+    await this.#record([own], [own, ...heard]);
     const running = heard.filter(({ state }) => state === 'live');
     await Promise.all(running.map(({ node }) => ask(node, name, { do: 'end' })));
     // The other service may already reach a node that has come back.
@@ -140,11 +150,40 @@ export class SnapshotMoves {
     return suspects.some(({ state }) => !reachable.has(state));
   }
 
-  /** A node that has come back gets snapshots again, so its next absence counts. */
-  async #awaitAgain({ node, released = [] }: Heard): Promise<void> {
+  #mayKeepHolders({ name }: ActorHost): boolean {
+    return !this.#holders.has(name) || this.#holders.get(name) !== undefined;
+  }
+
+  /** An actor that runs needs no search, but nodes that have joined since its start must learn of its node. */
+  async #introduce(own: Heard): Promise<void> {
+    if (own.holders === undefined) return;
+    const isUnaware = (node: ActorHost): boolean =>
+      this.#mayKeepHolders(node) && this.#holders.get(node.name)?.includes(own.node.name) !== true;
+    const unaware = this.#others(own.node).filter(isUnaware);
+    const heard = await Promise.all(unaware.map((node) => this.#hear(node, noActor, { do: 'store' })));
+    await this.#record([own], [own, ...heard]);
+  }
+
+  /** The `takers` are about to get snapshots. Tells that to the nodes that were heard, and to each what the others know. */
+  async #record(takers: readonly Heard[], heard: readonly Heard[]): Promise<void> {
     const up = this.#options.nodes().filter(({ state }) => state === 'up');
-    const nodes = released.filter((each) => up.some(({ name, address }) => each === name || each === address));
-    if (nodes.length > 0) await this.#options.ask(node, noActor, { do: 'await', nodes });
+    const isBack = (each: string): boolean => up.some(({ name, address }) => each === name || each === address);
+    const gone = new Set(heard.flatMap(({ released = [] }) => released.filter((each) => !isBack(each))));
+    const added = takers.flatMap(({ node, store }) => (isOwnDisk(store) ? node.name : []));
+    const all = [...new Set([...added, ...heard.flatMap(({ holders = [] }) => holders)])];
+    const tell = async ({ node, released = [], holders }: Heard): Promise<void> => {
+      const order = async (verb: 'await' | 'release' | 'remember', nodes: readonly string[]): Promise<void> => {
+        if (nodes.length > 0) await this.#options.ask(node, noActor, { do: verb, nodes });
+      };
+      // A node that has come back gets snapshots again, so its next absence counts.
+      await order('await', released.filter(isBack));
+      if (holders === undefined) return;
+      const outdated = holders.filter((each) => gone.has(each));
+      const unknown = all.filter((each) => !gone.has(each) && !holders.includes(each));
+      await order('release', outdated);
+      await order('remember', unknown);
+    };
+    await Promise.all(heard.map(tell));
   }
 
   /**
@@ -155,21 +194,31 @@ export class SnapshotMoves {
     const copies = all.filter(({ state }) => state === 'given').sort(newestFirst);
     if (copies.some(({ hasLeft }) => hasLeft)) return false;
     const released = [own, ...heard].flatMap((each) => each.released ?? []);
-    const missing = this.#missing(own, released);
+    const unlisted = this.#unlisted([own, ...heard]).filter((each) => !released.includes(each));
+    const missing = this.#missing(own, unlisted, released);
     const isDialled = (node: ActorHost): boolean =>
       missing.includes(node.name) && node.jobs.size === 0 && node.trouble === undefined;
     if (this.#options.nodes().some(isDialled)) return false;
     if (missing.length > 0) throw missed(name, missing);
+    // Otherwise each later service would wait for them as long again.
+    await this.giveUp(unlisted.filter((each) => this.#missedSince.has(each)));
     if (copies[0] !== undefined) await this.#options.ask(copies[0].node, name, { do: 'reclaim' });
     return copies.length === 0;
   }
 
+  /** The holders of snapshots of which this service knows nothing itself. */
+  #unlisted(heard: readonly Heard[]): string[] {
+    const listed = new Set(this.#options.nodes().map(({ name }) => name));
+    return heard.flatMap(({ holders = [] }) => holders.filter((each) => !listed.has(each) && !this.#lost.has(each)));
+  }
+
   /** The nodes that are away, and may hold snapshots which the store of `own` lacks. */
-  #missing(own: Heard, released: readonly string[]): string[] {
+  #missing(own: Heard, unlisted: readonly string[], released: readonly string[]): string[] {
     const { nodes, patience } = this.#options;
     // A node that was never reached has no name yet.
     const strangers = nodes().filter(({ jobs, state }) => jobs.size === 0 && !reachable.has(state));
     const away = new Map([...this.#lost, ...strangers.map(({ name, address }) => [name, address] as const)]);
+    for (const name of unlisted) away.set(name, name);
     return [...away].flatMap(([name, address]) => {
       const store = this.#stores.get(name);
       if (store === undefined ? !isOwnDisk(own.store) : store === own.store) return [];
@@ -220,11 +269,14 @@ export class SnapshotMoves {
       [from, ...staying()].map((node) => this.#hear(node, noActor, { do: 'store' })),
     );
     if (others.some(({ store }) => store === own?.store)) return;
+    let recorded: Promise<void> | undefined;
     for (let turn = 0; from.state === 'draining' && staying().length > 0; turn += 1) {
       const { pieces } = await this.#options.ask(from, noActor, { do: 'next' });
       if (pieces === undefined) return void this.#excused.add(from);
       if (pieces.length === 0) continue;
       this.#excused.delete(from);
+      // The snapshots have left already, so they must arrive also if this fails.
+      await (recorded ??= this.#record(others, own ? [own, ...others] : others).catch(() => undefined));
       const targets = staying();
       await this.#carry(pieces, from, [...targets.splice(turn % targets.length), ...targets]);
     }
@@ -257,6 +309,7 @@ export class SnapshotMoves {
   async #hear(node: ActorHost, name: ActorName, question: SnapshotOrder): Promise<Heard> {
     const answer = await this.#options.ask(node, name, question);
     this.#stores.set(node.name, answer.store);
+    this.#holders.set(node.name, answer.holders);
     return { ...answer, node };
   }
 }

@@ -129,6 +129,9 @@ export class Actors implements HandOver {
 
   #enter(job: JobView, told: MessageListener, role: ActorRole, key: string): void {
     const actor = this.#actor(role, key, job);
+    // It would work on one snapshot today, and on the other after a restart.
+    if (this.#options.snapshots.separatesPins && hasSnapshots(role.rules) && pinOf(job) !== this.#pins.get(actor))
+      throw mixedPins(actor.name);
     this.#of.set(job, actor);
     actor.enter(job, told);
   }
@@ -449,6 +452,11 @@ interface Entrance {
 
 function pinOf({ task }: JobView): Pin | undefined {
   return isPinned(task.shard) ? 'named' : undefined;
+}
+
+function mixedPins(name: string): ClusterError {
+  const text = `The actor ${name} is called both with and without the option node, and each form has its own snapshot. Pass node in all its calls or in none, or use two keys.`;
+  return new ClusterError('bad_options', text, { detail: 'node' });
 }
 
 function roleOf({ entry }: JobView): ActorRole {

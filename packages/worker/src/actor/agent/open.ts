@@ -15,6 +15,7 @@ import { Actors } from './actors.ts';
 import { ActorLogs } from './journal/actor-logs.ts';
 import { fileMemory } from './journal/store-memory.ts';
 import { FileCopies } from './snapshots/copies.ts';
+import { HoldersFile } from './snapshots/holders-file.ts';
 import { LogSnapshots } from './snapshots/log-snapshots.ts';
 import { withPins } from './snapshots/pinned.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
@@ -95,9 +96,9 @@ async function expectOneOwner(node: Options, logs: ActorLogs, { clock, executors
 
 /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
 async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<Snapshots> {
-  const { id, dataDir, snapshots } = node;
+  const { id, snapshots } = node;
   if (typeof snapshots !== 'object') {
-    const files = snapshots ? new FileCopies(snapshots) : new FileCopies(join(dataDir, 'snapshots'), `node ${id}`);
+    const files = snapshots ? new FileCopies(snapshots) : onOwnDisk(node);
     if (!keepsSnapshotsInLogs(node)) return files;
     const onReplaced = (file: string): void => log.write('warn', replaced, { file });
     const inLogs = new LogSnapshots(() => logs.store(), files, { node: id, onReplaced });
@@ -111,6 +112,13 @@ async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<
     log.write('warn', 'the store of snapshots cannot be reached', { why: error.message });
   });
   return store;
+}
+
+function onOwnDisk({ id, dataDir, peers }: Options): FileCopies {
+  const dir = join(dataDir, 'snapshots');
+  // The service of a local cluster knows all its nodes.
+  const holders = peers instanceof Promise ? undefined : new HoldersFile(join(dir, 'holders.json'), id);
+  return new FileCopies(dir, `node ${id}`, holders);
 }
 
 /** Makes the actors of a node whose log store another copy of its service may use. Undefined: none can. */

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { wallClock } from '@muster/base';
 import { makeDirectory, replaceFile } from '@muster/base/files';
 import type { SnapshotState } from '@muster/rexi';
+import type { HoldersFile } from './holders-file.ts';
 import type { Copies, Copy, Pin, Snapshot, Snapshots } from './snapshots.ts';
 import { digestOf, filesById } from './snapshots.ts';
 
@@ -32,11 +33,13 @@ const removed = new Uint8Array(0);
 export class FileCopies implements Snapshots, Copies {
   readonly copies: Copies = this;
   readonly file: (id: string) => Snapshot;
+  readonly holders: HoldersFile | undefined;
   readonly #dir: string;
   #store: string | undefined;
 
   /** `store`: the identity of a directory that no other node uses. */
-  constructor(dir: string, store?: string) {
+  constructor(dir: string, store?: string, holders?: HoldersFile) {
+    this.holders = holders;
     this.#dir = dir;
     this.#store = store;
     this.file = filesById(dir);

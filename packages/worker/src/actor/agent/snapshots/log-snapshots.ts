@@ -29,6 +29,7 @@ interface LogSnapshotsOptions {
  */
 export class LogSnapshots implements Snapshots, Copies {
   readonly copies: Copies = this;
+  readonly separatesPins = true;
   readonly #open: () => Promise<LogStore>;
   readonly #files: FileCopies;
   readonly #turns: Turns = new Turns();

@@ -23,6 +23,6 @@ export function withPins(snapshots: Snapshots, node: string): Snapshots {
   return {
     of: (name, pin) => (pin === 'named' ? pinned(name) : snapshots.of(name, pin)),
     close: () => snapshots.close(),
-    ...(snapshots.copies && { copies: snapshots.copies }),
+    ...(snapshots.copies && { copies: snapshots.copies, separatesPins: true }),
   };
 }

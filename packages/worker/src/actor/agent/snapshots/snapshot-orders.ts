@@ -38,7 +38,7 @@ export class SnapshotOrders {
   /** The snapshots that each coordinator is reading or bringing in pieces. */
   readonly #large: WeakMap<SessionView, Map<string, Omit<Copy, 'state'>>> = new WeakMap();
   /** Other nodes whose snapshots nobody waits for, oldest first. Services that come later learn them here. */
-  #released: readonly string[] = [];
+  #told: readonly string[] | undefined;
   #isDraining = false;
   /** Whether a coordinator has come for snapshots during the drain. */
   #wasAsked = false;
@@ -75,11 +75,11 @@ export class SnapshotOrders {
   async perform(name: string, { task, session }: JobView): Promise<SnapshotAnswer> {
     const order = codec.unpack(task.args) as SnapshotOrder;
     const id = digestOf(name);
-    if (order.do === 'store') return { store: await this.#copies.store() };
+    if (order.do === 'store') return { store: await this.#copies.store(), ...this.#otherNodes() };
     if (order.do === 'release' || order.do === 'await') return this.#release(order.nodes, order.do === 'release');
     if (order.do === 'where') {
       const answer = await this.#turns.take(id, () => this.#where(id, name, order.home));
-      return this.#released.length > 0 ? { ...answer, released: this.#released } : answer;
+      return { ...answer, ...this.#otherNodes() };
     }
     if (order.do === 'claim') return this.#claim(id, false, order.fence);
     if (order.do === 'give') return { pieces: await this.#give(id) };
@@ -90,6 +90,7 @@ export class SnapshotOrders {
       await Promise.all((order.ids ?? [id]).map((one) => this.#claim(checked(one), true)));
     else if (order.do === 'end') await this.#end(id);
     else if (order.do === 'done') this.#done(session);
+    else if (order.do === 'remember') await this.#remember(order.nodes);
     return {};
   }
 
@@ -112,9 +113,27 @@ export class SnapshotOrders {
     if (!this.#wasAsked) this.#options.note('snapshots-stay', { count });
   }
 
-  #release(nodes: readonly string[], isReleased: boolean): SnapshotAnswer {
+  get #released(): readonly string[] {
+    return this.#told ?? this.#copies.holders?.formerNames ?? [];
+  }
+
+  #otherNodes(): SnapshotAnswer {
+    const { holders } = this.#copies;
+    return {
+      ...(this.#released.length > 0 && { released: this.#released }),
+      ...(holders && { holders: holders.names }),
+    };
+  }
+
+  /** A search that began before a node was released must not bring it back. */
+  async #remember(nodes: readonly string[]): Promise<void> {
+    await this.#copies.holders?.add(nodes.filter((node) => !this.#released.includes(node)));
+  }
+
+  async #release(nodes: readonly string[], isReleased: boolean): Promise<SnapshotAnswer> {
     const others = this.#released.filter((node) => !nodes.includes(node));
-    this.#released = (isReleased ? [...others, ...nodes] : others).slice(-maxReleased);
+    this.#told = (isReleased ? [...others, ...nodes] : others).slice(-maxReleased);
+    if (isReleased) await this.#copies.holders?.remove(nodes);
     return { released: this.#released };
   }
 

@@ -6,6 +6,7 @@ import { flush, makeDirectory, replaceFile, whenFree } from '@muster/base/files'
 import type { SnapshotState } from '@muster/rexi';
 import { ClusterError, storedVersion } from '@muster/rexi';
 import { ByteCache } from '@muster/store';
+import type { HoldersFile } from './holders-file.ts';
 
 // A snapshot on its way from the executor to a store:
 //
@@ -33,6 +34,8 @@ export interface Snapshots {
   of(name: string, pin?: Pin): Snapshot;
   /** Absent: they do not move between nodes. */
   readonly copies?: Copies;
+  /** Whether an actor that is pinned has another snapshot than the one of its name that is not. */
+  readonly separatesPins?: boolean;
   close(): Promise<void>;
 }
 
@@ -45,6 +48,8 @@ export interface Copy {
 
 /** The snapshots of a node by the digests of their actors' names, since files have no other name. */
 export interface Copies {
+  /** Absent: other nodes may share them, or no service can leave a node out. */
+  readonly holders?: HoldersFile | undefined;
   /** The same text on all nodes that share them. It begins with `node ` if none can. */
   store(): Promise<string>;
   /** Those that may have to move before the node ends. */
