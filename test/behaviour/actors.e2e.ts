@@ -189,14 +189,14 @@ describe('an actor', () => {
 
   it('takes its last snapshot when its node drains, although a stream of it never ends', async () => {
     const { node, pair } = await besideB('h');
-    const here = pair.actor('watched', 'w', { node: 'h' });
+    const here = (await lab.cluster([node.address])).actor('watched', 'w');
     await here.call('add');
     const rows = here.stream('watch')[Symbol.asyncIterator]();
     await rows.next();
     const end = failureOf(rows.next());
     node.signal('SIGTERM');
     await node.ended;
-    expect(await pair.actor('watched', 'w', { node: 'b' }).call('add')).toBe(2);
+    expect(await pair.actor('watched', 'w').call('add')).toBe(2);
     expect(await end).toMatchObject({ code: 'maintenance' });
   });
 
