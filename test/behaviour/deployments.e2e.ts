@@ -119,6 +119,18 @@ it('A name that is pinned to several nodes has its own snapshot on each, also af
   expect([await at('a', 'both', 1), await at('a', 'one', 1)]).toEqual([11, 11]);
 }, 120_000);
 
+it('A name that is pinned to several nodes has its own snapshot for each in an object store too', async () => {
+  const store = join(lab.dir, 'snapshots.json');
+  writeFileSync(store, JSON.stringify({ kind: 'file', directory: join(lab.dir, 'objects') }), { mode: 0o600 });
+  const { a, b, cluster } = await pair('--snapshots', store);
+  const at = (node: string, by: number) => cluster.actor('counter', 'both', { node }).call('add', by);
+  expect([await at('a', 10), await at('b', 20)]).toEqual([10, 20]);
+  for (const node of [a, b]) await stop(node);
+  await Promise.all([a, b].map((node) => again(node, '--snapshots', store)));
+  await whenUp(cluster, 2);
+  expect([await at('a', 1), await at('b', 1)]).toEqual([11, 21]);
+}, 120_000);
+
 it('An actor with a snapshot in a shared store refuses to be called both with and without its node', async () => {
   const a = await lab.node('a', { jobs, args: ['--snapshots', join(lab.dir, 'shared')] });
   const cluster = await lab.cluster([a.address]);

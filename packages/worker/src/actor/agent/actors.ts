@@ -434,7 +434,8 @@ export class Actors implements HandOver {
       if (!this.#closing) lives.blank.ended(name);
     };
     const newRules = (): ActorRules | undefined => this.#roleOf(kind)?.rules;
-    const pin = cause instanceof LiveActor ? this.#pins.get(cause) : ended && pinOf(cause);
+    const asked = cause instanceof LiveActor ? this.#pins.get(cause) : pinOf(cause);
+    const pin = hasSnapshots(rules) ? asked : undefined;
     // With the spread first, V8 would give the options of each actor a hidden class of their own.
     const made: LiveActor = new LiveActor({ kind, key, pin, rules, lives, room, newRules, forget, ...this.#options });
     if (pin !== undefined) this.#pins.set(made, pin);

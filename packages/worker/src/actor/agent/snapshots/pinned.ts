@@ -23,6 +23,7 @@ export function withPins(snapshots: Snapshots, node: string): Snapshots {
   return {
     of: (name, pin) => (pin === 'named' ? pinned(name) : snapshots.of(name, pin)),
     close: () => snapshots.close(),
-    ...(snapshots.copies && { copies: snapshots.copies, separatesPins: true }),
+    separatesPins: true,
+    ...(snapshots.copies && { copies: snapshots.copies }),
   };
 }
