@@ -10,9 +10,9 @@ afterAll(() => lab.close());
 it('A node costs next to nothing while it is idle', async () => {
   const node = await lab.node('a');
   const { pid } = node;
-  const family = await until('two executors and a reaper are there', () => {
+  const family = await until('a spare executor and a reaper are there', () => {
     const children = childrenOf(pid);
-    return children.length === 3 && [pid, ...children.map((child) => child.pid)];
+    return children.length === 2 && [pid, ...children.map((child) => child.pid)];
   });
   const ticks = (): number => family.reduce((sum, each) => sum + (processOf(each)?.ticks ?? 0), 0);
   const seconds = 4;
