@@ -155,11 +155,13 @@ describe.skipIf(lacksMachines)('A service on another machine than its nodes', ()
     expect(await endedBy({ workers: nodes, incarnation })).toEqual(['closed links', 'closed links']);
   });
 
-  it('waits for nodes that refuse all connections for 1.5 s, and runs its calls then', async () => {
+  it('waits for nodes that refuse all connections for 1.5 s, and runs its calls then if they may run again', async () => {
     const one = await service('a', 'b');
     const restores = ['a', 'b'].map((name) => machines.cut(name, 'in', 'refuse'));
-    await one.begin('call', 'call', 'add', { a: 1, b: 2 });
-    await one.begin('rows', 'scatter', 'count', { n: 100 }, { over: 'nodes', merge: { by: 'i' } });
+    // The service learns of the cut only after it has sent them, so they may have begun.
+    const retry = { down: 2 };
+    await one.begin('call', 'call', 'add', { a: 1, b: 2 }, { retry });
+    await one.begin('rows', 'scatter', 'count', { n: 100 }, { over: 'nodes', merge: { by: 'i' }, retry });
     await throughout('nothing has ended', 1_500, async () => !(await one.state('call')).ended);
     for (const restore of restores) restore();
     await until('both have ended', async () => (await one.state('call')).ended && (await one.state('rows')).ended);
