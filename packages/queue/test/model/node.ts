@@ -44,7 +44,8 @@ export class SimulatedNode {
       permit: (fence) => this.#held.get(fence)?.(),
       left: () => this.#left?.(),
     };
-    const runner = (this.#runner = new Runner({ runner: machine.name, node, confirmMs }, port));
+    const runner = new Runner({ runner: machine.name, node, confirmMs }, port);
+    this.#runner = runner;
     runner.serve(jobs);
     if (before.length > 0 && lives.world.chance(0.7)) machine.after(dying, () => runner.bury(before));
   }

@@ -138,7 +138,10 @@ class ServerEvents implements Publisher, Subscriber {
         at = await this.#read(places, at, inbox, signal);
         failures = 0;
       } catch (error) {
-        if (error instanceof StoreError && error.code === 'closed') return void inbox.interrupt(this.name);
+        if (error instanceof StoreError && error.code === 'closed') {
+          void inbox.interrupt(this.name);
+          return;
+        }
         if (error instanceof StoreError && error.code === 'server_gone') warnOfEnd();
         await pause(backoffDelay(backoff, failures, systemEntropy), { clock: this.#clock, signal, holdsProcess: true });
         failures += 1;
