@@ -6,7 +6,7 @@ const flags = {
   id: repeated('NAME', 'a node', String),
   hidden: toggle(''),
 };
-const parse = (...argv: string[]) => readFlags(argv, flags, { takesWords: true });
+const parse = (...argv: string[]) => readFlags(argv, flags, { takesPositionals: true });
 
 it('A flag has its default, its last value, or all values if it may be repeated', () => {
   expect(parse()).toEqual({ limit: 20, id: [], hidden: false, help: false, words: [], named: [] });

@@ -66,13 +66,13 @@ export function group<Table extends Flags>(title: string, flags: Table): Table {
 export function readFlags<Table extends Flags>(
   argv: readonly string[],
   flags: Table,
-  { takesWords = false }: { readonly takesWords?: boolean } = {},
+  { takesPositionals = false }: { readonly takesPositionals?: boolean } = {},
 ): Given<Table> {
   const all = Object.entries<Flag<unknown>>({ ...flags, help: toggle('') });
   const types = all.map(([name, { value }]) => [name, { type: value ? 'string' : 'boolean', multiple: true }] as const);
   let parsed;
   try {
-    parsed = parseArgs({ args: [...argv], options: Object.fromEntries(types), allowPositionals: takesWords });
+    parsed = parseArgs({ args: [...argv], options: Object.fromEntries(types), allowPositionals: takesPositionals });
   } catch (error) {
     throw badUsage(`${(error as Error).message.split(/\. |\n/)[0]} (see --help)`);
   }

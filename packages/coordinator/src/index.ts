@@ -74,8 +74,8 @@ export type { OperateOptions, OperatingRole } from './operator/options.ts';
 export { LogKeepers } from './actor/placement/log-keepers.ts';
 
 // For the runner of queues.
-export { Errands, warnWithoutMap } from './children/errand.ts';
-export type { ErrandEnd } from './children/errand.ts';
+export { DirectCasts, warnWithoutMap } from './children/errand.ts';
+export type { DirectCastEnd } from './children/errand.ts';
 
 // For the dashboard.
 export { noGuardian } from './guardian/no-guardian.ts';

@@ -1,5 +1,5 @@
 import type { Cluster, MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
-import { Errands, newCluster, rebalance, ring, splitShard } from '@muster/coordinator';
+import { DirectCasts, newCluster, rebalance, ring, splitShard } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import type { Holdings, Link, Transport } from '@muster/rexi';
 import { ClusterError, memoryNetwork, ownBuild } from '@muster/rexi';
@@ -397,7 +397,7 @@ describe('Shards that move', () => {
     async (options) => {
       const stage = await Stage.open();
       const [mover, { cluster: runner }] = [await stage.service(first), await stage.service()];
-      new Errands(runner).followShards();
+      new DirectCasts(runner).followShards();
       expect(await stage.run(runner.call('parts', { over: 'nodes' }))).toEqual(names);
       await expect(stage.run(runner.call('parts', options))).rejects.toThrow('no node that is up has one');
       await stage.run(stage.moveTo(mover, ['a', 'b']));
@@ -408,7 +408,7 @@ describe('Shards that move', () => {
   it('are found by key from a queued job once the map is stored, and not guessed before', async () => {
     const stage = await Stage.open();
     const [mover, { cluster: runner }] = [await stage.service(first), await stage.service()];
-    new Errands(runner).followShards();
+    new DirectCasts(runner).followShards();
     await expect(stage.run(runner.call('byKey', 'Kyoto'))).rejects.toThrow('no node that is up has one');
     await stage.run(stage.moveTo(mover, ['a', 'b']));
     const expected = await stage.run(mover.cluster.call('count', undefined, { key: 'Kyoto' }));

@@ -3,7 +3,7 @@ import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import type { Usage } from '../src/contract/executor.ts';
 import { Backlog } from '../src/executor/backlog.ts';
-import { Turn } from '../src/executor/turn.ts';
+import { TickScheduler } from '../src/executor/turn.ts';
 import { ExecutorProcess } from '../src/pool/executor-process.ts';
 import type { ExecutorListener } from '../src/pool/pool-slot.ts';
 import type { Spawned } from '../src/pool/spawn.ts';
@@ -77,7 +77,7 @@ export class SimulatedProcess {
   readonly #child: EventEmitter = new EventEmitter();
   readonly #socket: EventEmitter = new EventEmitter();
   readonly #aside: EventEmitter = new EventEmitter();
-  readonly #turn: Turn;
+  readonly #tick: TickScheduler;
   readonly #backlog: Backlog;
   readonly #inbox: Inbox;
   readonly #outbox: Outbox;
@@ -95,11 +95,11 @@ export class SimulatedProcess {
     const codecs = codecsFor(this.#understands);
     const clock: Clock = { ...machine.clock, now: () => this.now, soon: (run) => void this.#soon.push(run) };
     const write = (bytes: Uint8Array): void => this.#up.write(bytes, machine.isFull());
-    this.#turn = new Turn(clock);
-    this.#outbox = new Outbox({ cork: nothing, uncork: nothing, write }, this.#turn.flush);
+    this.#tick = new TickScheduler(clock);
+    this.#outbox = new Outbox({ cork: nothing, uncork: nothing, write }, this.#tick.flush);
     this.#backlog = new Backlog({
       clock: bug === 'the executor does not read before it begins' ? { ...clock, soon: (run) => run() } : clock,
-      turn: this.#turn,
+      tick: this.#tick,
       handle: (message) => {
         if (message.type === 'run') this.#begin(message);
         if (message.type === 'abort' && message.task === this.running?.task)
@@ -191,7 +191,7 @@ export class SimulatedProcess {
     const verdict = deed === 'leaves' ? 'spoiled' : deed === 'forks' ? 'forked' : 'clean';
     this.running = undefined;
     this.#backlog.send(message);
-    this.#turn.atEnd(() => this.#backlog.send({ type: 'fit', verdict, why: '' }));
+    this.#tick.atEnd(() => this.#backlog.send({ type: 'fit', verdict, why: '' }));
   }
 
   #usage(): Usage {

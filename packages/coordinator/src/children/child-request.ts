@@ -9,7 +9,7 @@ import type { RowStream } from '../request/row-stream.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ChildNotices } from './child-notices.ts';
 import { ChildRows } from './child-rows.ts';
-import type { Kin } from './kin.ts';
+import type { Descendants } from './kin.ts';
 
 /** The answer to a job: its head, and a packed value or rows. */
 export interface ChildReply {
@@ -56,7 +56,7 @@ export class ChildRequest {
     begin: ChildBegin,
     packed: Uint8Array,
     run: StartRequest,
-    kin?: Kin,
+    descendants?: Descendants,
     ready?: Promise<void>,
   ): Promise<ChildReply> {
     try {
@@ -67,10 +67,10 @@ export class ChildRequest {
       }
       const args = new ChildArgs(
         packed,
-        kin !== undefined,
+        descendants !== undefined,
         (node, counters) => {
           this.casts.push({ node, session: node.session.number, counters });
-          kin?.add(node, counters);
+          descendants?.add(node, counters);
         },
         begin.carrier,
       );

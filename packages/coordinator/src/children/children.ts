@@ -14,7 +14,7 @@ import { ReleasePin } from '../session/release-pin.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
 import { breakCycles, waitsFor } from './cycles.ts';
-import { Kin } from './kin.ts';
+import { Descendants } from './kin.ts';
 import type { IsLeaving, Parent } from './parents.ts';
 import { nameOf, Parents } from './parents.ts';
 import { Unawaited } from './unawaited.ts';
@@ -89,11 +89,11 @@ export class Children {
     // The job has ended or was cancelled, so nobody waits for an answer.
     if (!this.#parents.listens(node, counter)) return;
     const parent = this.#parents.of(node, counter);
-    const ask = sent.do === 'begin-pieces' ? checked(this.#gathered.unpack(parent.pieces.take(sent.request))) : sent;
+    const ask = sent.do === 'begin-pieces' ? checked(this.#gathered.unpack(parent.transfers.take(sent.request))) : sent;
     if (ask.do === 'begin' && ask.atClose !== undefined) this.#keepLastMessage(parent, ask);
     // Nothing may follow a job's last message. The job waits for its kill.
     if (this.#isClosing && this.#lastMessages.has(parent)) return;
-    if (ask.do === 'piece') parent.pieces.add(ask.request, this.#single.unpack(body), this.#gathered.limits.bytes);
+    if (ask.do === 'piece') parent.transfers.add(ask.request, this.#single.unpack(body), this.#gathered.limits.bytes);
     void this.#answer(parent, ask, body).then((reply) => {
       if (this.#parents.listens(node, counter))
         node.session.send({ type: 'answer', counter, id, ...this.#packed(parent, ask.request, reply) });
@@ -126,7 +126,7 @@ export class Children {
   async #answer(parent: Parent, ask: ChildAsk, body: Uint8Array): Promise<ChildReply> {
     if (ask.do === 'begin') return this.#begin(parent, ask, body);
     if (ask.do === 'piece') return { head: { is: 'piece' } };
-    const piece = ask.do === 'fetch' && parent.pieces.next(ask.answer, Math.ceil(this.#options.maxMessage / 4));
+    const piece = ask.do === 'fetch' && parent.transfers.next(ask.answer, Math.ceil(this.#options.maxMessage / 4));
     if (piece) return { head: { is: 'piece' }, body: piece };
     const request = parent.requests.get(ask.request);
     if (ask.do === 'news') return request?.news() ?? { head: { is: 'news', notices: [], over: true } };
@@ -134,7 +134,7 @@ export class Children {
     if (ask.do === 'detach' && request?.over === false) this.#unawaited.add(request);
     else request?.cancel('The job cancelled the request.');
     parent.requests.delete(ask.request);
-    parent.pieces.drop(ask.request);
+    parent.transfers.drop(ask.request);
     return { head: { is: 'left' } };
   }
 
@@ -146,9 +146,15 @@ export class Children {
     if (begin.keepsFiles === true)
       parent.keepers.push(request.casts, [{ node, session: node.session.number, counters: [counter] }]);
     // To confirm the end of a message could cost its actor the process.
-    const kin = begin.verb.startsWith('actor.') || staysInOrder(begin) ? undefined : Kin.of(node, counter);
+    const descendants =
+      begin.verb.startsWith('actor.') || staysInOrder(begin) ? undefined : Descendants.of(node, counter);
     const run = this.#run.bind(this, parent);
-    return this.#wait(parent, begin.request, request, request.begin(begin, args, run, kin, this.#mapFor(begin)));
+    return this.#wait(
+      parent,
+      begin.request,
+      request,
+      request.begin(begin, args, run, descendants, this.#mapFor(begin)),
+    );
   }
 
   /** Without the stored map, a scatter would ask each node, and so count each replica. A silent node costs at most the request's timeout. */
@@ -214,7 +220,7 @@ export class Children {
       const head = codec.pack(reply.head, 'answer');
       const bytes = head.length + body.length;
       if (bytes + answerBytes <= this.#options.maxMessage) return { head, body };
-      const answer = parent.pieces.offer(request, head, body);
+      const answer = parent.transfers.offer(request, head, body);
       return { head: codec.pack({ is: 'large', answer, head: head.length, body: body.length }), body: nothing };
     } catch (error) {
       const cause = error instanceof ClusterError ? error : new ClusterError('limit', String(error));

@@ -7,9 +7,9 @@ import type { Incarnation } from '../hub/incarnation.ts';
 import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';
 import type { CastHandler } from '../session/casts.ts';
 import type { CastJob } from './kin.ts';
-import { Ancestor, isInSession, Kin, whenDead } from './kin.ts';
+import { Ancestor, isInSession, Descendants, whenDead } from './kin.ts';
 
-export interface ErrandSpec {
+export interface DirectCastSpec {
   readonly node: string;
   readonly job: string;
   /** Packed. They have no owned or borrowed objects. */
@@ -25,16 +25,16 @@ export interface ErrandSpec {
 }
 
 /** The value of a generator is the list of its rows. Objects that it owns are released afterwards. `unsent`: no node has got the job. */
-export type ErrandEnd =
+export type DirectCastEnd =
   | { readonly is: 'value'; readonly value: unknown }
   | { readonly is: 'error' | 'unsent'; readonly error: ClusterError }
   | { readonly is: 'killed' };
 
-export interface ErrandEvents {
+export interface DirectCastEvents {
   /** Packed. */
   progress(value: Uint8Array): void;
   /** Called once and in a later turn, when nothing runs any more of the job and of those that it has asked for. */
-  ended(end: ErrandEnd): void;
+  ended(end: DirectCastEnd): void;
 }
 
 /** The coordinators of cluster handles, for runners of queues. */
@@ -45,10 +45,10 @@ export function warnWithoutMap(cluster: object, warn: (job: string) => void): vo
   (coordinatorOf.get(cluster) as Coordinator).follower.withoutMap = warn;
 }
 
-const killed: ErrandEnd = { is: 'killed' };
+const killed: DirectCastEnd = { is: 'killed' };
 
 /** Runs single jobs at named nodes, and answers for their death. It never repeats one. */
-export class Errands {
+export class DirectCasts {
   readonly #coordinator: Coordinator;
 
   constructor(cluster: object) {
@@ -78,25 +78,25 @@ export class Errands {
   }
 
   /** @throws ClusterError `closed` */
-  run(spec: ErrandSpec, events: ErrandEvents): Errand {
-    return new Errand(this.#coordinator.current(), spec, events);
+  run(spec: DirectCastSpec, events: DirectCastEvents): DirectCast {
+    return new DirectCast(this.#coordinator.current(), spec, events);
   }
 }
 
 /** One cast without a request around it. A job that returns and has asked for nothing costs its cast and its reply. */
-export class Errand extends Ancestor implements CastHandler {
+export class DirectCast extends Ancestor implements CastHandler {
   readonly #incarnation: Incarnation;
-  readonly #spec: ErrandSpec;
-  readonly #events: ErrandEvents;
+  readonly #spec: DirectCastSpec;
+  readonly #events: DirectCastEvents;
   /** Undefined: the job itself does not run. */
   #job: CastJob | undefined;
-  #kin: Kin | undefined;
+  #descendants: Descendants | undefined;
   #rows: unknown[] | undefined;
   #bytes = 0;
   #count = 0;
   #isEnding = false;
 
-  constructor(incarnation: Incarnation, spec: ErrandSpec, events: ErrandEvents) {
+  constructor(incarnation: Incarnation, spec: DirectCastSpec, events: DirectCastEvents) {
     super();
     this.#incarnation = incarnation;
     this.#spec = spec;
@@ -111,12 +111,12 @@ export class Errand extends Ancestor implements CastHandler {
 
   /** Gives up the sessions in which a kill is not confirmed yet. Nobody renews them then, so their nodes' leases end the jobs. */
   abandon(): void {
-    for (const job of [this.#job, ...(this.#kin?.open ?? [])])
+    for (const job of [this.#job, ...(this.#descendants?.open ?? [])])
       if (job !== undefined && isInSession(job)) job.node.giveUp('It has not confirmed a kill in time.');
   }
 
-  kin(): Kin {
-    return (this.#kin ??= new Kin(this.#incarnation));
+  descendants(): Descendants {
+    return (this.#descendants ??= new Descendants(this.#incarnation));
   }
 
   #cast(job: string): void {
@@ -171,7 +171,7 @@ export class Errand extends Ancestor implements CastHandler {
   exit(exit: Exit): void {
     const { job, node } = this.#spec;
     const error = exitError(exit, { job, node }, { codec: this.#incarnation.codec, known: [] });
-    if (this.#rows !== undefined || this.#kin !== undefined || !givesRows(error))
+    if (this.#rows !== undefined || this.#descendants !== undefined || !givesRows(error))
       return this.#end({ is: 'error', error });
     // Its function did not show that it gives rows. None was computed.
     this.#rows = [];
@@ -185,18 +185,18 @@ export class Errand extends Ancestor implements CastHandler {
   /** The node holds the value of a queued job back until what that has left behind is dead. */
   #returned(value: unknown): void {
     this.#job = undefined;
-    if (this.#kin !== undefined) return this.#end({ is: 'value', value });
+    if (this.#descendants !== undefined) return this.#end({ is: 'value', value });
     this.#isEnding = true;
     this.#report({ is: 'value', value });
   }
 
-  #end(end: ErrandEnd): void {
+  #end(end: DirectCastEnd): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
     void this.#bury().then(() => this.#report(end));
   }
 
-  #report(end: ErrandEnd): void {
+  #report(end: DirectCastEnd): void {
     this.#events.ended(end);
     if (end.is === 'value') this.#incarnation.release([end.value]);
   }
@@ -204,9 +204,9 @@ export class Errand extends Ancestor implements CastHandler {
   async #bury(): Promise<void> {
     if (this.#job !== undefined) await whenDead(this.#job, this.#incarnation, true);
     this.#job = undefined;
-    if (this.#kin === undefined) return;
+    if (this.#descendants === undefined) return;
     // Its open requests are cancelled within this turn, and cast nothing afterwards.
     await new Promise<void>((resolve) => this.#incarnation.clock.soon(resolve));
-    await this.#kin.whenDead();
+    await this.#descendants.whenDead();
   }
 }

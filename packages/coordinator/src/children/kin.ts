@@ -27,9 +27,9 @@ export function isInSession({ node, session }: CastJob): boolean {
 }
 
 /** The jobs that were cast for one job, however indirectly, until each is surely dead. Messages to actors are none of them. */
-export class Kin {
+export class Descendants {
   /** The kin of jobs that may ask for more, by their node and counter. */
-  static readonly #members: WeakMap<ClusterNode, Map<number, Kin>> = new WeakMap();
+  static readonly #members: WeakMap<ClusterNode, Map<number, Descendants>> = new WeakMap();
   /** Those that may still run. */
   readonly open: Set<CastJob> = new Set();
   readonly #around: Around;
@@ -40,14 +40,14 @@ export class Kin {
   }
 
   /** Undefined: nobody waits for the descendants of this running job. */
-  static of(node: ClusterNode, counter: number): Kin | undefined {
+  static of(node: ClusterNode, counter: number): Descendants | undefined {
     const handler: object | undefined = node.session.casts.get(counter);
-    return handler instanceof Ancestor ? handler.kin() : Kin.#members.get(node)?.get(counter);
+    return handler instanceof Ancestor ? handler.descendants() : Descendants.#members.get(node)?.get(counter);
   }
 
   add(node: ClusterNode, counters: readonly number[]): void {
-    const members = Kin.#members.get(node) ?? new Map<number, Kin>();
-    Kin.#members.set(node, members);
+    const members = Descendants.#members.get(node) ?? new Map<number, Descendants>();
+    Descendants.#members.set(node, members);
     for (const counter of counters) {
       const job = { node, session: node.session.number, counter };
       members.set(counter, this);
@@ -69,5 +69,5 @@ export class Kin {
 /** The handler of a cast whose descendants are followed. */
 export abstract class Ancestor {
   /** Called when the job asks for something. */
-  abstract kin(): Kin;
+  abstract descendants(): Descendants;
 }

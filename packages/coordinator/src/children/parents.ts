@@ -3,7 +3,7 @@ import type { ChildBegin } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
 import type { ReleasePin } from '../session/release-pin.ts';
 import type { Casts, ChildRequest } from './child-request.ts';
-import { Pieces } from './pieces.ts';
+import { ChunkedTransfers } from './pieces.ts';
 
 /** A running job that has made requests. */
 export class Parent {
@@ -13,7 +13,7 @@ export class Parent {
   readonly requests: Map<number, ChildRequest> = new Map();
   /** The jobs that may have left files, for each request that has said so. */
   readonly keepers: (readonly Casts[])[] = [];
-  readonly pieces: Pieces = new Pieces();
+  readonly transfers: ChunkedTransfers = new ChunkedTransfers();
   holds: ChildBegin['holds'];
   /** Shared by its requests for the same release, since each item of its maps is one of them. */
   pin: ReleasePin | undefined;

@@ -2,26 +2,26 @@ import { ProtocolError } from '@muster/base';
 import { CloseCode } from '@muster/rexi';
 
 /** Heads and answers of one job's requests that no message can carry. They travel piece by piece, at the job's pace. */
-export class Pieces {
-  readonly #arriving: Map<number, { bytes: number; readonly pieces: Uint8Array[] }> = new Map();
+export class ChunkedTransfers {
+  readonly #arriving: Map<number, { bytes: number; readonly chunks: Uint8Array[] }> = new Map();
   readonly #leaving: Map<number, { readonly request: number; readonly rest: Uint8Array[] }> = new Map();
   #answers = 0;
 
   /** Keeps a piece of a request's head. @throws ProtocolError if it is none, or the head exceeds `max` bytes */
-  add(request: number, piece: unknown, max: number): void {
-    const head = this.#arriving.get(request) ?? { bytes: 0, pieces: [] };
-    if (!(piece instanceof Uint8Array) || head.bytes + piece.length > max)
+  add(request: number, chunk: unknown, max: number): void {
+    const head = this.#arriving.get(request) ?? { bytes: 0, chunks: [] };
+    if (!(chunk instanceof Uint8Array) || head.bytes + chunk.length > max)
       throw new ProtocolError(CloseCode.badMessage, 'The peer sent an invalid piece of a request of a job.');
-    head.bytes += piece.length;
-    head.pieces.push(piece);
+    head.bytes += chunk.length;
+    head.chunks.push(chunk);
     this.#arriving.set(request, head);
   }
 
   /** Returns the head that has arrived, and forgets it. */
   take(request: number): Uint8Array {
-    const { pieces = [] } = this.#arriving.get(request) ?? {};
+    const { chunks = [] } = this.#arriving.get(request) ?? {};
     this.#arriving.delete(request);
-    return Buffer.concat(pieces);
+    return Buffer.concat(chunks);
   }
 
   /** Keeps an answer until the job has fetched it. Returns its number. */

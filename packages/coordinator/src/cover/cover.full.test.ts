@@ -25,8 +25,8 @@ function coverOf(shards: readonly Range[], options: Partial<CoverOptions> = {}) 
   });
   const told = (effects: readonly CoverEffect[]): string[] =>
     effects.map((effect) => {
-      if (effect.do === 'ask') return `ask ${effect.strand} for ${effect.range.join('-')}`;
-      return effect.do === 'miss' ? `miss ${effect.range.join('-')}` : `${effect.do} ${effect.strand}`;
+      if (effect.do === 'ask') return `ask ${effect.askedRange} for ${effect.range.join('-')}`;
+      return effect.do === 'miss' ? `miss ${effect.range.join('-')}` : `${effect.do} ${effect.askedRange}`;
     });
   const begun = new Set<number>();
   return {
@@ -175,7 +175,7 @@ describe('A range without replicas', () => {
     const ending = { error: late, isFinal: true, begun: new Set<number>() };
     const effects = shards.slice(1, -1).flatMap(([id]) => cover.failed(id, ending));
     expect(effects.filter((effect) => effect.do === 'miss')).toHaveLength(98);
-    expect(effects.flatMap((effect) => (effect.do === 'start' ? [effect.strand] : []))).toEqual([0, 99]);
+    expect(effects.flatMap((effect) => (effect.do === 'start' ? [effect.askedRange] : []))).toEqual([0, 99]);
     // One for each strand that starts.
     expect(search).toHaveBeenCalledTimes(2);
   });
@@ -289,8 +289,8 @@ class Trial {
     for (const effect of effects) {
       if (effect.do === 'miss') this.missed = true;
       else if (effect.do === 'ask') this.#ask(effect);
-      else if (effect.do === 'start') this.#start(this.#asked.get(effect.strand) as Asked);
-      else this.#drop(effect.strand, asks > 0);
+      else if (effect.do === 'start') this.#start(this.#asked.get(effect.askedRange) as Asked);
+      else this.#drop(effect.askedRange, asks > 0);
     }
     const live = this.#live();
     const counted = this.#mode.exclusive ? live : live.filter(({ state }) => state === 'started');
@@ -300,10 +300,10 @@ class Trial {
     assert.equal(new Set(at).size, at.length);
   }
 
-  #ask({ strand, shard, range, behind }: Extract<CoverEffect, { do: 'ask' }>): void {
+  #ask({ askedRange, shard, range, behind }: Extract<CoverEffect, { do: 'ask' }>): void {
     assert.ok(!this.#lost.has(shard));
     assert.ok(contains(this.#shards[shard] as Range, range));
-    this.#asked.set(strand, { shard, range, behind, state: 'asked', begun: false });
+    this.#asked.set(askedRange, { shard, range, behind, state: 'asked', begun: false });
   }
 
   /** A strand that resumes after delivered rows can no longer be dropped. */
@@ -313,11 +313,11 @@ class Trial {
   }
 
   /** Nothing useful is dropped: only strands that were asked in addition, or that block a larger one. */
-  #drop(strand: number, asks: boolean): void {
-    const one = this.#asked.get(strand) as Asked;
+  #drop(askedRange: number, asks: boolean): void {
+    const one = this.#asked.get(askedRange) as Asked;
     assert.ok(!one.begun);
     assert.ok(this.#mode.race || asks);
-    this.#asked.delete(strand);
+    this.#asked.delete(askedRange);
   }
 
   #live(): Asked[] {
@@ -380,9 +380,9 @@ describe('A failed shard whose hashes no other shard has', () => {
       const effects = event(quick);
       assert.deepEqual(textOf(effects), textOf(event(searching)));
       for (const effect of effects) {
-        if (effect.do === 'ask') live.add(effect.strand);
-        else if (effect.do === 'drop') live.delete(effect.strand);
-        else if (effect.do === 'start') started.add(effect.strand);
+        if (effect.do === 'ask') live.add(effect.askedRange);
+        else if (effect.do === 'drop') live.delete(effect.askedRange);
+        else if (effect.do === 'start') started.add(effect.askedRange);
         else if (!options.partial) return live.clear();
       }
     };

@@ -2,20 +2,20 @@ import { ClusterError } from '@muster/base';
 import type { Range } from './filling.ts';
 import { contains, cut, fill, overlap, sizeOf, without } from './filling.ts';
 
-/** What to do so that each hash is answered for exactly once. `strand` numbers the asked ranges from 0. */
+/** What to do so that each hash is answered for exactly once. `askedRange` numbers the asked ranges from 0. */
 export type CoverEffect =
   /** Ask the shard's replicas for a range. `behind`: the failed strand after whose rows it resumes. */
   | {
       readonly do: 'ask';
-      readonly strand: number;
+      readonly askedRange: number;
       readonly shard: number;
       readonly range: Range;
       readonly behind: number | undefined;
     }
   /** The strand's rows count. */
-  | { readonly do: 'start'; readonly strand: number }
+  | { readonly do: 'start'; readonly askedRange: number }
   /** Others answer for the strand's hashes. */
-  | { readonly do: 'drop'; readonly strand: number }
+  | { readonly do: 'drop'; readonly askedRange: number }
   /**
    * No shard is left for the range, or to resume after the strand `behind`. `error`: the error of a shard that held it.
    */
@@ -41,7 +41,7 @@ export interface CoverOptions {
   readonly partial: boolean;
 }
 
-export interface StrandEnd {
+export interface AskedRangeEnd {
   readonly error: ClusterError;
   /** Every other replica would fail the same way. */
   readonly isFinal: boolean;
@@ -52,7 +52,7 @@ export interface StrandEnd {
 type Begun = Pick<ReadonlySet<number>, 'has'>;
 
 /** A range that a shard was asked for. `shard` is undefined for a range that is missing. */
-interface Strand {
+interface AskedRange {
   readonly id: number;
   readonly shard: number | undefined;
   readonly range: Range;
@@ -72,7 +72,7 @@ interface Gap {
 interface Candidate {
   readonly range: Range;
   readonly cost: number;
-  readonly strand?: Strand;
+  readonly askedRange?: AskedRange;
   readonly shard?: number;
 }
 
@@ -82,7 +82,7 @@ interface Candidate {
  */
 export class Cover {
   readonly #options: CoverOptions;
-  readonly #strands: Map<number, Strand> = new Map();
+  readonly #askedRanges: Map<number, AskedRange> = new Map();
   /** Shards without a working replica. */
   readonly #lost: Set<number> = new Set();
   readonly #errors: { readonly range: Range; readonly error: ClusterError }[] = [];
@@ -104,61 +104,62 @@ export class Cover {
 
   /** An attempt of the strand is ready to start or has its value. */
   ready(id: number): CoverEffect[] {
-    const strand = this.#strands.get(id);
-    if (strand === undefined) return [];
-    if (strand.state === 'started') return [{ do: 'start', strand: id }];
-    if (strand.state === 'ready') return [];
-    strand.state = 'ready';
-    strand.gap.ready += sizeOf(strand.range);
-    return this.#decide(strand.gap);
+    const askedRange = this.#askedRanges.get(id);
+    if (askedRange === undefined) return [];
+    if (askedRange.state === 'started') return [{ do: 'start', askedRange: id }];
+    if (askedRange.state === 'ready') return [];
+    askedRange.state = 'ready';
+    askedRange.gap.ready += sizeOf(askedRange.range);
+    return this.#decide(askedRange.gap);
   }
 
   /** The ready attempt has failed. The next replica of the shard is asked. */
   unready(id: number): void {
-    const strand = this.#strands.get(id);
-    if (strand?.state !== 'ready') return;
-    strand.state = 'asked';
-    strand.gap.ready -= sizeOf(strand.range);
+    const askedRange = this.#askedRanges.get(id);
+    if (askedRange?.state !== 'ready') return;
+    askedRange.state = 'asked';
+    askedRange.gap.ready -= sizeOf(askedRange.range);
   }
 
   /** No replica of the strand is left. */
-  failed(id: number, { error, isFinal, begun }: StrandEnd): CoverEffect[] {
-    const strand = this.#strands.get(id);
-    if (strand === undefined) return [];
-    this.#strands.delete(id);
-    this.#errors.push({ range: strand.range, error });
+  failed(id: number, { error, isFinal, begun }: AskedRangeEnd): CoverEffect[] {
+    const askedRange = this.#askedRanges.get(id);
+    if (askedRange === undefined) return [];
+    this.#askedRanges.delete(id);
+    this.#errors.push({ range: askedRange.range, error });
     this.#options.shards.forEach((range, shard) => {
-      if (shard === strand.shard || (isFinal && overlap(range, strand.range))) this.#lost.add(shard);
+      if (shard === askedRange.shard || (isFinal && overlap(range, askedRange.range))) this.#lost.add(shard);
     });
-    if (strand.state === 'started') {
+    if (askedRange.state === 'started') {
       const behind = begun.has(id) ? id : undefined;
       // After the timeout, no other shard is asked. Searching for one would take seconds with a thousand shards.
       if (error.code === 'deadline') {
-        if (this.#options.partial) this.#missingStrand(strand.range);
-        return [this.#miss(strand.range, behind)];
+        if (this.#options.partial) this.#missingRange(askedRange.range);
+        return [this.#miss(askedRange.range, behind)];
       }
-      return this.#fill(strand.range, { behind, begun });
+      return this.#fill(askedRange.range, { behind, begun });
     }
-    const { range, behind } = strand.gap;
+    const { range, behind } = askedRange.gap;
     // After the timeout, other shards would not help, but strands that have answered still count.
     const dropped = error.code === 'deadline' ? [] : this.#dropLost(range);
-    if (dropped.length === 0 && this.#isAlone(strand)) return this.#leaveOut(strand);
+    if (dropped.length === 0 && this.#isAlone(askedRange)) return this.#leaveOut(askedRange);
     return [...dropped, ...this.#fill(range, { behind, begun })];
   }
 
   /** Whether no other shard has any hash of the strand's shard. */
-  #isAlone({ shard: own = 0, range }: Strand): boolean {
+  #isAlone({ shard: own = 0, range }: AskedRange): boolean {
     const { shards } = this.#options;
     return shards.every((other, shard) => shard === own || !overlap(other, shards[own] ?? range));
   }
 
   /** Reports a range that no other shard can answer for. A search for each of a thousand such ranges would take seconds. */
-  #leaveOut({ range, gap }: Strand): CoverEffect[] {
+  #leaveOut({ range, gap }: AskedRange): CoverEffect[] {
     const missed = this.#miss(range, gap.behind);
     if (!this.#options.partial) return [missed];
-    const gaps = without(gap.range, [this.#missingStrand(range)]).map((rest) => gapAt(rest, gap.behind));
-    for (const strand of this.#strands.values())
-      if (strand.gap === gap) this.#move(strand, gaps.find((rest) => contains(rest.range, strand.range)) ?? gap);
+    const gaps = without(gap.range, [this.#missingRange(range)]).map((rest) => gapAt(rest, gap.behind));
+    for (const askedRange of this.#askedRanges.values())
+      if (askedRange.gap === gap)
+        this.#move(askedRange, gaps.find((rest) => contains(rest.range, askedRange.range)) ?? gap);
     return [missed, ...gaps.flatMap((rest) => this.#decide(rest))];
   }
 
@@ -166,10 +167,12 @@ export class Cover {
   #dropLost(range: Range): CoverEffect[] {
     // The shards that replace them would run at the same time.
     if (this.#options.exclusive) return [];
-    const isLost = ({ shard, state }: Strand): boolean =>
+    const isLost = ({ shard, state }: AskedRange): boolean =>
       shard !== undefined && this.#lost.has(shard) && state !== 'started';
-    const lost = [...this.#strands.values()].filter((strand) => isLost(strand) && contains(range, strand.range));
-    return lost.flatMap((strand) => this.#drop(strand));
+    const lost = [...this.#askedRanges.values()].filter(
+      (askedRange) => isLost(askedRange) && contains(range, askedRange.range),
+    );
+    return lost.flatMap((askedRange) => this.#drop(askedRange));
   }
 
   /** Asks the shards that are needed to cover the range, or reports what is missing. */
@@ -187,23 +190,23 @@ export class Cover {
     if (all.left.length === 0) return this.#choose(gapAt(wide, behind), wider, all.chosen);
     const missed = left.map((gap) => this.#miss(gap, behind));
     if (!this.#options.partial) return missed;
-    const missingStrand = left.map((gap): Candidate => ({ range: gap, cost: 0, strand: this.#missingStrand(gap) }));
+    const missingRange = left.map((gap): Candidate => ({ range: gap, cost: 0, askedRange: this.#missingRange(gap) }));
     return [
       ...missed,
-      ...this.#choose(gapAt(range, behind), [...candidates, ...missingStrand], [...chosen, ...missingStrand]),
+      ...this.#choose(gapAt(range, behind), [...candidates, ...missingRange], [...chosen, ...missingRange]),
     ];
   }
 
   /** Existing strands and shards within the range. A shard costs more if it makes existing strands useless. */
   #candidates(range: Range): Candidate[] {
-    const live = [...this.#strands.values()].filter((strand) => contains(range, strand.range));
+    const live = [...this.#askedRanges.values()].filter((askedRange) => contains(range, askedRange.range));
     const asked = new Set(live.map(({ shard }) => shard));
     const shards = this.#options.shards.flatMap((own, shard): Candidate[] => {
       if (asked.has(shard) || this.#lost.has(shard) || !contains(range, own)) return [];
-      const inVain = live.filter((strand) => overlap(strand.range, own)).length;
+      const inVain = live.filter((askedRange) => overlap(askedRange.range, own)).length;
       return inVain > 0 && this.#options.exclusive ? [] : [{ range: own, cost: 1 + inVain, shard }];
     });
-    return [...live.map((strand) => ({ range: strand.range, cost: 0, strand })), ...shards];
+    return [...live.map((askedRange) => ({ range: askedRange.range, cost: 0, askedRange })), ...shards];
   }
 
   #pieces(gap: Range): Candidate[] {
@@ -215,7 +218,7 @@ export class Cover {
 
   /** Extends the range by its neighbours without delivered rows, because they can still be replaced. */
   #widen([first, last]: Range, begun: Begun): Range {
-    const fixed = [...this.#strands.values()].filter(
+    const fixed = [...this.#askedRanges.values()].filter(
       ({ id, shard, state, gap }) =>
         shard === undefined || (state === 'started' ? begun.has(id) : gap.behind !== undefined),
     );
@@ -228,25 +231,25 @@ export class Cover {
   /** Keeps, asks and drops strands so that the chosen ones can cover the range. */
   #choose({ range, behind }: Gap, candidates: readonly Candidate[], chosen: readonly Candidate[]): CoverEffect[] {
     const isChosen = new Set(chosen);
-    const kept = chosen.flatMap(({ strand }) => (strand?.state === 'started' ? [strand] : []));
+    const kept = chosen.flatMap(({ askedRange }) => (askedRange?.state === 'started' ? [askedRange] : []));
     const gaps = without(range, kept).map((gap) => gapAt(gap, behind));
     const effects: CoverEffect[] = [];
     for (const candidate of candidates) {
-      const { strand } = candidate;
-      const isStarted = strand?.state === 'started';
+      const { askedRange } = candidate;
+      const isStarted = askedRange?.state === 'started';
       if (isStarted && isChosen.has(candidate)) continue;
       const gap = gaps.find((one) => contains(one.range, candidate.range));
       const isWanted = isChosen.has(candidate) || (this.#options.race && !isStarted);
-      if (gap === undefined || !isWanted) effects.push(...this.#drop(strand));
-      else if (strand === undefined) effects.push(this.#askShard(candidate, gap));
-      else this.#move(strand, gap);
+      if (gap === undefined || !isWanted) effects.push(...this.#drop(askedRange));
+      else if (askedRange === undefined) effects.push(this.#askShard(candidate, gap));
+      else this.#move(askedRange, gap);
     }
     return [...effects, ...gaps.flatMap((gap) => this.#decide(gap))];
   }
 
   #askShard({ shard = 0, range }: Candidate, gap: Gap): CoverEffect {
-    const { id } = this.#newStrand({ shard, range, state: 'asked', gap });
-    return { do: 'ask', strand: id, shard, range, behind: gap.behind };
+    const { id } = this.#newAskedRange({ shard, range, state: 'asked', gap });
+    return { do: 'ask', askedRange: id, shard, range, behind: gap.behind };
   }
 
   #miss(range: Range, behind: number | undefined): CoverEffect {
@@ -254,38 +257,42 @@ export class Cover {
   }
 
   /** Stands for a range that is missing. */
-  #missingStrand(range: Range): Strand {
-    return this.#newStrand({ shard: undefined, range, state: 'started', gap: gapAt(range, undefined) });
+  #missingRange(range: Range): AskedRange {
+    return this.#newAskedRange({ shard: undefined, range, state: 'started', gap: gapAt(range, undefined) });
   }
 
-  #newStrand(what: Omit<Strand, 'id'>): Strand {
-    const strand = { id: this.#next, ...what };
+  #newAskedRange(what: Omit<AskedRange, 'id'>): AskedRange {
+    const askedRange = { id: this.#next, ...what };
     this.#next += 1;
-    this.#strands.set(strand.id, strand);
-    return strand;
+    this.#askedRanges.set(askedRange.id, askedRange);
+    return askedRange;
   }
 
-  #move(strand: Strand, gap: Gap): void {
-    strand.gap = gap;
-    if (strand.state === 'ready') gap.ready += sizeOf(strand.range);
+  #move(askedRange: AskedRange, gap: Gap): void {
+    askedRange.gap = gap;
+    if (askedRange.state === 'ready') gap.ready += sizeOf(askedRange.range);
   }
 
-  #drop(strand: Strand | undefined): CoverEffect[] {
-    return strand !== undefined && this.#strands.delete(strand.id) ? [{ do: 'drop', strand: strand.id }] : [];
+  #drop(askedRange: AskedRange | undefined): CoverEffect[] {
+    return askedRange !== undefined && this.#askedRanges.delete(askedRange.id)
+      ? [{ do: 'drop', askedRange: askedRange.id }]
+      : [];
   }
 
   /** Starts the ready strands and drops the others if they cover the gap exactly. */
   #decide(gap: Gap): CoverEffect[] {
     if (gap.ready < sizeOf(gap.range)) return [];
-    const all = [...this.#strands.values()].filter((strand) => strand.gap === gap);
+    const all = [...this.#askedRanges.values()].filter((askedRange) => askedRange.gap === gap);
     const ready = all
       .filter(({ state }) => state === 'ready')
-      .map((strand) => ({ range: strand.range, cost: 1, strand }));
+      .map((askedRange) => ({ range: askedRange.range, cost: 1, askedRange }));
     const { chosen, left } = fill(gap.range, ready);
     if (left.length > 0) return [];
-    const started = new Set(chosen.map(({ strand }) => strand));
-    const dropped = all.filter((strand) => !started.has(strand)).flatMap((strand) => this.#drop(strand));
-    return [...dropped, ...[...started].map((strand) => start(strand))];
+    const started = new Set(chosen.map(({ askedRange }) => askedRange));
+    const dropped = all
+      .filter((askedRange) => !started.has(askedRange))
+      .flatMap((askedRange) => this.#drop(askedRange));
+    return [...dropped, ...[...started].map((askedRange) => start(askedRange))];
   }
 
   #errorOf(gap: Range): ClusterError {
@@ -298,7 +305,7 @@ function gapAt(range: Range, behind: number | undefined): Gap {
   return { range, behind, ready: 0 };
 }
 
-function start(strand: Strand): CoverEffect {
-  strand.state = 'started';
-  return { do: 'start', strand: strand.id };
+function start(askedRange: AskedRange): CoverEffect {
+  askedRange.state = 'started';
+  return { do: 'start', askedRange: askedRange.id };
 }

@@ -1,13 +1,13 @@
-import type { Guardianship } from './guardianship.ts';
+import type { GuardianSupervisor } from './guardianship.ts';
 
 /** One node as the guardian knows it, under a name of its own. */
 export class GuardedNode {
-  readonly #guardian: Guardianship;
+  readonly #guardian: GuardianSupervisor;
   #name: string;
   /** The bound of the last session, in ms. */
   #bound = 0;
 
-  constructor(guardian: Guardianship, addresses: readonly string[]) {
+  constructor(guardian: GuardianSupervisor, addresses: readonly string[]) {
     this.#guardian = guardian;
     this.#name = guardian.nameFor(addresses[0] ?? '');
     guardian.prepare(this.#name, addresses);
@@ -22,7 +22,7 @@ export class GuardedNode {
     this.#guardian.readdress(this.#name, addresses);
   }
 
-  /** The guardian renews the session from now on. See `Guardianship.vouch`. */
+  /** The guardian renews the session from now on. See `GuardianSupervisor.vouch`. */
   vouch(session: number, bound: number): void {
     this.#bound = bound;
     this.#guardian.vouch(this.#name, session, bound);

@@ -4,7 +4,7 @@ import { seededEntropy, Stoppable, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { FromGuardian, ToGuardian } from './pipe.ts';
 import type { GuardianEvents } from './guardianship.ts';
-import { Guardianship } from './guardianship.ts';
+import { GuardianSupervisor } from './guardianship.ts';
 
 const table = constants({ block: 10 });
 const a = 'ws://a:1';
@@ -63,10 +63,10 @@ class World {
   readonly process = new Stoppable(this.clock);
   readonly guardians: Played[] = [];
   readonly over: string[] = [];
-  readonly guardianship: Guardianship;
+  readonly supervisor: GuardianSupervisor;
 
   constructor(changes: Partial<Constants> = {}) {
-    this.guardianship = new Guardianship({
+    this.supervisor = new GuardianSupervisor({
       clock: this.process.clock,
       constants: { ...table, ...changes },
       identity: newIdentity('coordinator', 'c', seededEntropy('guardianship')),
@@ -103,57 +103,57 @@ describe('The guardianship', () => {
   });
 
   it('delays a cast until its counters are registered', async () => {
-    const { guardianship, guardian, clock, watch } = bound(new World());
-    expect(guardianship.has(1)).toBe(false);
-    const reserved = await watch(guardianship.reserve(3));
+    const { supervisor, guardian, clock, watch } = bound(new World());
+    expect(supervisor.has(1)).toBe(false);
+    const reserved = await watch(supervisor.reserve(3));
     await clock.pass(1_000);
     expect(reserved).toEqual([]);
     guardian.register();
     await clock.settle();
     expect(reserved).toEqual(['done undefined']);
-    expect([guardianship.take(), guardianship.take(), guardianship.take()]).toEqual([1, 2, 3]);
+    expect([supervisor.take(), supervisor.take(), supervisor.take()]).toEqual([1, 2, 3]);
   });
 
   it('requests the next block before the last one is used up', () => {
-    const { guardianship, guardian } = new World();
+    const { supervisor, guardian } = new World();
     guardian.register();
-    for (let counter = 1; counter <= 5; counter += 1) guardianship.take();
+    for (let counter = 1; counter <= 5; counter += 1) supervisor.take();
     expect(guardian.words().slice(2)).toEqual(['block 20']);
-    expect([guardianship.has(5), guardianship.has(6)]).toEqual([true, false]);
+    expect([supervisor.has(5), supervisor.has(6)]).toEqual([true, false]);
     guardian.register();
-    expect(guardianship.has(15)).toBe(true);
+    expect(supervisor.has(15)).toBe(true);
   });
 
   it('requests a larger block for a large scatter', async () => {
-    const { guardianship, guardian, clock, watch } = bound(new World());
+    const { supervisor, guardian, clock, watch } = bound(new World());
     guardian.register();
-    const reserved = await watch(guardianship.reserve(100));
+    const reserved = await watch(supervisor.reserve(100));
     expect(reserved).toEqual([]);
     guardian.register();
     await clock.settle();
     expect(reserved).toEqual(['done undefined']);
-    expect(guardianship.has(100)).toBe(true);
+    expect(supervisor.has(100)).toBe(true);
   });
 
   it('resolves `guard` when the node is linked, and at once afterwards', async () => {
-    const { guardianship, guardian, clock, watch } = bound(new World());
-    const guarded = await watch(guardianship.guard(a, 'w1'));
+    const { supervisor, guardian, clock, watch } = bound(new World());
+    const guarded = await watch(supervisor.guard(a, 'w1'));
     expect(guarded).toEqual([]);
     guardian.say({ is: 'linked', address: a });
     await clock.settle();
     expect(guarded).toEqual(['done undefined']);
-    expect(await watch(guardianship.guard(a, 'w1'))).toEqual(['done undefined']);
+    expect(await watch(supervisor.guard(a, 'w1'))).toEqual(['done undefined']);
   });
 
   it('rule 9: reports a given-up session, and returns the newest echoed timestamp', async () => {
-    const { guardianship, guardian, clock, watch } = bound(new World());
-    guardianship.vouch(a, 3, 6_000);
-    const ended = await watch(guardianship.giveUp(a, 3));
+    const { supervisor, guardian, clock, watch } = bound(new World());
+    supervisor.vouch(a, 3, 6_000);
+    const ended = await watch(supervisor.giveUp(a, 3));
     expect(guardian.words().slice(2)).toEqual([`session ${a} 3`, `end ${a} 3`]);
     guardian.say({ is: 'ended', address: a, session: 3, stamp: 77 });
     await clock.settle();
     expect(ended).toEqual(['done 77']);
-    expect(await watch(guardianship.giveUp(a, 3))).toEqual(['done 0']);
+    expect(await watch(supervisor.giveUp(a, 3))).toEqual(['done 0']);
   });
 
   it('sends a sign of life at each heartbeat interval', async () => {
@@ -163,33 +163,33 @@ describe('The guardianship', () => {
   });
 
   it('sends nothing after the release, and rejects later calls', async () => {
-    const { guardianship, guardian, clock, watch } = bound(new World());
-    const reserved = await watch(guardianship.reserve(1));
-    guardianship.release();
+    const { supervisor, guardian, clock, watch } = bound(new World());
+    const reserved = await watch(supervisor.reserve(1));
+    supervisor.release();
     await clock.pass(10_000);
     expect(guardian.words().slice(2)).toEqual(['release']);
     expect(reserved).toEqual(['failed closed']);
-    expect(await watch(guardianship.reserve(1))).toEqual(['failed closed']);
+    expect(await watch(supervisor.reserve(1))).toEqual(['failed closed']);
     guardian.exit();
     expect(guardian.killed).toBe(false);
   });
 
   it('resolves `gone` after the release when the guardian has exited', async () => {
-    const { guardianship, guardian, clock, watch } = bound(new World());
-    guardianship.release();
-    const gone = await watch(guardianship.gone());
+    const { supervisor, guardian, clock, watch } = bound(new World());
+    supervisor.release();
+    const gone = await watch(supervisor.gone());
     await clock.pass(table.kill - 1);
     expect(gone).toEqual([]);
     guardian.exit();
     await clock.pass(table.kill);
     expect([gone, guardian.killed]).toEqual([['done undefined'], false]);
-    expect(await watch(guardianship.gone())).toEqual(['done undefined']);
+    expect(await watch(supervisor.gone())).toEqual(['done undefined']);
   });
 
   it('kills a released guardian without work that does not exit within K', async () => {
-    const { guardianship, guardian, clock, watch } = bound(new World());
-    guardianship.release();
-    const gone = await watch(guardianship.gone());
+    const { supervisor, guardian, clock, watch } = bound(new World());
+    supervisor.release();
+    const gone = await watch(supervisor.gone());
     await clock.pass(table.kill);
     expect([gone, guardian.killed]).toEqual([['done undefined'], true]);
   });
@@ -198,22 +198,22 @@ describe('The guardianship', () => {
 describe('After the death of a guardian', () => {
   it('the next one gets a higher number and learns nodes, sessions and block before anything is cast', () => {
     const world = new World();
-    const { guardianship, guardian: first } = world;
+    const { supervisor, guardian: first } = world;
     first.register();
-    void guardianship.guard(a, 'w1');
+    void supervisor.guard(a, 'w1');
     first.say({ is: 'linked', address: a });
-    guardianship.vouch(a, 1, 6_000);
+    supervisor.vouch(a, 1, 6_000);
     first.exit();
     expect(world.guardian.words()).toEqual(['begin 2', `node ${a}`, `session ${a} 1`, 'block 10']);
-    expect(guardianship.has(1)).toBe(false);
+    expect(supervisor.has(1)).toBe(false);
     world.guardian.register();
-    expect(guardianship.has(1)).toBe(true);
-    expect(guardianship.take()).toBe(1);
+    expect(supervisor.has(1)).toBe(true);
+    expect(supervisor.take()).toBe(1);
   });
 
   it('a pending link is reported by its successor', async () => {
     const world = new World();
-    const guarded = await world.watch(world.guardianship.guard(a, 'w1'));
+    const guarded = await world.watch(world.supervisor.guard(a, 'w1'));
     world.guardian.exit();
     world.guardian.say({ is: 'linked', address: a });
     await world.clock.settle();
@@ -222,8 +222,8 @@ describe('After the death of a guardian', () => {
 
   it('pending ends of sessions resolve with an unknown timestamp', async () => {
     const world = new World();
-    world.guardianship.vouch(a, 1, 6_000);
-    const ended = await world.watch(world.guardianship.giveUp(a, 1));
+    world.supervisor.vouch(a, 1, 6_000);
+    const ended = await world.watch(world.supervisor.giveUp(a, 1));
     world.guardian.exit();
     await world.clock.settle();
     expect(ended).toEqual(['done Infinity']);
@@ -232,14 +232,14 @@ describe('After the death of a guardian', () => {
 
   it('later ends of its sessions resolve with an unknown timestamp as well', async () => {
     const world = new World();
-    world.guardianship.vouch(a, 1, 6_000);
+    world.supervisor.vouch(a, 1, 6_000);
     world.guardian.exit();
-    const ended = await world.watch(world.guardianship.giveUp(a, 1));
+    const ended = await world.watch(world.supervisor.giveUp(a, 1));
     world.guardian.say({ is: 'ended', address: a, session: 1, stamp: 0 });
     await world.clock.settle();
     expect(ended).toEqual(['done Infinity']);
-    world.guardianship.vouch(a, 2, 6_000);
-    const next = await world.watch(world.guardianship.giveUp(a, 2));
+    world.supervisor.vouch(a, 2, 6_000);
+    const next = await world.watch(world.supervisor.giveUp(a, 2));
     world.guardian.say({ is: 'ended', address: a, session: 2, stamp: 5 });
     await world.clock.settle();
     expect(next).toEqual(['done 5']);
@@ -250,7 +250,7 @@ describe('After the death of a guardian', () => {
     ['is killed', 10, undefined],
   ])('ends the incarnation if it %s again and again before it says anything', async (_, times, why) => {
     const world = new World({ heartbeat: 600_000 });
-    const reserved = await world.watch(world.guardianship.reserve(1));
+    const reserved = await world.watch(world.supervisor.reserve(1));
     for (let deaths = 1; deaths <= times; deaths += 1) {
       expect(world.over).toEqual([]);
       world.guardian.exit(why);
@@ -284,7 +284,7 @@ describe('After the death of a guardian', () => {
       world.guardian.exit();
     }
     expect(world.guardians).toHaveLength(3);
-    world.guardianship.release();
+    world.supervisor.release();
     expect(world.guardians).toHaveLength(4);
     expect(world.guardian.words().at(-1)).toBe('release');
   });
@@ -302,7 +302,7 @@ describe('After the death of a guardian', () => {
 
   it('is not replaced if it announces a fence, which ends the incarnation at once', async () => {
     const world = new World();
-    const reserved = await world.watch(world.guardianship.reserve(1));
+    const reserved = await world.watch(world.supervisor.reserve(1));
     world.guardian.say({ is: 'fencing', why: 'no sign of life' });
     await world.clock.settle();
     expect(world.over).toEqual(['fenced']);
@@ -344,7 +344,7 @@ describe('A guardian that does not answer', () => {
     world.guardian.register();
     world.guardian.stopped = true;
     for (let asked = 0; asked < 5; asked += 1) {
-      void world.guardianship.guard(`ws://w${asked}:1`, 'w');
+      void world.supervisor.guard(`ws://w${asked}:1`, 'w');
       await world.clock.pass(table.connect / 5);
     }
     expect(world.guardian.killed).toBe(true);
@@ -362,7 +362,7 @@ describe('A guardian that does not answer', () => {
 
   it('is kept if it answers and only cannot reach a node', async () => {
     const world = new World();
-    void world.guardianship.guard(a, 'w1');
+    void world.supervisor.guard(a, 'w1');
     world.guardian.register();
     await world.clock.pass(60_000);
     expect(world.guardian.killed).toBe(false);

@@ -25,7 +25,7 @@ export interface GuardianEvents {
  */
 export type SpawnGuardian = (events: GuardianEvents, openWaiting?: OpenWaiting) => GuardianProcess;
 
-export interface GuardianshipOptions {
+export interface GuardianSupervisorOptions {
   readonly clock: Clock;
   readonly constants: Constants;
   readonly identity: Identity;
@@ -71,8 +71,8 @@ interface GuardedNode {
  * Keeps a guardian running for one incarnation. Jobs are cast only while a guardian knows the nodes, the block of
  * counters and the sessions.
  */
-export class Guardianship {
-  readonly #options: GuardianshipOptions;
+export class GuardianSupervisor {
+  readonly #options: GuardianSupervisorOptions;
   /** By the name that coordinator and guardian use for the node. */
   readonly #nodes: Map<string, GuardedNode> = new Map();
   #names = 0;
@@ -99,7 +99,7 @@ export class Guardianship {
   #beat: Timer | undefined;
   #state: 'alive' | 'released' | 'over' = 'alive';
 
-  constructor(options: GuardianshipOptions) {
+  constructor(options: GuardianSupervisorOptions) {
     this.#options = options;
     this.#requested = options.constants.block;
     this.#start();

@@ -3,25 +3,25 @@ import { ClusterError, TurnoverMap, within } from '@muster/base';
 import type { Constants, Identity, Message, Transport, ValueCodec } from '@muster/rexi';
 import { formatRef, graceAtEnd } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import type { GuardianshipOptions } from '../guardian/guardianship.ts';
-import { Guardianship } from '../guardian/guardianship.ts';
+import type { GuardianSupervisorOptions } from '../guardian/guardianship.ts';
+import { GuardianSupervisor } from '../guardian/guardianship.ts';
 import type { AdmissionEffect, AdmissionLimits } from '../limits/admission.ts';
 import { Admission } from '../limits/admission.ts';
 import { Dials } from '../limits/dials.ts';
-import { ReadTime } from '../limits/read-time.ts';
+import { ReadBudget } from '../limits/read-time.ts';
 import { WindowBudget } from '../limits/window-budget.ts';
-import { Idleness } from '../members/idleness.ts';
+import { IdleSessionCloser } from '../members/idleness.ts';
 import type { NodeList } from '../members/member-list.ts';
 import { Members } from '../members/members.ts';
 import { keepsObjects } from '../members/node-info.ts';
 import type { RequestMetrics } from '../metrics/request-metrics.ts';
 import { NodeSpeeds } from '../placement/node-speeds.ts';
-import { Recalls } from '../placement/recalls.ts';
+import { CallRebalancer } from '../placement/recalls.ts';
 import { ClusterNode } from '../session/node.ts';
 import type { Note } from '../session/session.ts';
-import { Standstill } from '../session/standstill.ts';
+import { PauseDetector } from '../session/standstill.ts';
 
-export interface IncarnationOptions extends Omit<GuardianshipOptions, 'fenced'> {
+export interface IncarnationOptions extends Omit<GuardianSupervisorOptions, 'fenced'> {
   /** The nodes that are known at its start. */
   readonly list: NodeList;
   /** Whether lists come from a source, so that nodes can join and leave. */
@@ -100,15 +100,15 @@ export class Incarnation {
   readonly codec: ValueCodec;
   readonly readingCodec: ValueCodec;
   readonly release: IncarnationOptions['release'];
-  readonly guardian: Guardianship;
+  readonly guardian: GuardianSupervisor;
   readonly members: Members;
   /** The error that ended this incarnation. Undefined: it is running. */
   over: ClusterError | undefined;
   readonly windows: WindowBudget;
   readonly metrics: RequestMetrics;
-  readonly readTime: ReadTime;
+  readonly readBudget: ReadBudget;
   readonly speeds: NodeSpeeds = new NodeSpeeds();
-  readonly recalls: Recalls = new Recalls();
+  readonly rebalancer: CallRebalancer = new CallRebalancer();
   readonly admission: Admission<OpenRequest>;
   /** Requests of jobs. They must not queue behind requests of callers, which may wait for these jobs. */
   readonly #children: Admission<OpenRequest>;
@@ -117,8 +117,8 @@ export class Incarnation {
   readonly #hold: () => () => void;
   readonly #requests: TurnoverMap<OpenRequest, OpenState> = new TurnoverMap();
   readonly #waiting: Set<() => void> = new Set();
-  readonly #standstill: Standstill;
-  readonly #idleness: Idleness | undefined;
+  readonly #pauseDetector: PauseDetector;
+  readonly #idleCloser: IdleSessionCloser | undefined;
   #lastRequest = 0;
   #isTrimming = false;
   /** Whether it has the nodes with which it begins. */
@@ -137,10 +137,10 @@ export class Incarnation {
     this.#identity = identity;
     this.#hold = hold;
     this.windows = new WindowBudget(constants);
-    this.readTime = new ReadTime(clock);
+    this.readBudget = new ReadBudget(clock);
     this.admission = new Admission(options.admission);
     this.#children = new Admission({ ...options.admission, waiting: 0 });
-    this.guardian = new Guardianship({
+    this.guardian = new GuardianSupervisor({
       ...options,
       fenced: (why, error) => this.#over(error, () => fenced(why), options.next),
     });
@@ -148,10 +148,15 @@ export class Incarnation {
     this.members.take(options.list);
     this.#isSetUp = true;
     const noticed = (): void => this.nodes.forEach((node) => node.doubt());
-    this.#standstill = new Standstill({ clock, constants, noticed });
+    this.#pauseDetector = new PauseDetector({ clock, constants, noticed });
     if (options.rest < Infinity) {
       const keeps = async (node: ClusterNode): Promise<boolean> => keepsObjects(await options.ask(node, 'stats'));
-      this.#idleness = new Idleness({ clock, limit: options.rest, nodes: () => this.nodes, keepsObjects: keeps });
+      this.#idleCloser = new IdleSessionCloser({
+        clock,
+        limit: options.rest,
+        nodes: () => this.nodes,
+        keepsObjects: keeps,
+      });
     }
   }
 
@@ -176,7 +181,7 @@ export class Incarnation {
       },
       keepsObjects: async (node) => keepsObjects(await ask(node, 'stats')),
       changed: notice((node) => {
-        if (node.state === 'up' && this.#requests.size > 0) this.recalls.joined(node, this.nodes);
+        if (node.state === 'up' && this.#requests.size > 0) this.rebalancer.joined(node, this.nodes);
         options.changed(node);
       }),
       troubled: notice(options.troubled),
@@ -225,7 +230,7 @@ export class Incarnation {
 
   /** Registers a request. If it has to wait, the returned promise resolves when it was admitted or refused. */
   admit(request: OpenRequest): Promise<void> | undefined {
-    const now = this.#standstill.look();
+    const now = this.#pauseDetector.look();
     const state: OpenState = { release: request.spec.isBackground === true ? () => undefined : this.#hold() };
     this.#requests.set(request, state);
     if (request.spec.isOrder === true) return undefined;
@@ -418,8 +423,8 @@ export class Incarnation {
 
   #stopTimers(): void {
     this.members.stop();
-    this.#standstill.stop();
-    this.#idleness?.stop();
+    this.#pauseDetector.stop();
+    this.#idleCloser?.stop();
   }
 
   #over(error: ClusterError, tell: () => void, next: IncarnationOptions['next']): void {

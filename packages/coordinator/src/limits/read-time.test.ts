@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { up } from '../../test/up.ts';
-import { ReadTime } from './read-time.ts';
+import { ReadBudget } from './read-time.ts';
 
 /** A clock and an event loop that the test controls. */
-function bench(): { turn: ReadTime; pass(ms: number): void; end(): void } {
+function bench(): { turn: ReadBudget; pass(ms: number): void; end(): void } {
   let now = 0;
   const ends: (() => void)[] = [];
-  const turn = new ReadTime({
+  const turn = new ReadBudget({
     now: () => now,
     soon: (run) => void ends.push(run),
     after: () => ({ cancel: () => undefined }),
@@ -31,7 +31,7 @@ describe('The time for reading rows', () => {
   it('is checked between the batches of a stream, but not before the first one', async () => {
     const { world, cluster } = await up(['w1']);
     let goOn: () => void = () => undefined;
-    const used = vi.spyOn(ReadTime.prototype, 'next').mockReturnValue(new Promise((resolve) => (goOn = resolve)));
+    const used = vi.spyOn(ReadBudget.prototype, 'next').mockReturnValue(new Promise((resolve) => (goOn = resolve)));
     onTestFinished(() => used.mockRestore());
     const rows: number[] = [];
     const reading = (async () => {

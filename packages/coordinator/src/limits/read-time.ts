@@ -10,7 +10,7 @@ const maxMs = 4;
  * Limits how long loops over waiting rows block the event loop. Without it, such a loop never pauses, and all other
  * messages wait in their sockets.
  */
-export class ReadTime {
+export class ReadBudget {
   readonly #clock: Clock;
   #began: number | undefined;
   #over: Promise<void> = Promise.resolve();

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@muster/base';
 import type { ClusterNode } from '../session/node.ts';
 
-export interface IdlenessOptions {
+export interface IdleSessionCloserOptions {
   readonly clock: Clock;
   /** How long nobody must have used a session before it ends, in ms. */
   readonly limit: number;
@@ -20,12 +20,12 @@ interface Idle {
 const checks = 4;
 
 /** Ends sessions that nobody uses: a service with many nodes would otherwise keep a connection to each. */
-export class Idleness {
-  readonly #options: IdlenessOptions;
+export class IdleSessionCloser {
+  readonly #options: IdleSessionCloserOptions;
   readonly #idle: WeakMap<ClusterNode, Idle> = new WeakMap();
   #next: Timer | undefined;
 
-  constructor(options: IdlenessOptions) {
+  constructor(options: IdleSessionCloserOptions) {
     this.#options = options;
     this.#schedule();
   }

@@ -10,7 +10,7 @@ type Counts = { nodes: number } & Partial<Record<Declared, number>>;
  * What the nodes declare about each job. It is updated with each change, so that requests can read it quickly in a
  * cluster of any size.
  */
-export class JobFacts {
+export class JobCatalog {
   readonly #jobs: Map<string, Counts> = new Map();
 
   /** A node has announced other jobs. */

@@ -11,7 +11,7 @@ const inWords = (effects: readonly MemberEffect[]): string[] =>
 class Scene {
   readonly list = new MemberList();
   now = 0;
-  readonly standings: Map<string, Standing> = new Map();
+  readonly ranking: Map<string, Standing> = new Map();
 
   take(...nodes: readonly (string | readonly string[])[]): string[] {
     const list = nodes.map((node) => (typeof node === 'string' ? [node] : node));
@@ -23,7 +23,7 @@ class Scene {
     const done: string[] = [];
     for (const until = this.now + ms; this.now < until;) {
       this.now += 1_000;
-      const standingOf = ({ addresses }: Member): Standing => this.standings.get(addresses[0] ?? '') ?? 'idle';
+      const standingOf = ({ addresses }: Member): Standing => this.ranking.get(addresses[0] ?? '') ?? 'idle';
       done.push(...inWords(this.list.check(this.now, standingOf)).map((line) => `${this.now} ${line}`));
     }
     return done;
@@ -51,11 +51,11 @@ describe('A list of members', () => {
   it('keeps a missing node that answers for a minute, then gives it no new jobs, and forgets it when nothing is left there', () => {
     const scene = new Scene();
     scene.take(a, b, c);
-    scene.standings.set(c, 'busy');
+    scene.ranking.set(c, 'busy');
     scene.take(a, b);
     expect(scene.pass(maxAbsenceMs - 1_000)).toEqual([]);
     expect(scene.pass(600_000)).toEqual([`60000 retire ${c}`]);
-    scene.standings.set(c, 'idle');
+    scene.ranking.set(c, 'idle');
     expect(scene.pass(5_000)).toEqual([`660000 forget ${c}`]);
     expect(scene.members).toEqual([a, b]);
   });
@@ -65,14 +65,14 @@ describe('A list of members', () => {
     scene.take(a, b, c);
     scene.take(a, b);
     scene.pass(30_000);
-    scene.standings.set(c, 'down');
+    scene.ranking.set(c, 'down');
     expect(scene.pass(120_000)).toEqual([`91000 forget ${c}`]);
   });
 
   it('forgets a missing node at once if the node has announced its end', () => {
     const scene = new Scene();
     scene.take(a, b, c);
-    scene.standings.set(c, 'left');
+    scene.ranking.set(c, 'left');
     expect(scene.pass(5_000)).toEqual([]);
     scene.take(a, b);
     expect(scene.pass(2_000)).toEqual([`6000 forget ${c}`]);
@@ -91,7 +91,7 @@ describe('A list of members', () => {
   it('gives a node new jobs again if it is listed after it had stopped getting them', () => {
     const scene = new Scene();
     scene.take(a, b, c);
-    scene.standings.set(c, 'busy');
+    scene.ranking.set(c, 'busy');
     scene.take(a, b);
     expect(scene.pass(maxAbsenceMs)).toEqual([`60000 retire ${c}`]);
     expect(scene.take(a, b, c)).toEqual([`restore ${c}`]);
@@ -104,7 +104,7 @@ describe('A list of members', () => {
     const scene = new Scene();
     scene.take(a, b, c);
     scene.take(a, b);
-    scene.standings.set(a, 'down').set(c, 'left');
+    scene.ranking.set(a, 'down').set(c, 'left');
     expect(fail(scene)).toEqual([]);
     expect(scene.pass(3_600_000)).toEqual([]);
   });
@@ -112,7 +112,7 @@ describe('A list of members', () => {
   it('accepts only after five minutes that more than half of the nodes are missing', () => {
     const scene = new Scene();
     scene.take(a, b, c);
-    for (const name of [a, b, c]) scene.standings.set(name, 'down');
+    for (const name of [a, b, c]) scene.ranking.set(name, 'down');
     for (let ms = 0; ms < doubtMs; ms += 5_000) {
       expect(scene.take(a)).toEqual([]);
       expect(scene.pass(5_000)).toEqual([]);
@@ -124,7 +124,7 @@ describe('A list of members', () => {
   it('does not accept that sooner if there are other nodes instead, which are used at once', () => {
     const scene = new Scene();
     scene.take(a, b);
-    scene.standings.set(a, 'down').set(b, 'down');
+    scene.ranking.set(a, 'down').set(b, 'down');
     expect(scene.take(c, d)).toEqual([`add ${c}`, `add ${d}`]);
     for (let ms = 0; ms < doubtMs - 5_000; ms += 5_000) {
       scene.take(c, d);

@@ -4,7 +4,7 @@ import { surelyDeadAfter } from '@muster/rexi';
 import type { KnownNodes } from '../placement/candidates.ts';
 import type { ClusterNode, NodeOptions } from '../session/node.ts';
 import { duplicateNode } from '../session/trouble.ts';
-import { JobFacts } from './job-facts.ts';
+import { JobCatalog } from './job-facts.ts';
 import type { Member, MemberEffect, NodeList, Standing } from './member-list.ts';
 import { MemberList } from './member-list.ts';
 
@@ -41,7 +41,7 @@ const interval = 1_000;
 
 /** The nodes of one incarnation of a coordinator. Finding a node takes the same time in clusters of any size. */
 export class Members implements KnownNodes {
-  readonly jobs: JobFacts = new JobFacts();
+  readonly jobs: JobCatalog = new JobCatalog();
   readonly #options: MembersOptions;
   readonly #hooks: MemberHooks;
   readonly #list: MemberList = new MemberList();

@@ -9,7 +9,7 @@ const what = 'moveShards';
 const orderMs = 60_000;
 
 /** The nodes that obey one mover. They refuse whatever a mover with a smaller term still sends. */
-export class Claim {
+export class MoveLock {
   readonly holdings: Map<string, Holdings> = new Map();
   /** Nodes of the plan, or with replicas, that do not take part. The new map has none of them. */
   readonly absent: Set<string> = new Set();

@@ -8,7 +8,7 @@ import { streamAt } from '../operations/scatter.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 import type { Shard } from '../placement/shard-map.ts';
-import { Claim } from './claim.ts';
+import { MoveLock } from './claim.ts';
 import type { MoveOptions, MoveProgress, MoveResult } from './options.ts';
 import { checkMove } from './options.ts';
 import type { Copy, NodeSteps } from './steps.ts';
@@ -95,7 +95,7 @@ class Move {
   readonly #failure: AbortController = new AbortController();
   readonly #signal: AbortSignal;
   readonly #tally: Tally;
-  #claim: Claim;
+  #lock: MoveLock;
   #done = 0;
   #total = 0;
 
@@ -105,28 +105,28 @@ class Move {
     this.#plan = plan;
     this.#options = options;
     this.#signal = AbortSignal.any([this.#failure.signal, ...(options.signal ? [options.signal] : [])]);
-    this.#claim = new Claim(coordinator, plan);
+    this.#lock = new MoveLock(coordinator, plan);
   }
 
   async run(): Promise<MoveResult> {
     try {
       this.#checkSignal();
-      while (!(await this.#claim.take())) {
-        await this.#claim.release();
+      while (!(await this.#lock.take())) {
+        await this.#lock.release();
         await this.#wait({});
-        this.#claim = new Claim(this.#coordinator, this.#plan);
+        this.#lock = new MoveLock(this.#coordinator, this.#plan);
       }
       return await this.#move();
     } finally {
-      await this.#claim.release();
+      await this.#lock.release();
     }
   }
 
   async #move(): Promise<MoveResult> {
     const { codec, follower, placement } = this.#coordinator;
     const { loaded = [], concurrency = 2 } = this.#options;
-    const claim = this.#claim;
-    const maps = [...claim.holdings.values()].flatMap(({ map }) => map ?? []);
+    const lock = this.#lock;
+    const maps = [...lock.holdings.values()].flatMap(({ map }) => map ?? []);
     const [newest] = maps.sort((a, b) => b.term - a.term);
     follower.offer(newest);
     const stored = newest && unpackMap(newest, codec);
@@ -134,17 +134,17 @@ class Move {
       plan: this.#plan,
       stored: stored?.map,
       used: placement.map,
-      stocks: claim.holdings,
+      stocks: lock.holdings,
       loaded,
     });
     this.#checkJobs(copies, nodes);
     this.#total = copies.length + nodes.flatMap(({ drop }) => drop).length;
     const former = formerShards(this.#plan.map, stored ?? { map: placement.map, former: [] });
-    const guard = new WriteGuard(claim);
+    const guard = new WriteGuard(lock);
     try {
       // The pieces of a split shard may share its data.
       await this.#atEach(nodes, ({ node, forget }) => guard.freeze(node, forget));
-      await this.#atEach(nodes, ({ node, adopt }) => claim.order(node, { do: 'hold', shards: adopt }));
+      await this.#atEach(nodes, ({ node, adopt }) => lock.order(node, { do: 'hold', shards: adopt }));
       await this.#each(copies, concurrency, async (copy) => {
         await this.#freeze(guard, copy, nodes);
         await this.#copy(copy);
@@ -153,12 +153,12 @@ class Move {
       await guard.undo();
       throw error;
     }
-    await this.#switch(nodes, { term: claim.term, bytes: packMap(this.#plan.map, codec, former) });
+    await this.#switch(nodes, { term: lock.term, bytes: packMap(this.#plan.map, codec, former) });
     if (nodes.some(({ forget }) => forget.length > 0)) await this.#awaitFollowers();
     await this.#atEach(nodes, (steps) => this.#retire(steps));
     await this.#atEach(nodes, ({ node }) => guard.thaw(node));
     await this.#atEach(nodes, (steps) => this.#clear(steps));
-    return { copied: this.#tally.copied.size, dropped: this.#tally.dropped, left: [...claim.absent].sort() };
+    return { copied: this.#tally.copied.size, dropped: this.#tally.dropped, left: [...lock.absent].sort() };
   }
 
   /** A wrong name should not show only after hours of copying. */
@@ -176,13 +176,13 @@ class Move {
     for (const { node, drop } of nodes) {
       if (!guard.guards(node) || !(shard.nodes.includes(node) || drop.includes(shard))) continue;
       const freeze = (): Promise<void> => guard.freeze(node, [keyOf(shard)]).then(() => this.#awaitReaders(node));
-      await (sources.includes(node) ? freeze() : this.#claim.ifThere(node, freeze));
+      await (sources.includes(node) ? freeze() : this.#lock.ifThere(node, freeze));
     }
   }
 
   /** After a failure of a source, the copy begins again with the next one. */
   async #copy({ shard, node, sources }: Copy): Promise<void> {
-    await this.#claim.order(node, { do: 'retire', shards: [keyOf(shard)] });
+    await this.#lock.order(node, { do: 'retire', shards: [keyOf(shard)] });
     const first = this.#done % sources.length;
     const turns = [...sources.slice(first), ...sources.slice(0, first)];
     for (const [i, source] of turns.entries()) {
@@ -192,7 +192,7 @@ class Move {
       if (failure === undefined) break;
       if (i === turns.length - 1 || this.#signal.aborted) throw failure;
     }
-    await this.#claim.order(node, { do: 'hold', shards: [keyOf(shard)] });
+    await this.#lock.order(node, { do: 'hold', shards: [keyOf(shard)] });
     this.#tally.copied.add(`${node} ${keyOf(shard)}`);
     this.#done += 1;
     this.#tell({ step: 'copy', shard: shard.id, node });
@@ -248,7 +248,7 @@ class Move {
       // Without rows, an import may have created nothing that an export could open.
       if (found instanceof Error && (size > 0 || found.code !== 'job_failed')) throw found;
       // An import may compact. Shards that take writes cannot be loaded again, so only `check` can vouch for a smaller copy of them.
-      const isWritten = [...this.#claim.holdings.values()].some(({ guardsWrites }) => guardsWrites === true);
+      const isWritten = [...this.#lock.holdings.values()].some(({ guardsWrites }) => guardsWrites === true);
       if (found instanceof Error || found >= size || (found > 0 && !isWritten)) return;
       throw badCopy(
         copy,
@@ -280,14 +280,14 @@ class Move {
   /** Nothing is retired before all nodes of the new map have stored it, which shows that they still obey this mover. */
   async #switch(nodes: readonly NodeSteps[], stored: StoredMap): Promise<void> {
     this.#tell({ step: 'switch' });
-    await this.#atEach(nodes, ({ node }) => this.#claim.order(node, { do: 'store', map: stored.bytes }));
+    await this.#atEach(nodes, ({ node }) => this.#lock.order(node, { do: 'store', map: stored.bytes }));
     this.#coordinator.follower.offer(stored);
     this.#coordinator.follower.follow();
   }
 
   async #retire({ node, forget, drop }: NodeSteps): Promise<void> {
-    if (forget.length > 0) await this.#claim.order(node, { do: 'forget', shards: forget });
-    if (drop.length > 0) await this.#claim.order(node, { do: 'retire', shards: drop.map(keyOf) });
+    if (forget.length > 0) await this.#lock.order(node, { do: 'forget', shards: forget });
+    if (drop.length > 0) await this.#lock.order(node, { do: 'retire', shards: drop.map(keyOf) });
   }
 
   async #clear({ node, drop }: NodeSteps): Promise<void> {
@@ -295,7 +295,7 @@ class Move {
     await this.#awaitReaders(node);
     for (const shard of drop) {
       await this.#call('drop', shard, node);
-      await this.#claim.order(node, { do: 'forget', shards: [keyOf(shard)] });
+      await this.#lock.order(node, { do: 'forget', shards: [keyOf(shard)] });
       this.#tally.dropped += 1;
       this.#done += 1;
       this.#tell({ step: 'drop', shard: shard.id, node });
@@ -308,7 +308,7 @@ class Move {
   }
 
   async #awaitReaders(node: string): Promise<void> {
-    while ((await this.#claim.order(node, { do: 'readers' })) !== 0) await this.#wait({ node });
+    while ((await this.#lock.order(node, { do: 'readers' })) !== 0) await this.#wait({ node });
   }
 
   async #call(job: 'import' | 'drop', shard: Shard, node: string, args?: unknown): Promise<void> {
@@ -320,12 +320,12 @@ class Move {
     return callAt(this.#coordinator, job, args, options, { parts: [part] });
   }
 
-  #partAt({ id, range }: Shard, node: string, term = this.#claim.term): PartSpec {
+  #partAt({ id, range }: Shard, node: string, term = this.#lock.term): PartSpec {
     return { shard: id, value: this.#coordinator.codec.pack(storedPart(id, range, term)), nodes: [node] };
   }
 
   async #atEach(nodes: readonly NodeSteps[], work: (steps: NodeSteps) => Promise<unknown>): Promise<void> {
-    await this.#each(nodes, nodes.length, (steps) => this.#claim.ifThere(steps.node, () => work(steps)));
+    await this.#each(nodes, nodes.length, (steps) => this.#lock.ifThere(steps.node, () => work(steps)));
   }
 
   /** Ends only when no work runs any more, and then throws the first error. */

@@ -1,14 +1,14 @@
-import type { Claim } from './claim.ts';
+import type { MoveLock } from './claim.ts';
 
 /** Keeps jobs that write away from shards that move. Nodes without such jobs get no orders. */
 export class WriteGuard {
-  readonly #claim: Claim;
+  readonly #lock: MoveLock;
   /** The shards that this move has frozen at each node. */
   readonly #frozen: Map<string, string[]> = new Map();
 
-  constructor(claim: Claim) {
-    this.#claim = claim;
-    for (const [node, { guardsWrites }] of claim.holdings) if (guardsWrites === true) this.#frozen.set(node, []);
+  constructor(lock: MoveLock) {
+    this.#lock = lock;
+    for (const [node, { guardsWrites }] of lock.holdings) if (guardsWrites === true) this.#frozen.set(node, []);
   }
 
   guards(node: string): boolean {
@@ -17,14 +17,14 @@ export class WriteGuard {
 
   async freeze(node: string, shards: readonly string[]): Promise<void> {
     this.#frozen.get(node)?.push(...shards);
-    if (this.guards(node)) await this.#claim.order(node, { do: 'freeze', shards });
+    if (this.guards(node)) await this.#lock.order(node, { do: 'freeze', shards });
   }
 
   /** The move has failed before its switch. What an earlier one has frozen stays so, since that one may have switched. */
   async undo(): Promise<void> {
     const thawing = [...this.#frozen].map(([node, own]) => {
       const earlier = new Set(this.#earlier(node));
-      return this.#claim.order(node, { do: 'thaw', shards: [...new Set(own)].filter((key) => !earlier.has(key)) });
+      return this.#lock.order(node, { do: 'thaw', shards: [...new Set(own)].filter((key) => !earlier.has(key)) });
     });
     await Promise.allSettled(thawing);
   }
@@ -32,10 +32,10 @@ export class WriteGuard {
   /** Call it when the old replicas are retired. */
   async thaw(node: string): Promise<void> {
     const shards = [...new Set([...this.#earlier(node), ...(this.#frozen.get(node) ?? [])])];
-    if (shards.length > 0) await this.#claim.order(node, { do: 'thaw', shards });
+    if (shards.length > 0) await this.#lock.order(node, { do: 'thaw', shards });
   }
 
   #earlier(node: string): readonly string[] {
-    return this.#claim.holdings.get(node)?.frozen ?? [];
+    return this.#lock.holdings.get(node)?.frozen ?? [];
   }
 }

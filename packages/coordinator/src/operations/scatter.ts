@@ -24,7 +24,7 @@ import { reductionOf } from './reduction.ts';
 //   startRequest    packs the arguments; the `Request` waits for its place and its nodes
 //   Parts.begin     asks for each part; `Attempts` casts one message per node, and other replicas after a failure
 //   Attempt         gets the rows of one cast from its session, and acks them
-//   Request.pull    takes rows from the parts through `Intake`, in turn or merged, when the `RowStream` is read
+//   Request.pull    takes rows from the parts through `RowGatherer`, in turn or merged, when the `RowStream` is read
 //   Request.end     kills what is left
 
 /** Runs a job for each part, and returns their rows. @throws ClusterError if the request cannot be made */

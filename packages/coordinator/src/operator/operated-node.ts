@@ -3,7 +3,7 @@ import { ClusterError } from '@muster/base';
 import type { Identity, Link, LinkEnd, Message, Peer, Response } from '@muster/rexi';
 import { Channel, CloseCode, ValueCodec } from '@muster/rexi';
 import type { Dials } from '../limits/dials.ts';
-import { Questions } from '../session/questions.ts';
+import { ControlRequestLimiter } from '../session/questions.ts';
 import { lostSession } from '../session/trouble.ts';
 import type { ResolvedOptions } from './options.ts';
 
@@ -30,12 +30,12 @@ export class OperatedNode {
   readonly #over = new AbortController();
   readonly #gone: (() => void)[] = [];
   #channel: Promise<Channel> | undefined;
-  #questions: Questions<Response>;
+  #limiter: ControlRequestLimiter<Response>;
 
   constructor(options: OperatedNodeOptions) {
     this.#options = options;
     this.address = options.address;
-    this.#questions = new Questions(options.about.constants.questions);
+    this.#limiter = new ControlRequestLimiter(options.about.constants.questions);
   }
 
   /** Whether a link exists or is being opened. */
@@ -113,21 +113,21 @@ export class OperatedNode {
   }
 
   #message(message: Message): void {
-    if (message.type === 'response') this.#questions.answered(message.id, message);
+    if (message.type === 'response') this.#limiter.answered(message.id, message);
   }
 
   #ended(end: LinkEnd): void {
     this.#channel = undefined;
-    const questions = this.#questions;
-    this.#questions = new Questions(this.#options.about.constants.questions);
-    questions.over(lostSession(this.id ?? this.address, end));
+    const limiter = this.#limiter;
+    this.#limiter = new ControlRequestLimiter(this.#options.about.constants.questions);
+    limiter.over(lostSession(this.id ?? this.address, end));
     for (const resolve of this.#gone.splice(0)) resolve();
   }
 
   #answer(channel: Channel, name: string, value: Uint8Array, held: number): Promise<Response> {
     const { clock, about } = this.#options;
     const timeout = about.timeout + held;
-    return this.#questions.answerTo({
+    return this.#limiter.answerTo({
       clock,
       timeout,
       send: (id) => channel.send({ type: 'request', id, name, value }),

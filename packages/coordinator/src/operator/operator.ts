@@ -6,7 +6,7 @@ import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
 import { resolveOptions } from './options.ts';
-import { PassingService } from './passing-service.ts';
+import { ProxiedNodeSource } from './passing-service.ts';
 
 /** The answer of one node. */
 export interface NodeAnswer<T> {
@@ -107,7 +107,7 @@ export class Operator implements AsyncDisposable {
   /** Use `operate`. */
   constructor(about: ResolvedOptions, seams: OperateOptions['seams'] = {}) {
     const { clock = systemClock, entropy = systemEntropy } = seams;
-    const service = about.through === undefined ? undefined : new PassingService(about.through, about, clock);
+    const service = about.through === undefined ? undefined : new ProxiedNodeSource(about.through, about, clock);
     const { tls, keyring } = about;
     const transport = seams.transport ?? wsTransport({ clock, entropy, tls, keyring, openWaiting: service?.open });
     const identity = newIdentity(about.role, about.id, entropy);

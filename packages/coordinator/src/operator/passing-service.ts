@@ -6,7 +6,7 @@ import { defaultInterval, pollingSource } from '../members/node-source.ts';
 import type { ResolvedOptions } from './options.ts';
 
 /** The nodes that dial services themselves, with those that an operator dials. They are reached through one of these services. */
-export class PassingService implements NodeSource {
+export class ProxiedNodeSource implements NodeSource {
   readonly #service: string;
   readonly #about: ResolvedOptions;
   readonly #clock: Clock;

@@ -11,7 +11,7 @@ import { Candidates, maxCandidates } from './candidates.ts';
 import type { Ring } from './ring.ts';
 import { overlaps, shardAt } from './ring.ts';
 import type { Shard, ShardMap } from './shard-map.ts';
-import { Standings } from './standings.ts';
+import { NodeRanking } from './standings.ts';
 
 /** One part of a request: its replicas, and how the job is told about it. */
 export interface PartSpec {
@@ -107,14 +107,14 @@ export class Placement {
 
   #one({ shard, node, key, prefer = [] }: Target, some: () => readonly ClusterNode[], turn?: number): PartSpec {
     if (node !== undefined) return { shard: undefined, value: none, nodes: [node] };
-    const standings = this.#standings(prefer);
-    if (shard !== undefined) return this.#ofShard(shard, standings);
-    if (key !== undefined) return this.#ofKey(key, standings);
+    const ranking = this.#ranking(prefer);
+    if (shard !== undefined) return this.#ofShard(shard, ranking);
+    if (key !== undefined) return this.#ofKey(key, ranking);
     return {
       shard: undefined,
       value: none,
       prefer,
-      nodes: standings.best(
+      nodes: ranking.best(
         some().map(({ name }) => name),
         turn,
       ),
@@ -144,10 +144,10 @@ export class Placement {
 
   /** Each part goes to the node that would finish it first, after the parts before it. */
   #perValue(parts: readonly unknown[], prefer: readonly Preference[] = []): PartSpec[] {
-    const standings = this.#standings(prefer);
+    const ranking = this.#ranking(prefer);
     return this.#packed(parts).map((value, i) => {
       const names = this.#candidates.pick(this.#nodes(), prefer, this.#turn + i).map(({ name }) => name);
-      return { shard: i, value, nodes: standings.planned(names, this.#candidateTurn()), anywhere: true, prefer };
+      return { shard: i, value, nodes: ranking.planned(names, this.#candidateTurn()), anywhere: true, prefer };
     });
   }
 
@@ -181,17 +181,17 @@ export class Placement {
     }
     if (this.#overlap && ids.length === this.#shards.size) return this.overlapping(prefer);
     this.#checkApart(ids);
-    const standings = this.#standings(prefer);
-    return ids.map((id) => this.#ofShard(id, standings));
+    const ranking = this.#ranking(prefer);
+    return ids.map((id) => this.#ofShard(id, ranking));
   }
 
   /** All shards with their ranges. Some of them will answer, so that each hash is covered once. */
   overlapping(prefer?: readonly Preference[]): PartSpec[] {
     if (this.#shards.size === 0) throw badOptions('There is no shard map to cover; pass `shards` to connect.');
-    const standings = this.#standings(prefer);
+    const ranking = this.#ranking(prefer);
     return [...this.#shards.keys()].map((id, i) => {
       const range = this.#ring?.shards[i]?.range ?? ([i, i] as const);
-      return { range, ...this.#ofShard(id, standings) };
+      return { range, ...this.#ofShard(id, ranking) };
     });
   }
 
@@ -206,8 +206,8 @@ export class Placement {
   }
 
   /** The replicas of the key's shard. Without shards: all nodes, ordered by rendezvous hashing. */
-  #ofKey(key: string | Uint8Array, standings: Standings): PartSpec {
-    if (this.#ring !== undefined) return this.#ofShard(shardAt(this.#ring, placeOf(key)).id, standings);
+  #ofKey(key: string | Uint8Array, ranking: NodeRanking): PartSpec {
+    if (this.#ring !== undefined) return this.#ofShard(shardAt(this.#ring, placeOf(key)).id, ranking);
     if (this.#shards.size > 0)
       throw badOptions(
         'The shard map is not a ring, so keys have no shard; name the shard, or pass connect a map that ring() made.',
@@ -216,10 +216,10 @@ export class Placement {
   }
 
   /** The replicas of a shard, best first. The parts of this request count as load. */
-  #ofShard(id: number | string, standings: Standings): PartSpec {
+  #ofShard(id: number | string, ranking: NodeRanking): PartSpec {
     const shard = this.#shards.get(id);
     if (shard === undefined) throw badOptions(`Unknown shard ${id} in the shard map.`, { shard: id });
-    return { shard: id, value: shard.value, nodes: standings.planned(shard.nodes), maps: this.#maps, map: this.map };
+    return { shard: id, value: shard.value, nodes: ranking.planned(shard.nodes), maps: this.#maps, map: this.map };
   }
 
   /** The nodes for a key by rendezvous hashing, which has to compare all nodes, so the result is cached. */
@@ -234,9 +234,9 @@ export class Placement {
     return known;
   }
 
-  #standings(prefer: readonly Preference[] = []): Standings {
+  #ranking(prefer: readonly Preference[] = []): NodeRanking {
     this.#turn += 1;
-    return new Standings(this.#nodes(), prefer, this.#turn);
+    return new NodeRanking(this.#nodes(), prefer, this.#turn);
   }
 }
 

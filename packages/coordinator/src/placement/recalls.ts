@@ -6,7 +6,7 @@ import { rankOf } from './candidates.ts';
 const maxCounters = 1_000;
 
 /** Gives a node that has come up its share of the calls that wait elsewhere. Only a call's node knows whether it has begun, so that decides. */
-export class Recalls {
+export class CallRebalancer {
   readonly #targets: WeakMap<FreeCast['part'], ClusterNode> = new WeakMap();
 
   joined(target: ClusterNode, nodes: readonly ClusterNode[]): void {

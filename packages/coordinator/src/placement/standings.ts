@@ -4,7 +4,7 @@ import type { KnownNodes } from './candidates.ts';
 import { rankOf } from './candidates.ts';
 
 /** The state of a node while a request is placed. */
-interface NodeStanding {
+interface NodeScore {
   readonly isUp: boolean;
   /** The node's circuit is open, so others are asked first. */
   readonly isCircuitOpen: boolean;
@@ -17,11 +17,11 @@ interface NodeStanding {
 }
 
 /** Compares nodes for one request. Only the nodes that the request may use are read. */
-export class Standings {
+export class NodeRanking {
   readonly #nodes: KnownNodes;
   readonly #prefer: readonly Preference[];
   readonly #turn: number;
-  #known: Map<string, NodeStanding | undefined> | undefined;
+  #known: Map<string, NodeScore | undefined> | undefined;
   /** Parts that had no choice, by the names of their nodes. Their load counts as soon as another part has one. */
   #fixed: string[] | undefined;
 
@@ -45,7 +45,7 @@ export class Standings {
       node: this.#of(name),
     }));
     const fastest = Math.min(...some.map(({ node }) => (node?.isUp === true ? node.slowness : Infinity)));
-    const time = ({ load, slowness }: NodeStanding): number => (load + 1) * roundedRatio(slowness / fastest);
+    const time = ({ load, slowness }: NodeScore): number => (load + 1) * roundedRatio(slowness / fastest);
     some.sort(({ node: x, ...a }, { node: y, ...b }) => {
       if (x === undefined || y === undefined) return Number(x === undefined) - Number(y === undefined);
       const order =
@@ -68,7 +68,7 @@ export class Standings {
     if (node !== undefined) node.load += 1;
   }
 
-  #of(name: string): NodeStanding | undefined {
+  #of(name: string): NodeScore | undefined {
     if (this.#known === undefined) {
       this.#known = new Map();
       for (const fixed of this.#fixed ?? []) this.#count(fixed);
@@ -77,7 +77,7 @@ export class Standings {
     return this.#known.get(name);
   }
 
-  #read(node: ClusterNode | undefined): NodeStanding | undefined {
+  #read(node: ClusterNode | undefined): NodeScore | undefined {
     if (node === undefined) return undefined;
     const { state, circuitState, load, slowness } = node;
     const isCircuitOpen = circuitState === 'open' || (circuitState === 'half-open' && load > 0);

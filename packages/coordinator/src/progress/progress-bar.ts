@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '@muster/base';
 import { systemClock, refuseUnknown } from '@muster/base';
 import type { NoticeSource } from '../contract/options.ts';
-import { Tally } from './tally.ts';
+import { ProgressTotal } from './tally.ts';
 import { progressText } from './text.ts';
 
 /** Where a bar is drawn: `process.stderr`, or any other writable stream. */
@@ -52,10 +52,10 @@ export function progressBar(given: ProgressStream | ProgressOptions = {}): Progr
   const options: ProgressOptions = 'write' in given ? { stream: given } : given;
   refuseUnknown(options, ['stream', 'label', 'total', 'every', 'clock'], 'progressBar');
   const { stream = process.stderr, label = '', total, every = defaultEvery, clock = systemClock } = options;
-  const bar = new Bar({ stream, label, tally: new Tally(total), every, clock });
+  const bar = new Bar({ stream, label, progressTotal: new ProgressTotal(total), every, clock });
   return {
-    onProgress: (value, part, from) => bar.changed(bar.tally.record(value, part, from)),
-    add: (count = 1) => bar.changed(bar.tally.add(count)),
+    onProgress: (value, part, from) => bar.changed(bar.progressTotal.record(value, part, from)),
+    add: (count = 1) => bar.changed(bar.progressTotal.add(count)),
     end: () => bar.end(),
     [Symbol.dispose]: () => bar.end(),
   };
@@ -64,14 +64,14 @@ export function progressBar(given: ProgressStream | ProgressOptions = {}): Progr
 interface BarOptions {
   readonly stream: ProgressStream;
   readonly label: string;
-  readonly tally: Tally;
+  readonly progressTotal: ProgressTotal;
   readonly every: number;
   readonly clock: Clock;
 }
 
 /** Decides when to draw. */
 class Bar {
-  readonly tally: Tally;
+  readonly progressTotal: ProgressTotal;
   readonly #options: BarOptions;
   readonly #began: number;
   readonly #terminal: boolean;
@@ -82,8 +82,8 @@ class Bar {
   #over = false;
 
   constructor(options: BarOptions) {
-    const { stream, clock, tally } = options;
-    this.tally = tally;
+    const { stream, clock, progressTotal } = options;
+    this.progressTotal = progressTotal;
     this.#options = options;
     this.#terminal = stream.isTTY === true;
     this.#began = clock.now();
@@ -116,7 +116,7 @@ class Bar {
 
   #draw(): void {
     const { clock, label, stream } = this.#options;
-    const { done, total } = this.tally;
+    const { done, total } = this.progressTotal;
     this.#drawnAt = clock.now();
     // Leaves the last column free, because a full line would wrap.
     const width = this.#terminal ? (stream.columns || defaultWidth) - 1 : Infinity;

@@ -11,7 +11,7 @@ interface Part {
 }
 
 /** Adds up the progress of all parts. */
-export class Tally {
+export class ProgressTotal {
   readonly #parts: Map<unknown, Part> = new Map();
   readonly #total: number | undefined;
   #own = 0;

@@ -540,7 +540,7 @@ export class Attempts {
   #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
     if (error.code === 'maintenance' && error.detail === 'recalled')
-      return this.postpone(part, attempt, this.#incarnation.recalls.take(part.spec));
+      return this.postpone(part, attempt, this.#incarnation.rebalancer.take(part.spec));
     if (
       this.options.events.mayWait(attempt, error) ||
       this.#waitsForMove(part, error) ||

@@ -41,7 +41,7 @@ export class Covering {
   readonly #cover: Cover;
   readonly #askables: readonly Askable[];
   /** Failed parts stay, because others resume after their rows. */
-  readonly #byStrand: Map<number, Part> = new Map();
+  readonly #byAskedRange: Map<number, Part> = new Map();
   /** Attempts of parts that were removed. */
   #replacedBefore = 0;
 
@@ -69,24 +69,24 @@ export class Covering {
   }
 
   /** An attempt of the part is ready to start, or has its value. */
-  ready({ strand }: Part): void {
-    this.#perform(this.#cover.ready(strand));
+  ready({ askedRange }: Part): void {
+    this.#perform(this.#cover.ready(askedRange));
   }
 
   /** That attempt has failed, and the part has others. */
-  unready({ strand }: Part): void {
-    this.#cover.unready(strand);
+  unready({ askedRange }: Part): void {
+    this.#cover.unready(askedRange);
   }
 
   /** No attempt of the part is left. `isFinal`: another shard would fail in the same way. */
   failed(part: Part, error: ClusterError, isFinal: boolean): void {
     const hadBegun = hasBegun(part); // Its removal ends it.
-    const has = (strand: number): boolean => {
-      const other = this.#byStrand.get(strand);
+    const has = (askedRange: number): boolean => {
+      const other = this.#byAskedRange.get(askedRange);
       return other === part ? hadBegun : other !== undefined && hasBegun(other);
     };
     this.#remove(part);
-    this.#perform(this.#cover.failed(part.strand, { error, isFinal, begun: { has } }));
+    this.#perform(this.#cover.failed(part.askedRange, { error, isFinal, begun: { has } }));
   }
 
   #perform(effects: readonly CoverEffect[]): void {
@@ -99,12 +99,12 @@ export class Covering {
     if (missing.length > 0) this.#options.missed(missing);
   }
 
-  #ask({ strand, shard, range, behind }: Extract<CoverEffect, { do: 'ask' }>): void {
+  #ask({ askedRange, shard, range, behind }: Extract<CoverEffect, { do: 'ask' }>): void {
     const { spec, parts, begin } = this.#options;
     const { part: whole, rank } = this.#askables[shard] as Askable;
-    const before = behind === undefined ? undefined : this.#byStrand.get(behind)?.mark;
-    const part = new Part(this.#partOf(whole, range), rank, spec, { strand, before });
-    this.#byStrand.set(strand, part);
+    const before = behind === undefined ? undefined : this.#byAskedRange.get(behind)?.mark;
+    const part = new Part(this.#partOf(whole, range), rank, spec, { askedRange, before });
+    this.#byAskedRange.set(askedRange, part);
     parts.push(part);
     begin(part);
   }
@@ -112,9 +112,9 @@ export class Covering {
   /** If rows of the range were delivered, a finished part keeps their position for bookmarks. */
   #miss({ range, behind, error }: Extract<CoverEffect, { do: 'miss' }>): MissingPart {
     const { spec, parts } = this.#options;
-    const lost = behind === undefined ? undefined : this.#byStrand.get(behind);
+    const lost = behind === undefined ? undefined : this.#byAskedRange.get(behind);
     if (lost?.mark !== undefined) {
-      const cover = { strand: lost.strand, before: lost.mark };
+      const cover = { askedRange: lost.askedRange, before: lost.mark };
       const finished = new Part(this.#partOf(lost.spec, range), lost.rank, spec, cover);
       finished.over = true;
       parts.push(finished);
@@ -123,12 +123,12 @@ export class Covering {
   }
 
   /** Another effect may have ended the part already. */
-  #startOrDrop({ do: what, strand }: Extract<CoverEffect, { do: 'start' | 'drop' }>): void {
-    const part = this.#byStrand.get(strand);
+  #startOrDrop({ do: what, askedRange }: Extract<CoverEffect, { do: 'start' | 'drop' }>): void {
+    const part = this.#byAskedRange.get(askedRange);
     if (part === undefined || part.over) return;
     if (what === 'start') return this.#options.start(part);
     this.#remove(part);
-    this.#byStrand.delete(strand);
+    this.#byAskedRange.delete(askedRange);
   }
 
   #remove(part: Part): void {

@@ -1,6 +1,6 @@
 import { CloseCode, ProtocolError } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
-import { Intake } from './intake.ts';
+import { RowGatherer } from './intake.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';
 import { RowOrder } from './row-order.ts';
@@ -37,14 +37,14 @@ class Played {
 function bench(
   played: readonly Played[],
   merge: boolean,
-): { intake: Intake<number>; parts: Part[]; exhausted: number[] } {
+): { gatherer: RowGatherer<number>; parts: Part[]; exhausted: number[] } {
   const exhausted: number[] = [];
   const parts = played.map((source, rank) => {
     const part = new Part({ shard: rank, value: new Uint8Array(), nodes: ['a'] }, rank, { race: false });
     part.attempt = source as unknown as PartAttempt;
     return part;
   });
-  const intake = new Intake<number>({
+  const gatherer = new RowGatherer<number>({
     parts,
     merge: merge ? new RowOrder({}, 'j', structuredClone) : undefined,
     exhausted: (part) => {
@@ -52,25 +52,25 @@ function bench(
       exhausted.push(part.rank);
     },
   });
-  for (const part of parts) intake.changed(part);
-  return { intake, parts, exhausted };
+  for (const part of parts) gatherer.changed(part);
+  return { gatherer, parts, exhausted };
 }
 
 describe('An unordered read', () => {
   it('returns one batch of each part together', () => {
-    const { intake, exhausted } = bench([new Played([[1, 2], [3]], true), new Played([[10], [11]], true)], false);
-    const taken = Array.from({ length: 3 }, () => intake.take(Infinity));
+    const { gatherer, exhausted } = bench([new Played([[1, 2], [3]], true), new Played([[10], [11]], true)], false);
+    const taken = Array.from({ length: 3 }, () => gatherer.take(Infinity));
     expect(taken).toEqual([[1, 2, 10], [3, 11], []]);
     expect(exhausted).toEqual([0, 1]);
-    expect(intake.received).toBe(5);
+    expect(gatherer.received).toBe(5);
   });
 
   it('returns only the next batch if it is large enough, then one of the next part', () => {
     const many = Array.from({ length: 300 }, (_, i) => i);
-    const { intake } = bench([new Played([many, many]), new Played([[1], many])], false);
-    const taken = Array.from({ length: 3 }, () => intake.take(Infinity).length);
+    const { gatherer } = bench([new Played([many, many]), new Played([[1], many])], false);
+    const taken = Array.from({ length: 3 }, () => gatherer.take(Infinity).length);
     expect(taken).toEqual([300, 301, 300]);
-    const asked = bench([new Played([[1]]), new Played([[2]]), new Played([[3]])], false).intake;
+    const asked = bench([new Played([[1]]), new Played([[2]]), new Played([[3]])], false).gatherer;
     expect([asked.take(2), asked.take(2)]).toEqual([[1, 2], [3]]);
   });
 });
@@ -78,27 +78,27 @@ describe('An unordered read', () => {
 describe('An ordered read', () => {
   it('waits for every part that may still send', () => {
     const late = new Played([]);
-    const { intake } = bench([new Played([[1, 2]], true), late], true);
-    expect(intake.take(Infinity)).toEqual([]);
+    const { gatherer } = bench([new Played([[1, 2]], true), late], true);
+    expect(gatherer.take(Infinity)).toEqual([]);
     late.batches.push([0, 3]);
-    expect(intake.take(Infinity)).toEqual([0, 1, 2, 3]);
+    expect(gatherer.take(Infinity)).toEqual([0, 1, 2, 3]);
   });
 
   it('rule 4: acks rows that were delivered, but not rows that are still held', () => {
     const [ahead, behind] = [new Played([[1, 5]]), new Played([[2]])];
-    const { intake } = bench([ahead, behind], true);
-    expect(intake.take(Infinity)).toEqual([1, 2]);
-    intake.settle();
+    const { gatherer } = bench([ahead, behind], true);
+    expect(gatherer.take(Infinity)).toEqual([1, 2]);
+    gatherer.settle();
     expect([ahead.consumedWhile, behind.consumedWhile]).toEqual([['holding'], ['done']]);
     behind.batches.push([9]);
-    expect(intake.take(Infinity)).toEqual([5]);
-    intake.settle();
+    expect(gatherer.take(Infinity)).toEqual([5]);
+    gatherer.settle();
     expect([ahead.consumedWhile.at(-1), behind.consumedWhile.at(-1)]).toEqual(['done', 'holding']);
   });
 
   it('returns at most the requested number of rows', () => {
-    const { intake } = bench([new Played([[1, 3, 5]], true), new Played([[2, 4]], true)], true);
-    expect([intake.take(2), intake.take(2), intake.take(2)]).toEqual([[1, 2], [3, 4], [5]]);
+    const { gatherer } = bench([new Played([[1, 3, 5]], true), new Played([[2, 4]], true)], true);
+    expect([gatherer.take(2), gatherer.take(2), gatherer.take(2)]).toEqual([[1, 2], [3, 4], [5]]);
   });
 
   it.each([
@@ -115,28 +115,28 @@ describe('An ordered read', () => {
     ['that is not a number', [[1, 3, NaN, 4]], 'cannot be ordered'],
     ['that is a text', [[1, 3, '4']], 'after keys of the type number'],
   ])('delivers the rows before a wrong one %s, and then throws', (_where, batches, text) => {
-    const { intake } = bench([new Played(batches, true)], true);
-    expect(intake.take(9)).toEqual([1, 3]);
-    expect(() => intake.take(9)).toThrow(text);
+    const { gatherer } = bench([new Played(batches, true)], true);
+    expect(gatherer.take(9)).toEqual([1, 3]);
+    expect(() => gatherer.take(9)).toThrow(text);
   });
 
   it('drops the waiting rows of a failed attempt, and reads the next attempt from its start', () => {
-    const { intake, parts } = bench([new Played([[1, 4]]), new Played([[2]])], true);
-    expect(intake.take(1)).toEqual([1]);
+    const { gatherer, parts } = bench([new Played([[1, 4]]), new Played([[2]])], true);
+    expect(gatherer.take(1)).toEqual([1]);
     const [part] = parts;
     if (part === undefined) throw new Error('The test has a part.');
-    intake.forget(part);
-    expect(intake.take(9)).toEqual([]);
+    gatherer.forget(part);
+    expect(gatherer.take(9)).toEqual([]);
     part.attempt = new Played([[1, 4]], true) as unknown as PartAttempt;
-    expect(intake.take(2)).toEqual([1, 2]);
+    expect(gatherer.take(2)).toEqual([1, 2]);
   });
 });
 
 describe('A batch that cannot be decoded', () => {
   it('closes its session and throws', () => {
     const played = new Played([['unreadable']]);
-    const { intake } = bench([played], false);
-    expect(() => intake.take(1)).toThrow(ProtocolError);
+    const { gatherer } = bench([played], false);
+    expect(() => gatherer.take(1)).toThrow(ProtocolError);
     expect(played.violations).toEqual([CloseCode.badValue]);
   });
 });

@@ -1,5 +1,5 @@
 import { ProtocolError } from '@muster/base';
-import { Heads } from './merge.ts';
+import { TournamentTree } from './merge.ts';
 import type { Mark, Part, PartAttempt } from './part.ts';
 import type { PartBuffer, ReplyFormat } from './request-spec.ts';
 import type { RowOrder } from './row-order.ts';
@@ -10,7 +10,7 @@ const mergeBatch = 512;
 /** Enough rows for one step of an unordered read. */
 const enough = 256;
 
-export interface IntakeOptions<T> {
+export interface RowGathererOptions<T> {
   readonly parts: readonly Part[];
   /** The order of the rows. Absent: rows are delivered as they arrive. */
   readonly merge: RowOrder<T> | undefined;
@@ -25,11 +25,11 @@ export interface IntakeOptions<T> {
 }
 
 /** Takes rows from the parts, in turn or merged in order, and acks the rows that the caller consumed. */
-export class Intake<T> {
+export class RowGatherer<T> {
   /** Number of decoded rows. */
   received = 0;
-  readonly #options: IntakeOptions<T>;
-  readonly #heads: Heads<Part, unknown> | undefined;
+  readonly #options: RowGathererOptions<T>;
+  readonly #heads: TournamentTree<Part, unknown> | undefined;
   /** The parts whose next row is among the heads. Undefined: rows are not merged. */
   readonly #inHeads: Set<Part> | undefined;
   /** Streams whose rows were taken since the last `settle`. Undefined: there was none yet. */
@@ -49,13 +49,13 @@ export class Intake<T> {
   /** The parts at the time of the last step. A part that was added since has delivered nothing. */
   #lastParts: readonly Part[];
   /** Parts of which there may be something to take, in their turn. A scatter over all nodes does not look at those that are silent. */
-  readonly #news: PartLine = new PartLine();
+  readonly #news: ReadyParts = new ReadyParts();
 
-  constructor(options: IntakeOptions<T>) {
+  constructor(options: RowGathererOptions<T>) {
     this.#options = options;
     this.#lastParts = options.parts;
     this.#lastKey = options.start && options.merge?.keys([options.start.after as T])[0];
-    this.#heads = options.merge && new Heads<Part, unknown>(options.merge);
+    this.#heads = options.merge && new TournamentTree<Part, unknown>(options.merge);
     this.#inHeads = options.merge && new Set();
   }
 
@@ -166,7 +166,7 @@ export class Intake<T> {
   }
 
   /** Returns rows in order, as long as every unfinished part has a row to compare. */
-  #takeInOrder(heads: Heads<Part, unknown>, max: number): T[] {
+  #takeInOrder(heads: TournamentTree<Part, unknown>, max: number): T[] {
     const { parts, merge } = this.#options;
     const unique = merge?.isUnique === true ? merge : undefined;
     if (!parts.every((part) => this.#showHead(heads, part))) return [];
@@ -214,7 +214,7 @@ export class Intake<T> {
   }
 
   /** Whether the part's next row is among the heads, or no further row will come. */
-  #showHead(heads: Heads<Part, unknown>, part: Part): boolean {
+  #showHead(heads: TournamentTree<Part, unknown>, part: Part): boolean {
     if (part.over || this.#inHeads?.has(part) === true) return true;
     if (!this.#fill(part)) return part.over;
     part.breach ??= this.#options.merge?.violation(part.key, part.last, part.spec.shard);
@@ -264,7 +264,7 @@ function decode(attempt: PartAttempt): unknown[] | undefined {
 }
 
 /** Parts in the order of their turns, each at most once. The parts hold the links, since a Set would cost more than the value of one. */
-class PartLine {
+class ReadyParts {
   length = 0;
   #first: Part | undefined;
   #last: Part | undefined;

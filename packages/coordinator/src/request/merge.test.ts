@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { anyCharacter } from '@muster/rigs/characters';
 import type { MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';
-import { Heads } from './merge.ts';
+import { TournamentTree } from './merge.ts';
 import { comparator, RowOrder } from './row-order.ts';
 
 const ascending = (a: number, b: number): number => a - b;
@@ -18,7 +18,7 @@ const orders = fc
   .map((measure) => ({ measure, compare: ascending }));
 
 function merged<K>(lists: readonly (readonly K[])[], order: KeyOrder<K>): { row: K; from: number }[] {
-  const heads = new Heads<{ from: number; at: number }, K>(order);
+  const heads = new TournamentTree<{ from: number; at: number }, K>(order);
   lists.forEach((list, from) => list.length > 0 && heads.add({ from, at: 0 }, from, list[0] as K));
   const rows: { row: K; from: number }[] = [];
   for (let top = heads.top(); top !== undefined; top = heads.top()) {
@@ -49,7 +49,7 @@ describe('The tournament of a merge', () => {
     const changes = fc.array(fc.tuple(fc.nat(40), fc.nat(20)), { maxLength: 200, size: 'max' });
     fc.assert(
       fc.property(changes, orders, (all, order) => {
-        const heads = new Heads<number, number>(order);
+        const heads = new TournamentTree<number, number>(order);
         const keys = new Map<number, number>();
         for (const [source, key] of all) {
           heads.remove(source);

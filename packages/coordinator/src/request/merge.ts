@@ -21,7 +21,7 @@ const nobody = -1;
  * A tournament between the first rows of sources, for a k-way merge. The next row of the winner takes one comparison for each round, where
  * a priority queue takes up to two.
  */
-export class Heads<S, K> {
+export class TournamentTree<S, K> {
   readonly #order: KeyOrder<K>;
   /** By seat. Their number is a power of two. */
   readonly #heads: (Head<S, K> | undefined)[] = [undefined];

@@ -14,8 +14,8 @@ type AttemptRules = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'r
 };
 
 /** The part's strand of a cover, and the row of another part after which it resumes. */
-interface Strand {
-  readonly strand: number;
+interface AskedRange {
+  readonly askedRange: number;
   readonly before: Mark | undefined;
 }
 
@@ -42,7 +42,7 @@ export class Part {
   /** Its position among the parts. */
   readonly rank: number;
   readonly plan: AttemptPlan;
-  readonly strand: number;
+  readonly askedRange: number;
   /** Those of the owned and borrowed objects that its job gets. */
   readonly escorts: readonly Escort[];
   /** Whether its rows count. They do not while an overlapping part may answer instead. */
@@ -73,7 +73,7 @@ export class Part {
   last: unknown;
   /** Why the first waiting row may not be delivered. */
   breach: ClusterError | undefined;
-  /** The next part in its `PartLine`. */
+  /** The next part in its `ReadyParts`. */
   behind: Part | undefined;
   /** The sort keys of the rows that it holds, if they are merged. */
   keys: readonly unknown[] = none;
@@ -90,11 +90,11 @@ export class Part {
   /** The row of `skipTo`, until the part delivers one. */
   #skipped: Mark | undefined;
 
-  constructor(part: PartSpec, rank: number, spec: AttemptRules, cover?: Strand) {
+  constructor(part: PartSpec, rank: number, spec: AttemptRules, cover?: AskedRange) {
     this.spec = part;
     this.map = part.map;
     this.rank = rank;
-    this.strand = cover?.strand ?? rank;
+    this.askedRange = cover?.askedRange ?? rank;
     this.counts = cover === undefined;
     this.#before = cover?.before;
     const { nodes, shard, anywhere = false, follow } = part;

@@ -4,7 +4,7 @@ import type { MissingPart } from '../contract/results.ts';
 import type { PlanRecord } from '../explain/plan-record.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { Reservation } from '../limits/reservation.ts';
-import type { JobFacts } from '../members/job-facts.ts';
+import type { JobCatalog } from '../members/job-facts.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import { resumeAdvice } from './attempt-plan.ts';
 import type { AttemptsEvents, AttemptsOwner, SentCast } from './attempts.ts';
@@ -12,13 +12,13 @@ import { Attempts } from './attempts.ts';
 import { commonPosition } from './bookmark.ts';
 import { canCover, Covering } from './covering.ts';
 import { areLasting, retold, ScatterError } from './exit-error.ts';
-import { Intake } from './intake.ts';
+import { RowGatherer } from './intake.ts';
 import { PartTimeouts } from './part-timeouts.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';
 import { isRepeatable } from './repeats.ts';
 import type { RequestSpec } from './request-spec.ts';
-import { Turns } from './turns.ts';
+import { StreamScheduler } from './turns.ts';
 
 /** A request, as its parts see it. */
 export interface PartsOwner<T> extends AttemptsOwner {
@@ -36,7 +36,7 @@ export class Parts<T> implements AttemptsEvents {
   readonly missing: MissingPart[] = [];
   /** Whether parts overlap, so that each hash is answered for once instead of each part. */
   readonly overlap: boolean;
-  readonly intake: Intake<T>;
+  readonly gatherer: RowGatherer<T>;
   /** Undefined: the request asks functions, which may be silent for as long as they like. */
   readonly timeouts: PartTimeouts | undefined;
   readonly #request: PartsOwner<T>;
@@ -45,7 +45,7 @@ export class Parts<T> implements AttemptsEvents {
   /** Decides which of several overlapping parts answer. */
   #covering: Covering | undefined;
   /** Undefined: there are no streams that could take turns. */
-  #turns: Turns | undefined;
+  #streamScheduler: StreamScheduler | undefined;
   /** The first part that is not over, if parts do not overlap. */
   #firstOpen = 0;
   /** Failed attempts with rows that are still to be read. */
@@ -71,7 +71,7 @@ export class Parts<T> implements AttemptsEvents {
       this.#hasAnswer = true;
       this.#attempts.complete(part, attempt);
     };
-    this.intake = new Intake<T>({
+    this.gatherer = new RowGatherer<T>({
       parts,
       merge,
       start: commonPosition(spec.startAfter),
@@ -108,7 +108,7 @@ export class Parts<T> implements AttemptsEvents {
 
     const resumable =
       jobs.declares(job, 'resumable') && spec.replyFormat === undefined && spec.partBuffer === undefined;
-    this.intake.tracksOrigins = resumable;
+    this.gatherer.tracksOrigins = resumable;
     this.timeouts?.begin(stream);
     const begin = (part: Part): void => {
       part.resumable = resumable;
@@ -117,7 +117,7 @@ export class Parts<T> implements AttemptsEvents {
     };
     if (this.overlap) return this.#cover(begin);
     if (stream && this.all.length > 1)
-      this.#turns = new Turns({
+      this.#streamScheduler = new StreamScheduler({
         parts: this.all,
         isMerged: spec.merge !== undefined,
         mayStarve: spec.merge?.isUnique === true,
@@ -180,20 +180,20 @@ export class Parts<T> implements AttemptsEvents {
   changed(part: Part, attempt: PartAttempt): void {
     if (!part.counts) return this.#covering?.ready(part);
     part.attempt = attempt;
-    this.#turns?.arrived(attempt);
-    this.intake.changed(part);
+    this.#streamScheduler?.arrived(attempt);
+    this.gatherer.changed(part);
     this.#request.wake();
   }
 
   mayWait(attempt: PartAttempt, error: ClusterError): boolean {
-    return this.#request.spec.retry?.overloaded !== 0 && this.#turns?.mayWait(attempt, error) === true;
+    return this.#request.spec.retry?.overloaded !== 0 && this.#streamScheduler?.mayWait(attempt, error) === true;
   }
 
   /** The caller has got rows. */
   delivered(): void {
     const { stats } = this.#request;
     this.timeouts?.delivered();
-    stats.received = this.intake.received;
+    stats.received = this.gatherer.received;
     if (this.#covering !== undefined) stats.replaced = this.#covering.replaced;
   }
 
@@ -232,7 +232,7 @@ export class Parts<T> implements AttemptsEvents {
   /** Drops the waiting rows of a lost attempt. */
   #forget(part: Part): void {
     if (part.hasRows) this.#incarnation.release(part.unread);
-    this.intake.forget(part);
+    this.gatherer.forget(part);
   }
 
   partFailed(part: Part, error: ClusterError, isFinal: boolean): void {
@@ -256,7 +256,7 @@ export class Parts<T> implements AttemptsEvents {
   #missed(missing: readonly MissingPart[]): void {
     this.missing.push(...missing);
     const { replyFormat, partial, single, job, trace } = this.#request.spec;
-    if (replyFormat !== undefined) for (const part of missing) this.intake.report(replyFormat.missing(part));
+    if (replyFormat !== undefined) for (const part of missing) this.gatherer.report(replyFormat.missing(part));
     if (partial) return this.#request.wake();
     const [first] = missing;
     this.#request.failWith(single && first !== undefined ? first.error : new ScatterError(job, this.missing, trace));
@@ -283,7 +283,7 @@ export class Parts<T> implements AttemptsEvents {
 
   /** Whether nothing is left to read. */
   areOver(): boolean {
-    if (this.intake.hasReports) return false;
+    if (this.gatherer.hasReports) return false;
     if (this.overlap) return (this.#covering !== undefined || this.isLate) && this.all.every(({ over }) => over);
     while (this.all[this.#firstOpen]?.over === true) this.#firstOpen += 1;
     return this.#firstOpen === this.all.length;
@@ -319,7 +319,10 @@ function isUnfinished({ over, attempts }: Part): boolean {
 }
 
 /** An option that the job's declaration does not allow, as a sentence. */
-function undeclaredOption<T>({ job, retry, startAfter, isKeyed }: RequestSpec<T>, jobs: JobFacts): string | undefined {
+function undeclaredOption<T>(
+  { job, retry, startAfter, isKeyed }: RequestSpec<T>,
+  jobs: JobCatalog,
+): string | undefined {
   if (startAfter !== undefined && !jobs.declares(job, 'resumable'))
     return `startAfter needs a job that can go on behind a row, and "${job}" is not declared resumable.`;
   const isMessage = job.includes('.');

@@ -2,7 +2,7 @@
 // run it. Otherwise only the caller's `retry` does.
 import type { ClusterError } from '@muster/base';
 import { isOwnName } from '@muster/rexi';
-import type { JobFacts } from '../members/job-facts.ts';
+import type { JobCatalog } from '../members/job-facts.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { RequestSpec } from './request-spec.ts';
 
@@ -10,7 +10,7 @@ import type { RequestSpec } from './request-spec.ts';
 export function isRepeatable(
   { job, isKeyed, isOrder, isReducer }: Pick<RequestSpec<unknown>, 'job' | 'isKeyed' | 'isOrder' | 'isReducer'>,
   { map, nodes = [], range }: Partial<Pick<PartSpec, 'map' | 'nodes' | 'range'>>,
-  jobs: Pick<JobFacts, 'declares' | 'writes'>,
+  jobs: Pick<JobCatalog, 'declares' | 'writes'>,
 ): boolean {
   // An actor recognises a key that it has seen. The others run none of the user's jobs.
   if (isKeyed === true || isOrder === true || isReducer === true || isOwnName(job)) return true;

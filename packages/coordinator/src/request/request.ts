@@ -200,9 +200,9 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   async pull(): Promise<T[] | undefined> {
     const parts = this.#parts;
     try {
-      parts.intake.settle();
+      parts.gatherer.settle();
       parts.timeouts?.reading();
-      const turn = this.stats.delivered > 0 ? this.#incarnation.readTime.next() : undefined;
+      const turn = this.stats.delivered > 0 ? this.#incarnation.readBudget.next() : undefined;
       if (turn !== undefined) await turn;
       for (;;) {
         parts.failDrained();
@@ -210,10 +210,10 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
         const rows = this.#take();
         if (this.#state.error !== undefined) break;
         if (rows.length > 0) return this.#deliver(rows);
-        if (parts.intake.hasBuffered) {
+        if (parts.gatherer.hasBuffered) {
           // Other requests have their turn before this one takes more rows.
-          parts.intake.settle();
-          await this.#incarnation.readTime.next();
+          parts.gatherer.settle();
+          await this.#incarnation.readBudget.next();
         } else if (!this.#isDone() && !parts.hasDrained) await this.#news();
       }
       if (this.#state.is !== 'over') this.isEmpty = this.stats.delivered + this.missing.length === 0 && parts.areOver();
@@ -230,16 +230,16 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
 
   /** The rows that are available, without those that `skip` leaves out. */
   #take(): T[] {
-    const { intake } = this.#parts;
+    const { gatherer } = this.#parts;
     this.#consumed = 0;
-    const rows = intake.take(this.spec.limit - this.stats.delivered + this.#skip);
+    const rows = gatherer.take(this.spec.limit - this.stats.delivered + this.#skip);
     if (this.#skip === 0 || rows.length === 0) return rows;
     this.#consumed = Math.min(this.#skip, rows.length);
     const left = rows.slice(this.#skip);
     this.#incarnation.release(rows.slice(0, this.#skip));
     this.#skip -= this.#consumed;
     if (left.length > 0) return left;
-    intake.settle();
+    gatherer.settle();
     return this.#take();
   }
 
@@ -264,7 +264,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   #circle(): ClusterError | undefined {
     const { startAfter, job } = this.spec;
     if (startAfter === undefined || startAfter.unique !== undefined) return undefined;
-    if (!standsStill(this.#parts.intake.marks(this.#consumed), startAfter, this.#incarnation.readingCodec))
+    if (!standsStill(this.#parts.gatherer.marks(this.#consumed), startAfter, this.#incarnation.readingCodec))
       return undefined;
     const text =
       'The page ends where it began, so paging would never end. Yield only rows behind ctx.startAfter, and keep the fields that tell rows apart in the token.';
@@ -382,19 +382,19 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
 
   /** Where to resume, as if the last `unread` rows had not been delivered. Undefined: the job is not known to be resumable. */
   bookmark(unread: number): Bookmark | undefined {
-    const { intake } = this.#parts;
-    if (!intake.tracksOrigins) return this.firstBookmark();
+    const { gatherer } = this.#parts;
+    if (!gatherer.tracksOrigins) return this.firstBookmark();
     const { merge: order, startAfter } = this.spec;
     const codec = this.#incarnation.readingCodec;
-    if (order?.isUnique !== true) return bookmarkOf(intake.marks(this.#consumed - unread), startAfter, codec);
-    const last = intake.lastMark(this.#consumed - unread);
+    if (order?.isUnique !== true) return bookmarkOf(gatherer.marks(this.#consumed - unread), startAfter, codec);
+    const last = gatherer.lastMark(this.#consumed - unread);
     return last ? uniqueBookmark(rowAt(last, codec), fingerprintOf(order.merge), codec) : this.firstBookmark();
   }
 
   /** The position before its first row. A later page has one even if it reaches no node, or its caller would go back to the first page. */
   firstBookmark(): Bookmark | undefined {
     const { startAfter } = this.spec;
-    if (startAfter === undefined && !this.#parts.intake.tracksOrigins) return undefined;
+    if (startAfter === undefined && !this.#parts.gatherer.tracksOrigins) return undefined;
     return bookmarkOf(new Map(), startAfter, this.#incarnation.readingCodec);
   }
 }

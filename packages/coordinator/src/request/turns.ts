@@ -2,7 +2,7 @@ import type { ClusterError } from '@muster/base';
 import { lacksConnection } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 
-export interface TurnsOptions {
+export interface StreamSchedulerOptions {
   readonly parts: readonly Part[];
   readonly isMerged: boolean;
   /** Whether a part that has started may still wait for what others hold, such as a connection to a database. */
@@ -19,14 +19,14 @@ export interface TurnsOptions {
  * Lets the streams of a request take turns where a node has too few executors. The node queues them while the running ones are read, and
  * refuses them otherwise. A merge reads nothing before every part has a row, so its running parts must make room.
  */
-export class Turns {
-  readonly #options: TurnsOptions;
+export class StreamScheduler {
+  readonly #options: StreamSchedulerOptions;
   /** Whether a node has refused a part of the merge. From then on, no part waits for credit in an executor. */
   #isCrowded = false;
   /** Attempts that were waiting when room was made. Their refusal may have been on its way already. */
   #excused: ReadonlySet<PartAttempt> | undefined;
 
-  constructor(options: TurnsOptions) {
+  constructor(options: StreamSchedulerOptions) {
     this.#options = options;
   }
 

@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { Kill } from '@muster/rexi';
 import { mostListed, mostTombstones } from '@muster/rexi';
-import { Questions } from './questions.ts';
+import { ControlRequestLimiter } from './questions.ts';
 
 /** A kill that is sent after its cast. */
 interface Held {
@@ -22,7 +22,7 @@ const maxAhead = mostTombstones - mostListed;
  */
 export class Kills {
   readonly #send: (kill: Kill) => void;
-  readonly #confirms: Questions<void>;
+  readonly #confirms: ControlRequestLimiter<void>;
   /** The highest counter whose cast is being sent. Casts leave in order. */
   #lastSending = 0;
   /** Killed counters whose casts have not left. */
@@ -31,7 +31,7 @@ export class Kills {
 
   constructor(maxOpen: number, send: (kill: Kill) => void) {
     this.#send = send;
-    this.#confirms = new Questions(maxOpen);
+    this.#confirms = new ControlRequestLimiter(maxOpen);
   }
 
   /** With `confirm`, resolves when the processes are gone or the session is over. Otherwise at once. */

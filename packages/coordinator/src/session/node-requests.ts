@@ -2,7 +2,7 @@ import type { Clock } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import type { Response, ValueCodec } from '@muster/rexi';
 import type { ClusterNode } from './node.ts';
-import { Questions } from './questions.ts';
+import { ControlRequestLimiter } from './questions.ts';
 
 export interface NodeRequestsOptions {
   readonly clock: Clock;
@@ -16,7 +16,7 @@ export interface NodeRequestsOptions {
 /** Requests to nodes about their own state. */
 export class NodeRequests {
   readonly #options: NodeRequestsOptions;
-  readonly #byNode: Map<ClusterNode, Questions<Response>> = new Map();
+  readonly #byNode: Map<ClusterNode, ControlRequestLimiter<Response>> = new Map();
 
   constructor(options: NodeRequestsOptions) {
     this.#options = options;
@@ -53,7 +53,7 @@ export class NodeRequests {
 
   #answer(node: ClusterNode, name: string, question: unknown, timeout: number): Promise<Response> {
     const { clock, codec } = this.#options;
-    return this.#questionsFor(node).answerTo({
+    return this.#limiterFor(node).answerTo({
       clock,
       timeout,
       send: (id) => node.session.send({ type: 'request', id, name, value: codec.pack(question) }),
@@ -62,16 +62,16 @@ export class NodeRequests {
   }
 
   #over(node: ClusterNode, error: ClusterError): void {
-    const questions = this.#byNode.get(node);
+    const limiter = this.#byNode.get(node);
     this.#byNode.delete(node);
-    questions?.over(error);
+    limiter?.over(error);
   }
 
-  #questionsFor(node: ClusterNode): Questions<Response> {
+  #limiterFor(node: ClusterNode): ControlRequestLimiter<Response> {
     const known = this.#byNode.get(node);
     if (known !== undefined) return known;
-    const questions = new Questions<Response>(this.#options.max);
-    this.#byNode.set(node, questions);
-    return questions;
+    const limiter = new ControlRequestLimiter<Response>(this.#options.max);
+    this.#byNode.set(node, limiter);
+    return limiter;
   }
 }

@@ -16,7 +16,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { CastHandler } from './casts.ts';
 import { Dials } from '../limits/dials.ts';
 import { ClusterNode } from './node.ts';
-import { Guardianship } from '../guardian/guardianship.ts';
+import { GuardianSupervisor } from '../guardian/guardianship.ts';
 import { SimulatedGuardians } from '../testing/simulated-guardians.ts';
 
 const table = constants();
@@ -43,14 +43,14 @@ class World {
   node: ClusterNode | undefined;
   /** What becomes of the question whether the node still has the session. */
   ping: Promise<unknown> = Promise.resolve();
-  guardian: Guardianship | undefined;
+  guardian: GuardianSupervisor | undefined;
 
   async start(): Promise<this> {
     const { clock, entropy, network } = this;
     await this.listen();
     const guardians = new SimulatedGuardians({ clock, entropy, transport: network });
     const identity = newIdentity('coordinator', 'c', entropy);
-    const guardian = (this.guardian = new Guardianship({
+    const guardian = (this.guardian = new GuardianSupervisor({
       clock,
       constants: table,
       identity,
@@ -195,7 +195,7 @@ describe('The conversation with a node', () => {
       listeners.at(-1) as { close(): Promise<void> }
     );
     await world.start();
-    vi.spyOn(world.guardian as Guardianship, 'guard').mockImplementation(
+    vi.spyOn(world.guardian as GuardianSupervisor, 'guard').mockImplementation(
       () => new Promise((resolve) => world.clock.after(8_000, resolve)),
     );
     await listeners[0]?.close();

@@ -7,7 +7,7 @@ import type { Dials } from '../limits/dials.ts';
 import type { CircuitState } from './circuit.ts';
 import { Circuit } from './circuit.ts';
 import { Dialler } from './dialler.ts';
-import { Rejoin } from './rejoin.ts';
+import { SessionResumer } from './rejoin.ts';
 import type { SessionOptions } from './session.ts';
 import { Session } from './session.ts';
 import { endedProcess, isPermanent, isViolation, lostSession, refusedSession, versionError } from './trouble.ts';
@@ -88,7 +88,7 @@ export class ClusterNode {
   readonly #options: NodeOptions;
   readonly #guarded: GuardedNode;
   readonly #dialler: Dialler;
-  readonly #rejoin: Rejoin;
+  readonly #resumer: SessionResumer;
   #hasSaidGoodbye = false;
   /** When a draining node will kill its remaining jobs. Undefined: it is not draining, or has not announced it. */
   #drainsUntil: number | undefined;
@@ -116,7 +116,7 @@ export class ClusterNode {
       linked: (link) => this.#linked(link),
       failed: (error) => this.#dialFailed(error),
     });
-    this.#rejoin = new Rejoin({ ...options, addresses });
+    this.#resumer = new SessionResumer({ ...options, addresses });
     void this.#dialler.dial();
   }
 
@@ -347,9 +347,9 @@ export class ClusterNode {
   #resume(channel: Channel, link: Link): void {
     if (channel.works) return link.abort('the previous link works again');
     if (this.state === 'up') this.#setState('suspect');
-    this.#rejoin.ask(channel, link, this.session.number, (answer) => {
+    this.#resumer.ask(channel, link, this.session.number, (answer) => {
       if (answer.is === 'unanswered') return this.#dialler.retry();
-      this.#rejoin.stop();
+      this.#resumer.stop();
       this.#dialler.cancelRetry();
       if (answer.is === 'refused') return this.#lose(refusedSession(this.name, answer.refusal));
       this.trouble = undefined;
@@ -370,7 +370,7 @@ export class ClusterNode {
     }
     if (session.channel?.works === true) return;
     if (this.state !== 'up') this.#setTrouble(error);
-    const left = this.#rejoin.failed(error);
+    const left = this.#resumer.failed(error);
     if (left === 0 && !session.isLinked) this.#lose(endedProcess(this.name, error));
     else this.#dialler.retry(left === 0 ? Infinity : left); // The link still exists but is silent. Its own timeout decides.
   }
@@ -394,7 +394,7 @@ export class ClusterNode {
 
   /** The session has ended. Every reference gets `down`. */
   #down(error: ClusterError, next: 'dialling' | 'closed' | 'resting', trouble = error): void {
-    this.#rejoin.stop();
+    this.#resumer.stop();
     if (next === 'closed') this.trouble = error;
     else if (next === 'dialling') this.#setTrouble(trouble);
     this.#setState(next);

@@ -1,7 +1,7 @@
 import type { Clock, ClusterError } from '@muster/base';
 
 /** A question to a node. Exactly one of `answered` and `over` is called, once, unless the question was given up. */
-export interface Question<Answer> {
+export interface ControlRequest<Answer> {
   /** Sends the question with this id. */
   ask(id: number): void;
   answered(answer: Answer): void;
@@ -10,7 +10,7 @@ export interface Question<Answer> {
 }
 
 /** How a question is asked, and how long it may take, including the time in the queue. */
-export interface QuestionOptions {
+export interface ControlRequestOptions {
   readonly clock: Clock;
   readonly timeout: number;
   /** Sends the question with this id. */
@@ -25,28 +25,28 @@ export interface QuestionOptions {
  * Not on p-queue: a confirmed kill or a request takes 0.2 µs of CPU time here, and would take 2.3 µs. p-queue also cannot drop
  * all questions together with their session.
  */
-export class Questions<Answer> {
+export class ControlRequestLimiter<Answer> {
   readonly #max: number;
-  readonly #waiting: Set<Question<Answer>> = new Set();
+  readonly #waiting: Set<ControlRequest<Answer>> = new Set();
   /** Open questions by id. Undefined: given up. */
-  readonly #open: Map<number, Question<Answer> | undefined> = new Map();
+  readonly #open: Map<number, ControlRequest<Answer> | undefined> = new Map();
   #last = 0;
 
   constructor(max: number) {
     this.#max = max;
   }
 
-  ask(question: Question<Answer>): void {
-    this.#waiting.add(question);
+  ask(request: ControlRequest<Answer>): void {
+    this.#waiting.add(request);
     this.#next();
   }
 
   /**
    * Asks and waits for the answer. @throws the error of `late` after `timeout` ms, or the error that ended the session.
    */
-  answerTo({ clock, timeout, send, late }: QuestionOptions): Promise<Answer> {
+  answerTo({ clock, timeout, send, late }: ControlRequestOptions): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
-      const question: Question<Answer> = {
+      const request: ControlRequest<Answer> = {
         ask: send,
         answered(answer) {
           timer.cancel();
@@ -58,23 +58,23 @@ export class Questions<Answer> {
         },
       };
       const timer = clock.after(timeout, () => {
-        this.giveUp(question);
+        this.giveUp(request);
         reject(late());
       });
-      this.ask(question);
+      this.ask(request);
     });
   }
 
   /** The caller no longer waits for the answer. */
-  giveUp(question: Question<Answer>): void {
-    if (this.#waiting.delete(question)) return;
-    for (const [id, open] of this.#open) if (open === question) this.#open.set(id, undefined);
+  giveUp(request: ControlRequest<Answer>): void {
+    if (this.#waiting.delete(request)) return;
+    for (const [id, open] of this.#open) if (open === request) this.#open.set(id, undefined);
   }
 
   answered(id: number, answer: Answer): void {
-    const question = this.#open.get(id);
+    const request = this.#open.get(id);
     if (!this.#open.delete(id)) return;
-    question?.answered(answer);
+    request?.answered(answer);
     this.#next();
   }
 
@@ -83,16 +83,16 @@ export class Questions<Answer> {
     const lost = [...this.#open.values(), ...this.#waiting];
     this.#open.clear();
     this.#waiting.clear();
-    for (const question of lost) question?.over(error);
+    for (const request of lost) request?.over(error);
   }
 
   #next(): void {
-    for (const question of this.#waiting) {
+    for (const request of this.#waiting) {
       if (this.#open.size >= this.#max) return;
-      this.#waiting.delete(question);
+      this.#waiting.delete(request);
       const id = this.#nextId();
-      this.#open.set(id, question);
-      question.ask(id);
+      this.#open.set(id, request);
+      request.ask(id);
     }
   }
 

@@ -1,7 +1,7 @@
 import { ClusterError, constants } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import { Rejoin } from './rejoin.ts';
+import { SessionResumer } from './rejoin.ts';
 
 const nobody = new ClusterError('unreachable', 'Nothing listens there.', { detail: 'ECONNREFUSED' });
 const silent = new ClusterError('unreachable', 'Nothing answers.', { detail: 'timeout' });
@@ -11,7 +11,7 @@ describe('rule 9: refused connections', () => {
     const clock = virtualClock();
     const table = constants({ kill: 500 });
     const addresses = Array.from({ length: count }, (_, i) => `ws://w.test:${i + 1}`);
-    const rejoin = new Rejoin({ clock, constants: table, addresses });
+    const rejoin = new SessionResumer({ clock, constants: table, addresses });
     expect(rejoin.failed(nobody)).toBeGreaterThan(0);
     for (let asked = 1; asked < count; asked += 1) {
       await clock.pass(600);

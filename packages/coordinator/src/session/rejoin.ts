@@ -2,7 +2,7 @@ import type { Clock, ClusterError } from '@muster/base';
 import type { Channel, Constants, Link, ResumeAnswer } from '@muster/rexi';
 import { resume } from '@muster/rexi';
 
-export interface RejoinOptions {
+export interface SessionResumerOptions {
   readonly clock: Clock;
   readonly constants: Constants;
   /** The node's addresses, dialled in turn. */
@@ -10,14 +10,14 @@ export interface RejoinOptions {
 }
 
 /** Resumes a session over a new link after its old one broke. */
-export class Rejoin {
-  readonly #options: RejoinOptions;
+export class SessionResumer {
+  readonly #options: SessionResumerOptions;
   #cancel: (() => void) | undefined;
   #refusedSince: number | undefined;
   /** Consecutive dials that were refused. */
   #refusals = 0;
 
-  constructor(options: RejoinOptions) {
+  constructor(options: SessionResumerOptions) {
     this.#options = options;
   }
 

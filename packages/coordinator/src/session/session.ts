@@ -4,13 +4,13 @@ import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } fr
 import { Channel, CloseCode, formatRef, largeMemory, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
-import type { Guardianship } from '../guardian/guardianship.ts';
+import type { GuardianSupervisor } from '../guardian/guardianship.ts';
 import { cutWhenSilent } from '../limits/silence.ts';
 import type { CastHandler, CastSpec } from './casts.ts';
 import { argsFollow, castMessage, Casts } from './casts.ts';
 import { Kills } from './kills.ts';
 import type { LostSession } from './surely-dead.ts';
-import { SurelyDead } from './surely-dead.ts';
+import { LeaseExpiryWaiter } from './surely-dead.ts';
 
 /** An event with its subjects: `ref` and `refs` are printable references, `node` is a name. */
 export type Note = (event: string, facts: Record<string, unknown>) => void;
@@ -19,7 +19,7 @@ export interface SessionOptions {
   readonly clock: Clock;
   readonly constants: Constants;
   readonly identity: Identity;
-  readonly guardian: Guardianship;
+  readonly guardian: GuardianSupervisor;
   readonly note?: Note | undefined;
   /** Keeps the process alive until the returned function is called. */
   readonly hold?: (() => () => void) | undefined;
@@ -77,7 +77,7 @@ export class Session {
   readonly #guarded: GuardedNode;
   readonly #events: SessionEvents;
   readonly #kills: Kills;
-  readonly #surelyDead: SurelyDead;
+  readonly #leaseExpiry: LeaseExpiryWaiter;
 
   constructor(options: SessionOptions, node: { readonly name: string }, guarded: GuardedNode, events: SessionEvents) {
     this.#options = options;
@@ -85,7 +85,7 @@ export class Session {
     this.#guarded = guarded;
     this.#events = events;
     this.#kills = new Kills(options.constants.questions, (kill) => this.send(kill));
-    this.#surelyDead = new SurelyDead(options.clock);
+    this.#leaseExpiry = new LeaseExpiryWaiter(options.clock);
   }
 
   /**
@@ -114,7 +114,7 @@ export class Session {
     parts.forEach(({ handler }, i) => this.casts.add(counters[i] ?? 0, handler));
     // The node is waiting for work. But large arguments would take the link before the other casts of this turn.
     if (this.casts.size === parts.length && !follow) this.#state.channel?.hurry();
-    this.#surelyDead.cast(counters);
+    this.#leaseExpiry.cast(counters);
     this.note('cast', () => ({
       job: spec.job,
       timed: spec.deadline !== Infinity,
@@ -235,8 +235,8 @@ export class Session {
     if (kills) this.casts.forget(counter);
     else await this.casts.whenOver(counter);
     // The end of a job can arrive before its last process is gone. The answer to this kill arrives after that.
-    if (this.isOpen && this.#surelyDead.isCurrent(counter)) await this.#kills.kill([counter], grace, true);
-    await this.#surelyDead.when(counter);
+    if (this.isOpen && this.#leaseExpiry.isCurrent(counter)) await this.#kills.kill([counter], grace, true);
+    await this.#leaseExpiry.when(counter);
   }
 
   get channel(): Channel | undefined {
@@ -368,7 +368,7 @@ export class Session {
       state.release?.();
       this.note('session-down', () => ({ why: error.message }));
       const guardians = this.#guarded.giveUp(this.number);
-      this.#surelyDead.lost({ bound: state.bound, own: this.newestTimestamp, guardians });
+      this.#leaseExpiry.lost({ bound: state.bound, own: this.newestTimestamp, guardians });
     }
     this.#state = { is: 'none' };
     this.#kills.over();

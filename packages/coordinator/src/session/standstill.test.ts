@@ -1,7 +1,7 @@
 import { constants } from '@muster/rexi';
 import { Stoppable, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import { Standstill } from './standstill.ts';
+import { PauseDetector } from './standstill.ts';
 
 describe('A process', () => {
   function started(): {
@@ -15,8 +15,12 @@ describe('A process', () => {
     const noticed: number[] = [];
     let slept = 0;
     const clock = { ...process.clock, slept: () => slept };
-    const standstill = new Standstill({ clock, constants: constants(), noticed: () => noticed.push(world.now()) });
-    process.clock.after(2_500, () => standstill.look());
+    const pauseDetector = new PauseDetector({
+      clock,
+      constants: constants(),
+      noticed: () => noticed.push(world.now()),
+    });
+    process.clock.after(2_500, () => pauseDetector.look());
     return { world, process, sleep: (ms) => (slept += ms), noticed };
   }
 

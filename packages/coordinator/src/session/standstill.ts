@@ -2,7 +2,7 @@ import type { Clock, Timer } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import { judging } from '../limits/silence.ts';
 
-export interface StandstillOptions {
+export interface PauseDetectorOptions {
   readonly clock: Clock;
   readonly constants: Constants;
   /** Called when this process stood still for so long that nodes may have ended its sessions. */
@@ -13,13 +13,13 @@ export interface StandstillOptions {
  * Notices that this process stood still, because it was stopped or blocked, or because its machine slept. It looks at each
  * heartbeat. A request may come earlier, so each request looks as well.
  */
-export class Standstill {
-  readonly #options: StandstillOptions;
+export class PauseDetector {
+  readonly #options: PauseDetectorOptions;
   #last: number;
   #slept: number;
   #next: Timer | undefined;
 
-  constructor(options: StandstillOptions) {
+  constructor(options: PauseDetectorOptions) {
     this.#options = options;
     this.#last = options.clock.now();
     this.#slept = options.clock.slept?.() ?? 0;

@@ -27,7 +27,7 @@ export const lastRenewal = {
 const none = { first: 1, last: 0 };
 
 /** Waits until the jobs of lost sessions are dead. */
-export class SurelyDead {
+export class LeaseExpiryWaiter {
   readonly #clock: Clock;
   readonly #lost: Map<LostSession, Promise<void>> = new Map();
   #current: Pick<LostSession, 'first' | 'last'> = none;

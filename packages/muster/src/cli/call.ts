@@ -19,7 +19,7 @@ export const call = command({
     'runs a job, and prints its value or its rows as JSON, one to a line. Its log, progress and error go to standard error. Ctrl-C cancels it.',
   forms: { 'muster call JOB [JSON] [options]': `as in: muster call resize '{"width":320}'` },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const [job, json, ...more] = args.words;
     if (job === undefined || more.length > 0)

@@ -41,7 +41,7 @@ export const chaos = command({
       'node-arg': repeated('ARG', 'an option of muster-worker, as in --node-arg=--inline', nonEmptyText),
     }),
   },
-  takesWords: true,
+  takesPositionals: true,
   async run(args, { out, err, end }) {
     const { words: service, jobs, load, check, reset, seed, only, skip, timeout, report, junit, count: nodes } = args;
     if (service.length === 0)

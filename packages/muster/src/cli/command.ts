@@ -53,7 +53,7 @@ interface Declaration<Table extends Flags> extends Omit<Help, 'about'>, Pick<Com
   readonly about?: string;
   readonly flags: Table;
   /** Whether it takes words that are no flags. */
-  readonly takesWords?: boolean;
+  readonly takesPositionals?: boolean;
   run(args: Given<Table>, terminal: Terminal): number | Promise<number>;
 }
 

@@ -38,7 +38,7 @@ export const dashboard = command({
       'reads a password from standard input, and prints a line for --login',
   },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const [word, name, ...more] = args.words;
     if (word === undefined) return serve(located(args), terminal);

@@ -18,7 +18,7 @@ export const drain = command({
     'no-wait': toggle('returns at once, not when the nodes have ended'),
     ...lookingFlags,
   },
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const order = { ...chosenNodes.of(args), ...defined({ ms: args.time }) };
     return looking(args, 'operator', terminal, async (operator) => {

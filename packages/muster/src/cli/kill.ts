@@ -18,7 +18,7 @@ export const kill = command({
   forms: { 'muster kill REF... [options]': '', 'muster kill --coordinator HEX [options]': '' },
   terms: { Arguments: { REF: 'reference of a job, from muster ps' } },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const order = orderOf(args);
     return looking(args, 'operator', terminal, async (operator) => {

@@ -10,7 +10,7 @@ export const logLevel = command({
   forms: { 'muster log-level LEVEL [NODE...] [options]': '' },
   terms: { Arguments: { LEVEL: logLevels.join(', '), NODE: 'name or address of a node in --nodes (default: all)' } },
   flags: lookingFlags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const [level, ...only] = args.words;
     if (!logLevels.includes(level as LogLevel)) throw badUsage(`Name a level: ${logLevels.join(', ')}.`);

@@ -22,7 +22,7 @@ export const reload = command({
     ...lookingFlags,
     timeout: timeoutFlag(patience),
   },
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const only = chosenNodes.of(args);
     if (args.watch !== undefined && !args.rolling) throw badUsage('--watch needs --rolling.');

@@ -16,7 +16,7 @@ export const shards = command({
     key: option('KEY', 'only the shard of this key, if the map is a ring'),
     json: toggle('prints the share of each node, one JSON object a line'),
   },
-  takesWords: true,
+  takesPositionals: true,
   run(args, terminal) {
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0) throw badUsage('Name one file with a shard map, or - (see --help).');

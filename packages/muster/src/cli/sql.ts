@@ -35,7 +35,7 @@ export const sql = command({
   },
   terms: { Arguments: { STATEMENT: "in DuckDB's dialect; - reads it from standard input" } },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const { csv, json, explain, tables, timeout, 'max-bytes': maxBytes } = args;
     if (csv && json) throw badUsage('--csv and --json: give one of the two.');

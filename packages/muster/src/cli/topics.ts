@@ -4,7 +4,7 @@ import { many, printable, table } from '@muster/base/text';
 import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
 import { pathToFileURL } from 'node:url';
 import { command, jsonFlag, printSaid, type Terminal } from './command.ts';
-import { Verbs, type Verb } from './verbs.ts';
+import { Subcommands, type Subcommand } from './verbs.ts';
 
 const flags = {
   ...group('Broker (one of the first three)', {
@@ -26,12 +26,12 @@ const flags = {
 
 type Arguments = Given<typeof flags>;
 
-interface Action extends Verb {
+interface Action extends Subcommand {
   /** `args.words`: those behind the verb. */
   run(events: Topics, args: Arguments, terminal: Terminal): Promise<number>;
 }
 
-const verbs = new Verbs<Action>('muster topics', {
+const subcommands = new Subcommands<Action>('muster topics', {
   list: { says: 'shows all topics; the word list may be left out', flags: ['json'], run: list },
   'remove-group': {
     words: 'TOPIC GROUP',
@@ -56,12 +56,12 @@ const brokers = ['redis', 'nats', 'events'] as const;
 export const topics = command({
   says: 'shows the topics of streams, removes a group, sends dead letters again',
   about: 'shows the topics of streams, with their groups and how far these are behind, and repairs them.',
-  forms: verbs.forms,
+  forms: subcommands.forms,
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const [name = 'list', ...words] = args.words;
-    const action = verbs.find([name, ...words], args.named);
+    const action = subcommands.find([name, ...words], args.named);
     const events = await open(args, terminal);
     try {
       return await action.run(events, { ...args, words }, terminal);

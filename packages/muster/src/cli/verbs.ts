@@ -1,7 +1,7 @@
 import { badUsage } from '@muster/base/cli';
 
 /** One of the things that a command does, such as `retry` in `muster queue NAME retry ID`. */
-export interface Verb {
+export interface Subcommand {
   /** The words behind it. `[WORD]` may be left out, and `WORD...` may be repeated. */
   readonly words?: string;
   readonly says: string;
@@ -10,7 +10,7 @@ export interface Verb {
 }
 
 /** The verbs of a command, in the order of its help. The empty name stands for the command without a verb. */
-export class Verbs<V extends Verb> {
+export class Subcommands<V extends Subcommand> {
   readonly #front: string;
   readonly #all: ReadonlyMap<string, V>;
 
@@ -26,13 +26,13 @@ export class Verbs<V extends Verb> {
 
   /** The verb with which the words begin. @throws ClusterError `bad_options` for words and flags that it does not take */
   find([name = '', ...words]: readonly string[], flags: readonly string[]): V {
-    const [verb, names] = [this.#all.get(name), [...this.#all.keys()].filter(Boolean)];
-    if (verb === undefined) {
+    const [subcommand, names] = [this.#all.get(name), [...this.#all.keys()].filter(Boolean)];
+    if (subcommand === undefined) {
       const what = name === '' ? 'An action is missing' : `Unknown action ${JSON.stringify(name)}`;
       throw badUsage(`${what}. Actions: ${names.join(', ')} (see --help).`);
     }
-    const form = verb.words?.split(' ') ?? [];
-    const most = verb.words?.includes('...') ? Infinity : form.length;
+    const form = subcommand.words?.split(' ') ?? [];
+    const most = subcommand.words?.includes('...') ? Infinity : form.length;
     if (words.length > most)
       throw badUsage(`Write it as: ${this.#formOf(name)} (see --help), not also ${JSON.stringify(words[most])}.`);
     if (words.length < form.filter((word) => !word.startsWith('[')).length)
@@ -42,7 +42,7 @@ export class Verbs<V extends Verb> {
       if (takers.length > 0 && !takers.includes(name))
         throw badUsage(`--${flag} is an option of ${takers.join(', ')} (see --help).`);
     }
-    return verb;
+    return subcommand;
   }
 
   #formOf(name: string): string {

@@ -15,7 +15,7 @@ import type { Folder } from './default-folder.ts';
 import { folderOf } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';
 import { InProcessNodes } from './in-process.ts';
-import { InsideRunner } from './inside-runner.ts';
+import { InProcessRunner } from './inside-runner.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { nodeLog, ServiceLog } from './log.ts';
 import { mark } from './marks.ts';
@@ -272,7 +272,7 @@ class EmbeddedNode {
         seams: { transport: seams.transport },
         ...(database !== undefined && { copies: { work, plainActors, left, renewed } }),
         ...(!this.#runsQueues && { copies: { work: false } }),
-        embedding: { executors, metrics, startRunner: () => new InsideRunner(inside) },
+        embedding: { executors, metrics, startRunner: () => new InProcessRunner(inside) },
       },
     );
   }

@@ -6,7 +6,7 @@ import type { Inside } from '../runner/node-runner.ts';
 import type { ServedRunner } from '../runner/serve.ts';
 
 /** A runner of queues in this process. To its node it looks like a child process, whose orders and answers arrive in order and later. */
-export class InsideRunner extends EventEmitter implements RunnerChild {
+export class InProcessRunner extends EventEmitter implements RunnerChild {
   readonly pid: undefined = undefined;
   readonly stderr: null = null;
   connected: boolean = true;

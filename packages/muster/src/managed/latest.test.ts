@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Latest } from './latest.ts';
+import { TailBuffer } from './latest.ts';
 
 describe('the latest of many', () => {
   it('are kept in order, and what is older goes: a node that runs for weeks costs no memory', () => {
-    const latest = new Latest<number>(100);
+    const latest = new TailBuffer<number>(100);
     let most = 0;
     for (let i = 1; i <= 10_000; i += 1) {
       latest.add(i);

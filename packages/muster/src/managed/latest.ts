@@ -1,5 +1,5 @@
 /** The latest of what comes without end: at least so many of them, and never more than twice as many. */
-export class Latest<T> {
+export class TailBuffer<T> {
   readonly #least: number;
   readonly #kept: T[] = [];
 

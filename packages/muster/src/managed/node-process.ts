@@ -9,7 +9,7 @@ import { dirname } from 'node:path';
 import { initOfChildren } from '@muster/worker';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Latest } from './latest.ts';
+import { TailBuffer } from './latest.ts';
 import type { LogLine } from './log.ts';
 import { isWarningOfProcess, ServiceLog } from './log.ts';
 
@@ -85,7 +85,7 @@ export class NodeProcess {
   /** Resolves when its process has exited. Those of its jobs may still hold its pipes. @internal */
   readonly exited: Promise<unknown>;
   readonly #service: NodeProcessOptions['service'];
-  readonly #history: Latest<HistoryLine> = new Latest(mostLines);
+  readonly #history: TailBuffer<HistoryLine> = new TailBuffer(mostLines);
   #address = '';
   readonly #child: ChildProcess;
   readonly #closed: Promise<unknown>;

@@ -1,6 +1,6 @@
 import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
-import type { Cluster, ConnectOptions, ErrandEnd } from '@muster/coordinator';
-import { connect, Errands, LogKeepers } from '@muster/coordinator';
+import type { Cluster, ConnectOptions, DirectCastEnd } from '@muster/coordinator';
+import { connect, DirectCasts, LogKeepers } from '@muster/coordinator';
 import { glanceAt, queuesAt } from '@muster/queue/client';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import {
@@ -47,7 +47,7 @@ export class NodeRunner {
   /** By queue: why it cannot read its inbox. */
   readonly #inboxes: Map<string, { readonly since: number; readonly why: string }> = new Map();
   #connecting: Promise<Cluster> | undefined;
-  #link: { readonly cluster: Cluster; readonly errands: Errands } | undefined;
+  #link: { readonly cluster: Cluster; readonly directCasts: DirectCasts } | undefined;
   #queues: readonly string[] = [];
   #jobs: readonly string[] = [];
   #dead: readonly string[] | undefined;
@@ -163,10 +163,10 @@ export class NodeRunner {
     });
     const cluster = await this.#connecting;
     if (this.#isClosed) return;
-    const errands = new Errands(cluster);
-    this.#link = { cluster, errands };
-    if (this.#inside?.map.shards) errands.useShards(this.#inside.map.shards);
-    if (this.#inside) this.#inside.map.changed = (map) => errands.useShards(map);
+    const directCasts = new DirectCasts(cluster);
+    this.#link = { cluster, directCasts };
+    if (this.#inside?.map.shards) directCasts.useShards(this.#inside.map.shards);
+    if (this.#inside) this.#inside.map.changed = (map) => directCasts.useShards(map);
     // Not within an event of the coordinator. After a fence, looking at the nodes begins its next life.
     const look = (): void => clock.soon(() => this.#look());
     cluster.on('node', look).on('trouble', look).on('fenced', look);
@@ -239,18 +239,18 @@ export class NodeRunner {
 
   #look(): void {
     if (this.#link === undefined) return;
-    const { cluster, errands } = this.#link;
+    const { cluster, directCasts } = this.#link;
     const nodes = cluster.nodes();
     this.refusal = nodes.find(({ trouble }) => trouble?.code === 'unauthorized')?.trouble?.message;
     const wasUp = this.#isUp;
-    this.#allowFor(errands.bound);
+    this.#allowFor(directCasts.bound);
     this.#isRedialling &&= nodes.some(isUnheard);
     if (this.#doubt !== undefined) this.#doubt = doubtOf(this.#setup.node, nodes);
     this.#isUp = this.#doubt === undefined && nodes.some(({ id, state }) => id === this.#setup.node && state === 'up');
     if (this.#isUp === wasUp) return;
     this.#downSince = clock.now();
     // Before it asks for jobs. Without a map they would ask each node, and so count each replica.
-    if (this.#isUp) errands.followShards();
+    if (this.#isUp) directCasts.followShards();
     this.#apply();
   }
 
@@ -264,12 +264,12 @@ export class NodeRunner {
     if (this.#link === undefined || this.#doubt !== undefined || this.#finished !== undefined) return;
     for (const [queue, runner] of this.#runners) if (!this.#queues.includes(queue)) runner.leave(Infinity);
     for (const queue of this.#queues) {
-      const runner = this.#runners.get(queue) ?? this.#add(queue, this.#link.cluster, this.#link.errands);
+      const runner = this.#runners.get(queue) ?? this.#add(queue, this.#link.cluster, this.#link.directCasts);
       runner.serve(this.#isUp && !this.#renames.has(queue) ? this.#jobs : []);
     }
   }
 
-  #add(queue: string, cluster: Cluster, errands: Errands): Runner {
+  #add(queue: string, cluster: Cluster, directCasts: DirectCasts): Runner {
     const { node } = this.#setup;
     const actor = cluster.actor(queue, actorKey);
     const noteInbox = (answer: unknown): unknown => {
@@ -287,7 +287,7 @@ export class NodeRunner {
         return (handler === workHandler ? noteInbox(answer) : answer) as never;
       },
       run: (start, args, events) =>
-        errands.run(
+        directCasts.run(
           {
             node,
             job: start.job,
@@ -321,7 +321,7 @@ export class NodeRunner {
     if ([...this.#runners.values()].every(({ hasLeft }) => hasLeft)) this.#finished?.();
   }
 
-  #outcomeOf(end: ErrandEnd): Outcome {
+  #outcomeOf(end: DirectCastEnd): Outcome {
     if (end.is === 'value') return outcomeOfValue(end.value);
     if (end.is !== 'killed') return end.is === 'unsent' ? { is: 'refused', ms: refusedMs } : outcomeOfError(end.error);
     // A job that takes its node down must not be tried for ever.

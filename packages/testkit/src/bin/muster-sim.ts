@@ -44,7 +44,9 @@ const command = {
   notes: [`faults: ${faultKinds.join(' ')}`, `bugs: ${plantedBugs.map(({ name }) => name).join(' ')}`],
 };
 
-const given = await orRefuse('muster-sim', () => readFlags(process.argv.slice(2), command.flags, { takesWords: true }));
+const given = await orRefuse('muster-sim', () =>
+  readFlags(process.argv.slice(2), command.flags, { takesPositionals: true }),
+);
 
 function kindsOf(text: string, name: string): readonly FaultKind[] {
   const kinds = text.split(',').filter(Boolean);

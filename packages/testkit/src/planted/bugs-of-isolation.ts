@@ -3,7 +3,7 @@ import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, override, swap } from './breaking.ts';
 
-const { ActorCore, Lane, Stopping, Turns } = worker;
+const { ActorCore, Lane, KillPolicy, Turns } = worker;
 
 /** Bugs that let one job harm another one. */
 export const bugsOfIsolation: readonly Planted[] = [
@@ -23,7 +23,7 @@ export const bugsOfIsolation: readonly Planted[] = [
     name: 'cancel-kills-neighbours',
     breaks: 'Cancelling a job that only waits harms no other job. (This bug kills its process at once.)',
     plant: () =>
-      override(Stopping.prototype, 'ask', (real, job, executor, manner, hasBegun) => {
+      override(KillPolicy.prototype, 'ask', (real, job, executor, manner, hasBegun) => {
         if (manner.surely) return real(job, executor, manner, hasBegun);
         void executor.kill(`blocked event loop of ${job.task.ref}`, job.task.id);
       }),

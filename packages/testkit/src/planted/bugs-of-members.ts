@@ -2,7 +2,7 @@ import { internals as coordinator } from '@muster/coordinator/testing';
 import type { Planted } from './breaking.ts';
 import { all, fix, override } from './breaking.ts';
 
-const { ClusterNode, GuardianCore, Guardianship, MemberList } = coordinator;
+const { ClusterNode, GuardianCore, GuardianSupervisor, MemberList } = coordinator;
 
 /** Bugs in how a coordinator learns which nodes exist. */
 export const bugsOfMembers: readonly Planted[] = [
@@ -40,7 +40,7 @@ export const bugsOfMembers: readonly Planted[] = [
     breaks: 'After a rest, a session opens only when the guardian has a link to the node again.',
     plant: () => {
       const guarded = new WeakMap<object, Set<string>>();
-      return override(Guardianship.prototype, 'guard', async function (real, address, node, addresses) {
+      return override(GuardianSupervisor.prototype, 'guard', async function (real, address, node, addresses) {
         const known = guarded.get(this) ?? new Set();
         guarded.set(this, known);
         if (known.has(node)) return;

@@ -4,7 +4,7 @@ import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { override, swap } from './breaking.ts';
 
-const { acking, Intake, Part, Source, WindowBudget } = coordinator;
+const { acking, RowGatherer, Part, Source, WindowBudget } = coordinator;
 const { Streams } = worker;
 
 /** Streams with rows of many sizes, in windows that are larger than a batch. */
@@ -45,7 +45,7 @@ export const bugsOfRows: readonly Planted[] = [
     name: 'early-end-drops-last-row',
     breaks: 'Every received row is delivered.',
     plant: () =>
-      override(Intake.prototype, 'take', (real, most) => {
+      override(RowGatherer.prototype, 'take', (real, most) => {
         const rows = real(most);
         return rows.length >= most ? rows.slice(0, -1) : rows;
       }),

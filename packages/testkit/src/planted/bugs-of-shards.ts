@@ -15,7 +15,7 @@ export const bugsOfShards: readonly Planted[] = [
   {
     name: 'range-counts-twice',
     breaks: 'If shards overlap, exactly one of them answers for each hash.',
-    plant: () => swap(Cover.prototype, 'ready', () => (strand) => [{ do: 'start', strand }]),
+    plant: () => swap(Cover.prototype, 'ready', () => (askedRange) => [{ do: 'start', askedRange }]),
   },
   {
     name: 'quorum-of-any-answers',

@@ -16,15 +16,15 @@ import { bugsOfShards } from './bugs-of-shards.ts';
 import { bugsOfStores } from './bugs-of-stores.ts';
 import { bugsOfSupervision } from './bugs-of-supervision.ts';
 
-const { Casts, GuardianCore, Guardianship } = coordinator;
-const { Counters, Termination, Poison, Streams } = worker;
+const { Casts, GuardianCore, GuardianSupervisor } = coordinator;
+const { CastDeduplicator, Termination, Poison, Streams } = worker;
 
 /** All bugs that can be planted. Each is a plausible mistake. */
 export const plantedBugs: readonly Planted[] = [
   {
     name: 'no-tombstone',
     breaks: 'A kill above the highest counter leaves a tombstone.',
-    plant: () => swap(Counters.prototype, 'killed', () => () => undefined),
+    plant: () => swap(CastDeduplicator.prototype, 'killed', () => () => undefined),
   },
   {
     name: 'tombstone-forgotten-early',
@@ -32,11 +32,11 @@ export const plantedBugs: readonly Planted[] = [
     plant: () => {
       const newest = new WeakMap<object, number>();
       return all(
-        override(Counters.prototype, 'killed', function (real, counter) {
+        override(CastDeduplicator.prototype, 'killed', function (real, counter) {
           newest.set(this, counter);
           real(counter);
         }),
-        override(Counters.prototype, 'cast', function (real, counter) {
+        override(CastDeduplicator.prototype, 'cast', function (real, counter) {
           const verdict = real(counter);
           const forgotten = newest.get(this) !== counter;
           newest.delete(this);
@@ -50,7 +50,7 @@ export const plantedBugs: readonly Planted[] = [
     breaks: 'A cast at or below the highest counter is dropped as a duplicate. (This bug also sends every cast twice.)',
     plant: () =>
       all(
-        swap(Counters.prototype, 'cast', () => () => 'new'),
+        swap(CastDeduplicator.prototype, 'cast', () => () => 'new'),
         castsTwice(),
       ),
   },
@@ -80,7 +80,7 @@ export const plantedBugs: readonly Planted[] = [
   {
     name: 'cast-before-registration',
     breaks: 'A counter is cast only after the guardian has acknowledged its block.',
-    plant: () => swap(Guardianship.prototype, 'has', () => () => true),
+    plant: () => swap(GuardianSupervisor.prototype, 'has', () => () => true),
   },
   {
     name: 'guardian-exits-without-fencing',

@@ -12,7 +12,7 @@ import type { Isolation } from './isolation.ts';
 import type { Traced } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
 import type { Report } from '../wire/report.ts';
-import type { SoleKeys } from './sole-keys.ts';
+import type { ExclusiveRefs } from './sole-keys.ts';
 
 // A job between the agent and an executor:
 //
@@ -175,7 +175,7 @@ export interface ExecutorEvents {
 /** A place where jobs run. */
 export interface Executor {
   readonly id: number;
-  readonly soleKeys?: SoleKeys;
+  readonly exclusiveRefs?: ExclusiveRefs;
   /** The release that it has loaded. Absent: unknown. */
   readonly jobsRelease?: string | undefined;
   readonly pid: number | undefined;

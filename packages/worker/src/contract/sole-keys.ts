@@ -1,10 +1,10 @@
 import { maxKeyBytes } from '@muster/store';
 
 /** Requests whose payload is the key of a child job's result. Only `sole` needs a running job. */
-export type SoleOperation = 'sole' | 'sole-exposed' | 'sole-collected';
+export type ExclusiveOperation = 'sole' | 'sole-exposed' | 'sole-collected';
 
 /** The results to which one executor has the only reference, each with the function that drops it. */
-export class SoleKeys {
+export class ExclusiveRefs {
   readonly #drops: Map<string, () => void> = new Map();
 
   add(key: string, drop: () => void): void {
@@ -14,7 +14,7 @@ export class SoleKeys {
   /** False: the request is about something else. */
   handle({ operation, payload }: { readonly operation: string; readonly payload: Uint8Array }): boolean {
     if (operation !== 'sole-exposed' && operation !== 'sole-collected') return false;
-    const key = soleKeyOf(payload);
+    const key = exclusiveKeyOf(payload);
     if (operation === 'sole-collected') this.#drops.get(key)?.();
     this.#drops.delete(key);
     return true;
@@ -27,6 +27,6 @@ export class SoleKeys {
   }
 }
 
-export function soleKeyOf(payload: Uint8Array): string {
+export function exclusiveKeyOf(payload: Uint8Array): string {
   return Buffer.from(payload.subarray(0, maxKeyBytes)).toString();
 }

@@ -10,7 +10,7 @@ import { loadJobs } from '../job/load.ts';
 import { agentConnector, type Asker } from './agent-connector.ts';
 import { jobOver, packRefusal } from '../wire/refusal.ts';
 import { Runtime } from './runtime.ts';
-import { Turn } from './turn.ts';
+import { TickScheduler } from './turn.ts';
 
 const budget = 2 ** 20;
 const session = { incarnation: '0'.repeat(16), number: 1 };
@@ -129,7 +129,7 @@ describe("a job's store", () => {
       node: 'here',
       dataDir: '/nowhere',
       clock,
-      turn: new Turn(clock),
+      tick: new TickScheduler(clock),
       jobs: loadJobs({ keeps }),
       quiet: { check: () => undefined },
       async send(word) {
@@ -161,7 +161,7 @@ describe("a job's store", () => {
       node: 'here',
       dataDir: '/nowhere',
       clock,
-      turn: new Turn(clock),
+      tick: new TickScheduler(clock),
       jobs: loadJobs({ large: async () => new Uint8Array(budget) }),
       quiet: { check: () => undefined },
       async send(word) {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { virtualClock } from '@muster/rexi/testing';
 import { runOf } from '../contract/dispatch.ts';
 import { Backlog } from './backlog.ts';
-import { Turn } from './turn.ts';
+import { TickScheduler } from './turn.ts';
 
 it.each([
   [{ timeLeft: 100 }, 70],
@@ -13,7 +13,13 @@ it.each([
   const clock = virtualClock();
   const begun: unknown[] = [];
   const handle = (message: unknown): void => void begun.push(message);
-  const backlog = new Backlog({ clock, turn: new Turn(clock), handle, send: () => undefined, isWriting: () => false });
+  const backlog = new Backlog({
+    clock,
+    tick: new TickScheduler(clock),
+    handle,
+    send: () => undefined,
+    isWriting: () => false,
+  });
   const empty = new Uint8Array();
   backlog.handle(runOf({ id: 1, job: 'job', ref: '', args: empty, shard: empty, ...given }, true, true));
   clock.advance(30);

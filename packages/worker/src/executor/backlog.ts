@@ -1,10 +1,10 @@
 import type { Clock } from '@muster/rexi';
-import type { Fit, FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
-import type { Turn } from './turn.ts';
+import type { ReuseReport, FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
+import type { TickScheduler } from './turn.ts';
 
 export interface BacklogOptions {
   readonly clock: Clock;
-  readonly turn: Turn;
+  readonly tick: TickScheduler;
   /** Passes a message on to the runtime. */
   readonly handle: (
     message: Exclude<ToExecutor, { readonly type: 'init' | 'exit' | 'flush' | 'hold' | 'drop' }>,
@@ -37,7 +37,7 @@ export class Backlog {
   /** Counts the calls of `#schedule`. Only the latest one is sure to be followed by a look at the socket. */
   #schedules = 0;
   #beganAt = 0;
-  #beganInTurn = 0;
+  #beganInTick = 0;
   #cpuMsBefore = 0;
 
   constructor(options: BacklogOptions) {
@@ -55,12 +55,12 @@ export class Backlog {
 
   /** A message from the runtime. */
   send(message: FromExecutor): void {
-    const { clock, turn, send, cpuMs } = this.#options;
+    const { clock, tick, send, cpuMs } = this.#options;
     if (message.type !== 'fit') return send(message);
     const { verdict, why } = message;
     const took = this.#state === 'busy' && verdict !== 'spoiled' ? clock.now() - this.#beganAt : undefined;
     const computed = cpuMs && cpuMs() - this.#cpuMsBefore;
-    this.#report({ type: 'fit', verdict, why, took, waited: turn.count !== this.#beganInTurn, computed });
+    this.#report({ type: 'fit', verdict, why, took, waited: tick.count !== this.#beganInTick, computed });
   }
 
   #add(task: RunMessage): void {
@@ -81,7 +81,7 @@ export class Backlog {
     this.#report({ type: 'fit', verdict: 'clean', why: '' });
   }
 
-  #report(fit: Fit): void {
+  #report(fit: ReuseReport): void {
     this.#options.send(fit);
     this.#isSpoiled ||= fit.verdict === 'spoiled';
     if (fit.verdict !== 'clean' || this.#isSpoiled) return;
@@ -89,7 +89,7 @@ export class Backlog {
     this.#awaitOutput();
   }
 
-  readonly #awaitOutput = (): void => this.#options.turn.afterOutput(this.#afterOutput);
+  readonly #awaitOutput = (): void => this.#options.tick.afterOutput(this.#afterOutput);
 
   readonly #afterOutput = (): void => {
     if (this.#state !== 'clean' || this.#options.isWriting(this.#awaitOutput)) return;
@@ -107,11 +107,11 @@ export class Backlog {
   }
 
   #begin(task: RunMessage): void {
-    const { clock, turn, handle, cpuMs } = this.#options;
+    const { clock, tick, handle, cpuMs } = this.#options;
     if (task.alone) {
       this.#state = 'busy';
       this.#beganAt = clock.now();
-      this.#beganInTurn = turn.count;
+      this.#beganInTick = tick.count;
       this.#cpuMsBefore = cpuMs?.() ?? 0;
     }
     handle(task);

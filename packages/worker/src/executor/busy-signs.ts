@@ -6,13 +6,13 @@ import type { HostedTask } from './host.ts';
 import { outside } from './job-contexts.ts';
 
 /** Time between two signs, in ms. */
-const signMs = 50;
+const heartbeatMs = 50;
 
 /** A timer shows at this interval in ms that the event loop turns, while jobs share it. */
 const tickMs = 100;
 
 /** When the event loop has not turned for so much CPU time in ms, only the first step of each job counts: the others may never end. */
-const maxTurnMs = 10_000;
+const maxTickMs = 10_000;
 
 /** An event loop that is busy for this part of the time is starved. */
 const starved = 0.8;
@@ -37,7 +37,7 @@ export interface Crowd {
  *
  * An async hook reports the steps. It slows promises down, and is only enabled while jobs share the process.
  */
-export class BusySigns {
+export class BusyHeartbeat {
   readonly #clock: Clock;
   readonly #crowd: Crowd;
   readonly #send: (progress: boolean) => void;
@@ -48,7 +48,7 @@ export class BusySigns {
   readonly #uses: WeakMap<HostedTask, ReturnType<typeof globalThis.performance.eventLoopUtilization>> = new WeakMap();
   #ticks = 0;
   #last: HostedTask | undefined;
-  #signAt = 0;
+  #heartbeatAt = 0;
   /** Whether a job that was not aborted has taken a step since the last sign. */
   #hasProgress = false;
   /** The CPU time at the last tick. Undefined: no tick is scheduled, and the hook is off. */
@@ -102,9 +102,9 @@ export class BusySigns {
     this.#last = task;
     this.#hasProgress ||= task === undefined ? this.#crowd.mayBeForJobs : task.state !== 'aborting';
     const now = this.#clock.now();
-    if (now - this.#signAt < signMs) return;
-    this.#signAt = now;
-    if (!isFirst && this.#crowd.cpuMs() > (this.#cpuAtTick ?? Infinity) + maxTurnMs) return;
+    if (now - this.#heartbeatAt < heartbeatMs) return;
+    this.#heartbeatAt = now;
+    if (!isFirst && this.#crowd.cpuMs() > (this.#cpuAtTick ?? Infinity) + maxTickMs) return;
     this.#send(this.#hasProgress);
     this.#hasProgress = false;
   }

@@ -1,9 +1,9 @@
 import { SoleRefs, StoreError, type Resolver, type Store } from '@muster/store';
-import type { SoleOperation } from '../contract/sole-keys.ts';
+import type { ExclusiveOperation } from '../contract/sole-keys.ts';
 
 /** References to results of child jobs. The agent hears of each, so that it can drop those that end with this process. */
-export function childResults(store: Store, tell: (operation: SoleOperation, key: string) => void): SoleRefs {
-  const telling = (operation: SoleOperation) => (key: string) => {
+export function childResults(store: Store, tell: (operation: ExclusiveOperation, key: string) => void): SoleRefs {
+  const telling = (operation: ExclusiveOperation) => (key: string) => {
     try {
       tell(operation, key);
     } catch {

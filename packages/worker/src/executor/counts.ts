@@ -8,7 +8,7 @@ const everyMs = 1_000;
  * Reports what stores, logs and streams have counted in this executor. It has no timer, which would look like something that a job
  * has left behind, and does nothing until the agent has asked.
  */
-export class Counts {
+export class MetricsReporter {
   readonly #clock: Clock;
   readonly #send: (growth: string) => void;
   #report: GrowthReport | undefined;

@@ -3,7 +3,7 @@ import { constants, mkdtempSync, openSync, readSync, closeSync, rmSync } from 'n
 import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as tick } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DirectSink } from './direct-sink.ts';
@@ -56,7 +56,7 @@ describe('A direct sink', () => {
         sink.write(bytes, () => bytes.fill(0xdb));
         arrived = Buffer.concat([arrived, read(step.reads)]);
       }
-      while (arrived.length < expected.length) arrived = Buffer.concat([arrived, read(await turn(70_000))]);
+      while (arrived.length < expected.length) arrived = Buffer.concat([arrived, read(await tick(70_000))]);
       expect(arrived.equals(expected)).toBe(true);
     });
     await fc.assert(property, { numRuns: 30 });

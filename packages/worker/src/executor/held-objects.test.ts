@@ -8,7 +8,7 @@ import type { JobContext } from '../job/context.ts';
 import { job } from '../job/job.ts';
 import { loadJobs } from '../start/load-jobs.ts';
 import { Runtime } from './runtime.ts';
-import { Turn } from './turn.ts';
+import { TickScheduler } from './turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 
 /** An owned object in a message, from a store that this process does not know. */
@@ -46,7 +46,7 @@ async function runPacked(
     node: 'n',
     dataDir: '/nowhere',
     clock,
-    turn: new Turn(clock),
+    tick: new TickScheduler(clock),
     jobs: loadJobs(jobs),
     quiet: { check: () => undefined },
     send: (word) => void said.push(word),

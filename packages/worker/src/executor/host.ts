@@ -6,7 +6,7 @@ import type { LoadedJob } from '../job/load.ts';
 import type { Holder } from './job-contexts.ts';
 import type { Locals } from './locals.ts';
 import type { Notices } from './tasks/notices.ts';
-import type { Turn } from './turn.ts';
+import type { TickScheduler } from './turn.ts';
 import type { FromExecutor, RunMessage, Traced } from '../wire/messages.ts';
 import type { Report } from '../wire/report.ts';
 
@@ -21,7 +21,7 @@ export interface HostedTask extends Holder {
   readonly state: 'open' | 'aborting' | 'ended';
   /** It is a queued job, or descends from one. */
   readonly isBackground: boolean;
-  /** The number of ticks of `BusySigns` at its last step. */
+  /** The number of ticks of `BusyHeartbeat` at its last step. */
   steppedAt: number;
   readonly notices: Notices;
   /** Whether promises of `ctx.waitUntil` are pending. */
@@ -100,7 +100,7 @@ export interface Host {
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
-  readonly turn: Turn;
+  readonly tick: TickScheduler;
   /** For arguments, rows and values. Owned and borrowed objects move with them. */
   readonly codec: ValueCodec;
   /** For data without a receiver, such as log lines. Owned and borrowed objects are refused. */

@@ -2,7 +2,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { loadJobs } from '../job/load.ts';
 import { Runtime } from './runtime.ts';
-import { Turn } from './turn.ts';
+import { TickScheduler } from './turn.ts';
 
 /** What an executor does before its turn ends, if it gets so many short jobs at once. */
 async function beforeEndOfTurn(count: number, alone: boolean): Promise<string[]> {
@@ -12,7 +12,7 @@ async function beforeEndOfTurn(count: number, alone: boolean): Promise<string[]>
     node: 'a',
     dataDir: '',
     clock,
-    turn: new Turn(clock),
+    tick: new TickScheduler(clock),
     jobs: loadJobs({ short: async () => 1 }),
     quiet: { check: (tell) => tell('clean', '', false) },
     send: ({ type }) => void done.push(type),

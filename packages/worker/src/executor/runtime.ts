@@ -11,7 +11,7 @@ import { JobContexts, noJob, outside } from './job-contexts.ts';
 import { BatchTask } from './tasks/batch-task.ts';
 import { type Blame, BlameTracker } from './blame.ts';
 import type { Crowd } from './busy-signs.ts';
-import { BusySigns } from './busy-signs.ts';
+import { BusyHeartbeat } from './busy-signs.ts';
 import type { Failure } from '../contract/executor.ts';
 import { failure, thrown } from './tasks/failure.ts';
 import { FunctionTask } from './tasks/function-task.ts';
@@ -20,12 +20,12 @@ import type { Host, HostedTask, Resident, RunnableJob, RunOptions, Tasks } from 
 import type { LazyValues } from './lazy-values.ts';
 import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
-import { Counts } from './counts.ts';
+import { MetricsReporter } from './counts.ts';
 import type { LeftoverCheck, Tenants } from './leftovers/leftover-check.ts';
 import { MutedTimers } from './leftovers/muted-timers.ts';
 import { RunningTask } from './tasks/running-task.ts';
 import { StreamTask } from './tasks/stream-task.ts';
-import type { Turn } from './turn.ts';
+import type { TickScheduler } from './turn.ts';
 import type { FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
 import type { AsyncResource } from 'node:async_hooks';
 import { childResults } from './child-results.ts';
@@ -53,7 +53,7 @@ export interface RuntimeOptions {
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
-  readonly turn: Turn;
+  readonly tick: TickScheduler;
   readonly jobs: ReadonlyMap<string, RunnableJob>;
   readonly quiet: LeftoverChecker;
   /** Whether what a successful job leaves behind may stay. Default: no. */
@@ -91,7 +91,7 @@ export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
   >;
 
 /** After this number of turns, promises of a single running stream are no longer tracked. */
-const maxTrackedTurns = 8;
+const maxTrackedTicks = 8;
 
 /** The maximum size of a buffer. */
 const unlimited = { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER };
@@ -101,7 +101,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
-  readonly turn: Turn;
+  readonly tick: TickScheduler;
   readonly store: Store;
   readonly soleRefs: SoleRefs | undefined;
   readonly locals: Locals;
@@ -124,34 +124,34 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly #lazyValues: LazyValues | undefined;
   protected readonly contexts: JobContexts = new JobContexts();
   readonly #agentRequests: AgentRequests = new AgentRequests();
-  readonly #counts: Counts;
+  readonly #metricsReporter: MetricsReporter;
   readonly #heldObjects: HeldObjects;
   readonly #tasks: SerialMap<RunningTask> = new SerialMap();
   readonly #blame: BlameTracker = new BlameTracker(this.contexts);
   /** The last job that was not tracked all the time. */
   #untracked: RunningTask | undefined;
   /** Number of turns of the single running stream. */
-  #turns = 0;
-  readonly #signs: BusySigns;
+  #ticks = 0;
+  readonly #heartbeat: BusyHeartbeat;
   #watchesStalls = false;
   /** Jobs whose arguments are being validated. */
   readonly #validations: Map<number, Validation> = new Map();
 
   constructor(options: RuntimeOptions) {
-    const { node, dataDir, clock, turn, jobs, quiet, lazyValues, send, congested } = options;
+    const { node, dataDir, clock, tick, jobs, quiet, lazyValues, send, congested } = options;
     const { cpuMs = () => clock.now(), flush = () => undefined } = options;
     this.node = node;
     this.dataDir = dataDir;
     this.clock = clock;
-    this.turn = turn;
+    this.tick = tick;
     this.keepsLeftovers = options.keepsLeftovers ?? false;
     this.#wears = options.wears;
     this.transmit = send;
     this.flush = flush;
     this.cpuMs = cpuMs;
     this.congested = congested;
-    this.#counts = new Counts(clock, (growth) => send({ type: 'counted', growth }));
-    this.#signs = new BusySigns(clock, this, (progress) => (send({ type: 'busy', progress }), flush()));
+    this.#metricsReporter = new MetricsReporter(clock, (growth) => send({ type: 'counted', growth }));
+    this.#heartbeat = new BusyHeartbeat(clock, this, (progress) => (send({ type: 'busy', progress }), flush()));
     this.#heldObjects = new HeldObjects(clock);
     this.#jobs = new Map([...[...jobs.values()].flatMap(({ kind }) => [...(kind?.jobs ?? [])]), ...jobs]);
     this.#quiet = quiet;
@@ -208,7 +208,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
       case 'noted':
         return this.#tasks.get(message.task)?.notices.confirm(message.taken);
       case 'count':
-        return this.#counts.ask();
+        return this.#metricsReporter.ask();
       case 'answer':
         return this.#agentRequests.answer(message.request, message.ok, message.payload);
     }
@@ -330,14 +330,14 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   }
 
   step(task?: HostedTask): void {
-    this.#signs.step(task);
+    this.#heartbeat.step(task);
   }
 
   inside<T>(task: RunningTask, run: () => T): T {
     this.step(task);
     const isLone = task instanceof StreamTask && this.#tasks.size === 1;
-    this.#turns = isLone ? this.#turns + 1 : 0;
-    if (this.#turns > maxTrackedTurns && this.contexts.stopTrackingOf(task)) this.#untracked = task;
+    this.#ticks = isLone ? this.#ticks + 1 : 0;
+    if (this.#ticks > maxTrackedTicks && this.contexts.stopTrackingOf(task)) this.#untracked = task;
     return this.contexts.inside(task, run);
   }
 
@@ -363,17 +363,17 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   ended(task: RunningTask): void {
     this.#tasks.delete(task.id);
     if (this.residents.size > 0) this.residents.delete(task.id);
-    this.#counts.over();
+    this.#metricsReporter.over();
     this.locals.ended(task);
     // What a job starts in a resident belongs to that.
     if (task.resident === undefined) this.#quiet.ended?.(task, task.alone);
     const isWorn = task.job.kind === undefined && this.#wears?.() === true;
     if (isWorn && !task.alone) this.spoil('');
     this.step(task);
-    this.#turns = 0;
+    this.#ticks = 0;
     this.#blame.ended(task);
     // After the job's remaining work in this turn, and written together with its end.
-    if (task.alone) this.turn.atEnd(() => this.#checkLeftovers(task, isWorn));
+    if (task.alone) this.tick.atEnd(() => this.#checkLeftovers(task, isWorn));
     else if (this.#tasks.size === 0) this.flush(); // No other job could share the write.
   }
 
@@ -494,7 +494,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     const [checking, task] = [this.#validations.get(id), this.#tasks.get(id)];
     if (checking !== undefined) checking.isAborted = true;
     else task?.abort(reason);
-    if (reason === abandonIfWaiting && task !== undefined && !this.#signs.mayStarve(task)) task.skip();
+    if (reason === abandonIfWaiting && task !== undefined && !this.#heartbeat.mayStarve(task)) task.skip();
     if (this.#validations.has(id) || this.#tasks.has(id)) this.send({ type: 'heard', task: id });
   }
 

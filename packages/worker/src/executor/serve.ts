@@ -25,12 +25,12 @@ import { countLines } from './count-lines.ts';
 import { wearOf } from './wear.ts';
 import { warmUp } from './warm-up.ts';
 import { Runtime } from './runtime.ts';
-import { Surroundings } from './leftovers/surroundings.ts';
+import { ProcessState } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { addHint } from './tasks/hints.ts';
 import type { Directories } from './working-directory.ts';
 import { refuseDataDir, useDirectories } from './working-directory.ts';
-import { Turn } from './turn.ts';
+import { TickScheduler } from './turn.ts';
 import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
 import { ownTree } from '../watchdog/watchdog.ts';
@@ -58,18 +58,18 @@ let receive: ((chunk: Buffer) => void) | undefined;
 const onread = { buffer: memory, callback: read };
 const options = { fd: agentPipe, readable: true, writable: true, onread };
 const socket = new Socket(options).pause();
-const turn = new Turn(systemClock);
+const tick = new TickScheduler(systemClock);
 const outbox = new Outbox(
   processes.writesDirectly ? new DirectSink(socket, agentPipe) : socket,
-  turn.flush,
+  tick.flush,
   maxUnusedSlabs,
 );
 const tree = ownTree();
 const leftovers = new LeftoverCheck({
   clock: systemClock,
-  turn,
+  tick,
   isWriting: () => socket.writableLength > 0,
-  surroundings: new Surroundings(addon.hasEnvironmentChanged),
+  processState: new ProcessState(addon.hasEnvironmentChanged),
   tenants: () => runtime,
   descendants: (view) => view.membersOf(tree),
   detached: (pid, hasEnded) => processes.detached(tree, pid, hasEnded),
@@ -79,7 +79,7 @@ const leftovers = new LeftoverCheck({
 });
 const backlog = new Backlog({
   clock: systemClock,
-  turn,
+  tick,
   // The turn that begins a task may have the async context of the job before it.
   handle: (message) => {
     if (message.type !== 'run') runtime?.handle(message);
@@ -211,12 +211,12 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
     keepCompiled();
     leftovers.setBaseline();
-    await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers }, loadModule);
+    await warmUp({ node, dataDir, clock: systemClock, tick, quiet: leftovers }, loadModule);
     runtime = new Runtime({
       node,
       dataDir,
       clock: systemClock,
-      turn,
+      tick,
       jobs: table,
       quiet: leftovers,
       keepsLeftovers,

@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '@muster/rexi';
-import { Turn } from './turn.ts';
+import { TickScheduler } from './turn.ts';
 
 /** A turn whose steps take as long as they are told. */
 function turnOnVirtualTime() {
   let now = 0;
   let end = (): void => undefined;
-  const turn = new Turn({ now: () => now, soon: (run: () => void) => void (end = run) } as Clock);
+  const tick = new TickScheduler({ now: () => now, soon: (run: () => void) => void (end = run) } as Clock);
   return {
     /** Begins a turn with so many steps that take no time. Returns how many steps of 3 ms follow until it is over. */
     slowStepsAfter(quick: number): number {
-      for (let step = 0; step < quick; step++) expect(turn.isOverAfterStep()).toBe(false);
+      for (let step = 0; step < quick; step++) expect(tick.isOverAfterStep()).toBe(false);
       let slow = 0;
       do {
         now += 3;
         slow += 1;
-      } while (!turn.isOverAfterStep());
+      } while (!tick.isOverAfterStep());
       end();
       return slow;
     },

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 
 /** Code that runs without pauses must yield after this time in ms, so that aborts and credit are read. */
-const maxTurnMs = 2;
+const maxTickMs = 2;
 
 /** A turn with so many steps has quick ones, and the clock would be a fifteenth of each. It is then read at every fourth step. */
 const quickSteps = 32;
@@ -11,7 +11,7 @@ const stepsPerReading = 4;
  * A turn of the event loop, shared by all tasks of an executor: first the streams flush their rows, then everything is
  * written to the socket at once, then paused tasks continue in the next turn.
  */
-export class Turn {
+export class TickScheduler {
   /** Number of turns that have ended. */
   count = 0;
   readonly #clock: Clock;
@@ -39,7 +39,7 @@ export class Turn {
     this.#schedule();
     this.#steps += 1;
     if (this.#steps > quickSteps && this.#steps % stepsPerReading !== 0) return false;
-    return this.#clock.now() - this.#began > maxTurnMs;
+    return this.#clock.now() - this.#began > maxTickMs;
   }
 
   /** Calls `run` once at the end of this turn, before the output is written. */

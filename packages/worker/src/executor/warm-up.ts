@@ -16,7 +16,7 @@ const echo = async (args: unknown): Promise<unknown> => args;
  * real job should not wait for that.
  */
 export async function warmUp(
-  around: Pick<RuntimeOptions, 'node' | 'dataDir' | 'clock' | 'turn' | 'quiet'>,
+  around: Pick<RuntimeOptions, 'node' | 'dataDir' | 'clock' | 'tick' | 'quiet'>,
   loadModule: LoadModule,
 ): Promise<void> {
   const jobs = await loadModule({ rehearsed: echo });

@@ -3,7 +3,7 @@ import type { RuntimeOptions } from '../executor/runtime.ts';
 import { Runtime } from '../executor/runtime.ts';
 import { noJob } from '../executor/job-contexts.ts';
 
-export interface GuestOptions extends Omit<RuntimeOptions, 'quiet'> {
+export interface InlineRuntimeOptions extends Omit<RuntimeOptions, 'quiet'> {
   /** The task's code ran without a pause between these times. */
   readonly ran: (task: number, from: number, to: number) => void;
 }
@@ -12,10 +12,10 @@ export interface GuestOptions extends Omit<RuntimeOptions, 'quiet'> {
  * Runs jobs in the agent's process. It tracks the running job all the time, because an uncaught error belongs to a job
  * only if that is certain.
  */
-export class GuestRuntime extends Runtime {
-  readonly #ran: GuestOptions['ran'];
+export class InlineRuntime extends Runtime {
+  readonly #ran: InlineRuntimeOptions['ran'];
 
-  constructor(options: GuestOptions) {
+  constructor(options: InlineRuntimeOptions) {
     super({ ...options, quiet: { check: () => undefined } }); // Only executors are reused.
     this.#ran = options.ran;
   }

@@ -4,13 +4,13 @@ import { outside } from '../executor/job-contexts.ts';
 import type { Executor, ExecutorEvents, Task, Totals } from '../contract/executor.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
-import { Turn } from '../executor/turn.ts';
+import { TickScheduler } from '../executor/turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import type { LoadedJob } from '../job/load.ts';
-import { GuestRuntime } from './guest-runtime.ts';
+import { InlineRuntime } from './guest-runtime.ts';
 import type { Hold } from './loop-watch.ts';
 import { LoopWatch } from './loop-watch.ts';
-import { SoleKeys } from '../contract/sole-keys.ts';
+import { ExclusiveRefs } from '../contract/sole-keys.ts';
 
 export interface InlineOptions {
   readonly node: string;
@@ -40,10 +40,10 @@ export class InlineExecutor implements Executor {
   readonly pid: number;
   readonly isolation = 'inline';
   readonly ending: boolean = false;
-  readonly soleKeys: SoleKeys = new SoleKeys();
+  readonly exclusiveRefs: ExclusiveRefs = new ExclusiveRefs();
   jobsRelease: string | undefined;
   readonly #options: InlineOptions;
-  readonly #runtime: GuestRuntime;
+  readonly #runtime: InlineRuntime;
   readonly #watch: LoopWatch;
   readonly #running: SerialMap<Running> = new SerialMap();
   #outgoing: FromExecutor[] = [];
@@ -55,12 +55,12 @@ export class InlineExecutor implements Executor {
     this.pid = pid;
     this.#options = options;
     this.#watch = new LoopWatch({ clock, held, running: () => Array.from(this.#running.values(), ({ task }) => task) });
-    this.#runtime = new GuestRuntime({
+    this.#runtime = new InlineRuntime({
       node,
       dataDir,
       clock,
       jobs,
-      turn: new Turn(clock),
+      tick: new TickScheduler(clock),
       tell: (task, operation, payload) => this.#send({ type: 'request', task, request: 0, operation, payload }),
       send: (message) => this.#send(message),
       congested: (again) => this.#paused !== undefined && this.#paused.push(again) > 0,
@@ -153,7 +153,7 @@ export class InlineExecutor implements Executor {
   #handle(message: FromExecutor, now: number): void {
     if (message.type === 'warning') return this.#options.warn?.(message.text);
     if (!('task' in message)) return;
-    if (message.type === 'request' && this.soleKeys.handle(message))
+    if (message.type === 'request' && this.exclusiveRefs.handle(message))
       return this.answer(message.request, true, Buffer.of());
     const running = isEnd(message) ? this.#forget(message.task, now) : this.#running.get(message.task);
     if (running === undefined) {

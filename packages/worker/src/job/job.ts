@@ -31,7 +31,7 @@ export interface Job<Input = unknown, Result = unknown, Args = never, Context = 
 /** What a job gets for references in its arguments: the references, lazy values, or the values. */
 export type RefArgs = 'refs' | 'lazy' | 'values';
 
-interface Manner {
+interface JobRunOptions {
   /**
    * Which jobs share a process. `exclusive`, the default for functions, has one to itself. `shared`, the default for generators, shares it with
    * other jobs. `inline` runs in the node's own process if the node allows it: only for tiny, trusted jobs, since nothing can kill them.
@@ -68,21 +68,21 @@ interface Manner {
 }
 
 /** Options of `job` with checked arguments. */
-export interface CheckedJobOptions<Input, Args, Result, Context = JobContext> extends Manner {
+export interface CheckedJobOptions<Input, Args, Result, Context = JobContext> extends JobRunOptions {
   /** Any Standard Schema (Zod, Valibot, ArkType, …). Arguments that do not fit end the call with `invalid_args` before the job runs. */
   readonly args: StandardSchema<Input, Args>;
   readonly run: (args: Args, ctx: Context) => Result;
 }
 
 /** Options of `job`. */
-export interface JobOptions<Args, Result, Context = JobContext> extends Manner {
+export interface JobOptions<Args, Result, Context = JobContext> extends JobRunOptions {
   /** The job gets references in its arguments as they are. */
   readonly args?: 'refs' | undefined;
   readonly run: (args: Args, ctx: Context) => Result;
 }
 
 /** Options of `job` for jobs that expect plain values, and whose callers may pass references instead. */
-export interface JobOfValues<Args, Result, Context = JobContext> extends Manner {
+export interface JobOfValues<Args, Result, Context = JobContext> extends JobRunOptions {
   /** `values` fetches them before the job runs, `lazy` when the job first uses one. */
   readonly args: 'lazy' | 'values';
   readonly run: (args: Args, ctx: Context) => Result;

@@ -13,7 +13,7 @@ const [smallGroups, smallTables] = [64_000, 128];
 /** Number of rows between two checks of the time and the weight, unless the rows are slow. */
 const rowsPerCheck = 1_024;
 /** Maximum time in ms without a pause, so that aborts and credit are read. */
-const maxTurnMs = 4;
+const maxTickMs = 4;
 /** The least time in ms between two signs of life for the caller's `messageTimeout`. */
 const pingMs = 20;
 
@@ -49,22 +49,22 @@ export async function* partials<Row, const Key extends GroupKey, Results>(
       'A job with partials cannot be resumable, because it starts from the beginning, and rows that were already sent would count twice.',
     );
   const table = new GroupTable(grouping, ctx.groupLevel);
-  const pace = new Pace(ctx);
+  const yielder = new LoopYielder(ctx);
   const isFull = fullness(table);
   if (Symbol.asyncIterator in rows) {
     for await (const row of rows) {
       table.add(row);
       if (isFull()) yield* handedOver(table);
       // Any row may have been long in coming.
-      if (pace.isDue(true)) await pace.pause();
+      if (yielder.isDue(true)) await yielder.pause();
     }
   } else {
     for await (const batch of Symbol.iterator in rows ? [rows] : rows.batches()) {
-      pace.ping();
+      yielder.ping();
       for (const row of batch) {
         table.add(row);
         if (isFull()) yield* handedOver(table);
-        if (pace.isDue(false)) await pace.pause();
+        if (yielder.isDue(false)) await yielder.pause();
       }
     }
   }
@@ -104,7 +104,7 @@ function* handedOver<Row, Key extends GroupKey, Results>(
 }
 
 /** Gives the event loop its turns while rows are read, and tells the caller that they come. */
-class Pace {
+class LoopYielder {
   #rows = 0;
   readonly #ctx: Context;
   /** The rows between two looks at the clock. It grows for as long as they are quick. */
@@ -124,7 +124,7 @@ class Pace {
     const ms = systemClock.now() - this.#pausedAt;
     this.#stride = ms > pingMs ? 1 : Math.min(2 * this.#stride, rowsPerCheck);
     this.#lookAt = this.#rows + this.#stride;
-    return ms >= (this.#rows < rowsPerCheck ? pingMs : maxTurnMs);
+    return ms >= (this.#rows < rowsPerCheck ? pingMs : maxTickMs);
   }
 
   async pause(): Promise<void> {

@@ -17,7 +17,7 @@ import { Registry } from '@muster/metrics';
 import type { Executors } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
-import { Asks, isAsk } from './jobs/asks.ts';
+import { ChildRequestProxy, isAsk } from './jobs/asks.ts';
 import { Closing } from './closing.ts';
 import { Drain } from './drain.ts';
 import type { HandOver } from '../contract/hand-over.ts';
@@ -132,7 +132,7 @@ export class Agent {
   readonly #clock: Clock;
   readonly #constants: Constants;
   readonly #sessions: Sessions;
-  readonly #asks: Asks;
+  readonly #childRequests: ChildRequestProxy;
   readonly #objects: Objects;
   readonly #executors: Executors;
   readonly #note: NonNullable<AgentOptions['note']>;
@@ -171,7 +171,7 @@ export class Agent {
       began: clock.now(),
       jobs: () => jobsOf(executors),
     });
-    this.#asks = new Asks({
+    this.#childRequests = new ChildRequestProxy({
       send: ({ session }, message) => this.#send(session, message),
       suspend: (job) => this.jobs.parents.suspend(job),
       resume: (job) => this.jobs.parents.resume(job),
@@ -337,7 +337,7 @@ export class Agent {
       case 'kill':
         return this.#kill(from, session, message);
       case 'answer':
-        return this.#asks.answered(message);
+        return this.#childRequests.answered(message);
       case 'overdue':
         return this.jobs.termination.overdue(session, message);
       case 'recall':
@@ -604,13 +604,15 @@ export class Agent {
       gone: (session, killed) => this.#perform(this.#sessions.jobsGone(session, killed, this.#clock.now())),
       adopt: (session, keys) => this.#objects.adopt(session, keys),
       release: (task) => {
-        this.#asks.over(task);
+        this.#childRequests.over(task);
         this.#objects.endJob(task);
       },
       cancelRequests: (task) =>
-        this.#asks.over(task, new ClusterError('cancelled', 'The job that sent this request was aborted.')),
+        this.#childRequests.over(task, new ClusterError('cancelled', 'The job that sent this request was aborted.')),
       operate: (job, operation, payload) =>
-        isAsk(operation) ? this.#asks.ask(job, operation, payload) : this.#objects.operate(job, operation, payload),
+        isAsk(operation)
+          ? this.#childRequests.ask(job, operation, payload)
+          : this.#objects.operate(job, operation, payload),
       followsJobs: () => isWatched || this.log.has('debug'),
       note: (event, facts) => this.#note(event, facts),
     };

@@ -1,7 +1,7 @@
 import type { Constants, JobManner, LinkEnd, Message, Role, Supports } from '@muster/rexi';
 import { CloseCode, graceAtEnd, mostListed } from '@muster/rexi';
 import type { SessionView } from '../contract/views.ts';
-import { Agenda } from '../supervisor/agenda.ts';
+import { DeadlineHeap } from '../supervisor/agenda.ts';
 import type { Labels } from './labels.ts';
 
 /**
@@ -114,8 +114,8 @@ export class Sessions {
   readonly #began: number | undefined;
   readonly #incarnations: Map<string, Incarnation> = new Map();
   /** When sessions expire, and when an incarnation can be forgotten. */
-  readonly #endings: Agenda<Incarnation> = new Agenda();
-  readonly #forgettings: Agenda<Incarnation> = new Agenda();
+  readonly #endings: DeadlineHeap<Incarnation> = new DeadlineHeap();
+  readonly #forgettings: DeadlineHeap<Incarnation> = new DeadlineHeap();
 
   constructor({ constants, jobs, labels = {}, defaults, began }: SessionsOptions) {
     this.#began = began;

@@ -24,11 +24,20 @@ import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
 import { isTooOld, announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { readEntries } from '../job/job-entries.ts';
-import type { Broken, Fit, FromExecutor, Init, Loaded, RunMessage, ToExecutor, Warning } from '../wire/messages.ts';
+import type {
+  Broken,
+  ReuseReport,
+  FromExecutor,
+  Init,
+  Loaded,
+  RunMessage,
+  ToExecutor,
+  Warning,
+} from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType, valueTypes } from '../wire/message-codec.ts';
 import { releasePattern } from '../imprint/imprint.ts';
-import { SoleKeys } from '../contract/sole-keys.ts';
+import { ExclusiveRefs } from '../contract/sole-keys.ts';
 
 export interface ExecutorProcessOptions {
   readonly id: number;
@@ -62,7 +71,7 @@ const aborted = 134;
 /** An executor, as seen by its agent: its process, its socket, and the listeners of its tasks. */
 export class ExecutorProcess implements PooledExecutor {
   readonly id: number;
-  readonly soleKeys: SoleKeys = new SoleKeys();
+  readonly exclusiveRefs: ExclusiveRefs = new ExclusiveRefs();
   isolation: Isolation = 'shared';
   used = false;
   steps = 0;
@@ -384,7 +393,7 @@ export class ExecutorProcess implements PooledExecutor {
     // With several jobs, the one that has exceeded the limit is unknown.
     const fault = listeners.length > 1 && typeof this.#fault === 'object' ? 'died' : this.#fault;
     for (const events of listeners) events.exited(cause, fault);
-    this.soleKeys.dropAll();
+    this.exclusiveRefs.dropAll();
     this.#keeper.gone(cause);
   }
 
@@ -424,7 +433,7 @@ export class ExecutorProcess implements PooledExecutor {
       return;
     }
     if (message.type === 'answered') this.#keeper.delayed('asks');
-    if (message.type === 'request' && this.soleKeys.handle(message))
+    if (message.type === 'request' && this.exclusiveRefs.handle(message))
       return this.answer(message.request, true, Buffer.of());
     // Its answer may fill the socket, so a recall must come first.
     if (message.type === 'request') this.#keeper.delayed('asks');
@@ -485,7 +494,7 @@ export class ExecutorProcess implements PooledExecutor {
     });
   }
 
-  #handleFit(fit: Fit): void {
+  #handleFit(fit: ReuseReport): void {
     const { verdict, why } = fit;
     if (this.#spoiled || this.#isExiting) return;
     if (verdict !== 'spoiled' && this.#events.size > 0 && (this.ahead?.size ?? 0) > 0)

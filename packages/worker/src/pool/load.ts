@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@muster/rexi';
-import type { Fit } from '../wire/messages.ts';
+import type { ReuseReport } from '../wire/messages.ts';
 import { Habit } from './habit.ts';
 import type { Neighbours } from './neighbours.ts';
 import type { PoolSlot } from './pool-slot.ts';
@@ -153,7 +153,7 @@ export class Load {
     this.#lookIn(this.#isPressed ? run.lookAt - now : pauseMs.calm, now);
   }
 
-  timed(slot: PoolSlot, fit: Fit): void {
+  timed(slot: PoolSlot, fit: ReuseReport): void {
     const run = this.#runs.get(slot);
     if (run === undefined) return;
     const { pace } = run.habit;

@@ -3,7 +3,7 @@ import type { ProcessorTimes } from '../reaper/processes.ts';
 import type { Slot } from './slots.ts';
 import type { SentAhead } from './sent-ahead.ts';
 import type { Waiter } from './waiters.ts';
-import type { Fit, Verdict } from '../wire/messages.ts';
+import type { ReuseReport, Verdict } from '../wire/messages.ts';
 import type { ExecutorState } from '@muster/rexi';
 import { tasksOf } from './slots.ts';
 
@@ -42,7 +42,7 @@ export interface ExecutorListener {
   /** `next`: the job that was sent ahead, and whose turn has come with this verdict. */
   fit(verdict: Verdict, why: string, next?: Waiter): void;
   /** How long its job took. This comes before `fit`. */
-  timed(fit: Fit): void;
+  timed(fit: ReuseReport): void;
   /** No job should wait for this executor now: its job `asks` the agent for something, or the agent has `interrupted` it. */
   delayed(why: 'asks' | 'interrupted'): void;
   /** These jobs were sent ahead, and will never begin there. */

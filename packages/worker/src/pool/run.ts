@@ -1,5 +1,5 @@
 import type { ProcessorTimes } from '../reaper/processes.ts';
-import type { Fit } from '../wire/messages.ts';
+import type { ReuseReport } from '../wire/messages.ts';
 import type { Habit } from './habit.ts';
 import type { PoolSlot } from './pool-slot.ts';
 import { tuning } from './tuning.ts';
@@ -122,7 +122,7 @@ export class Run {
   }
 
   /** The job has ended. Returns whether it was a sample. */
-  timed({ took, waited, computed }: Fit, now: number): boolean {
+  timed({ took, waited, computed }: ReuseReport, now: number): boolean {
     if (took === undefined || !(took >= 0 && took < Infinity)) return false;
     const { habit, slot } = this;
     const ms = this.#isHeld ? now - this.#since : took;

@@ -7,7 +7,7 @@ export interface Due<K> {
 }
 
 /** Due times by key, soonest first. Reading the first costs nothing, and a change costs O(log n). */
-export class Agenda<K> {
+export class DeadlineHeap<K> {
   readonly #positions: Map<K, number> = new Map();
   readonly #heap: Heap<Due<K>> = new Heap(
     (one, other) => one.at < other.at,

@@ -1,5 +1,5 @@
 import type { Entropy } from '@muster/rexi';
-import { Agenda } from './agenda.ts';
+import { DeadlineHeap } from './agenda.ts';
 import type { Child, Phase, AfterEnd } from './child.ts';
 import { endOf, stopTimeoutOf, infoOf, isMoving, newChild, runOf, startDeadlineOf, startTimeoutOf } from './child.ts';
 import type { SupervisorInput, SupervisorEffect } from './supervisor-input.ts';
@@ -23,7 +23,7 @@ export class SupervisorCore {
   /** In start order. */
   readonly #children: Map<string, Child> = new Map();
   readonly #runs: Map<number, Child> = new Map();
-  readonly #agenda: Agenda<Child> = new Agenda();
+  readonly #deadlines: DeadlineHeap<Child> = new DeadlineHeap();
   /** Children of a dynamic supervisor that may need an action, because it has too many to check all of them. */
   readonly #touched: Set<Child> | undefined;
   #effects: SupervisorEffect[] = [];
@@ -56,7 +56,7 @@ export class SupervisorCore {
 
   /** When the next tick is due. Infinity: never. */
   get nextAt(): number {
-    return this.#agenda.first?.at ?? Infinity;
+    return this.#deadlines.first?.at ?? Infinity;
   }
 
   /** It is ending, or has ended. */
@@ -99,8 +99,8 @@ export class SupervisorCore {
   #takeEffects(now: number): readonly SupervisorEffect[] {
     this.#settle(now);
     // Timeouts come after the event, so that a child that answered in time is not blamed for a busy process.
-    for (let due = this.#agenda.first; due !== undefined && due.at <= now; due = this.#agenda.first) {
-      this.#agenda.delete(due.key);
+    for (let due = this.#deadlines.first; due !== undefined && due.at <= now; due = this.#deadlines.first) {
+      this.#deadlines.delete(due.key);
       this.#expire(due.key, now);
       this.#settle(now);
     }
@@ -397,8 +397,8 @@ export class SupervisorCore {
     this.#moving += Number(isMoving(phase)) - Number(isMoving(child.phase));
     child.phase = phase;
     const until = endOf(child);
-    if (until === Infinity) this.#agenda.delete(child);
-    else this.#agenda.set(child, until);
+    if (until === Infinity) this.#deadlines.delete(child);
+    else this.#deadlines.set(child, until);
     this.#touched?.add(child);
   }
 

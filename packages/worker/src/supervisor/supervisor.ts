@@ -9,7 +9,7 @@ import type { ChildCount, ChildInfo, ChildSpec, SupervisorEnd, SupervisorEvent, 
 import { SupervisorCore } from './supervisor-core.ts';
 
 /** Keeps the process alive while it is taken: the clock's timers do not, and between two starts nothing else may. */
-class Hold {
+class KeepAlive {
   #release: (() => void) | undefined;
 
   set(taken: boolean): void {
@@ -78,7 +78,7 @@ export class Supervisor {
   /** The error with which each child has ended last. */
   #exits: Map<string, unknown> | undefined;
   /** Undefined with a simulated clock, whose owner keeps the process alive. */
-  readonly #hold: Hold | undefined;
+  readonly #keepAlive: KeepAlive | undefined;
   readonly #effects: SupervisorEffect[] = [];
   #performing = false;
   #timer: { readonly at: number; readonly timer: Timer } | undefined;
@@ -89,7 +89,7 @@ export class Supervisor {
   constructor(options: SupervisorOptions) {
     this.#options = options;
     this.#clock = options.seams?.clock ?? systemClock;
-    this.#hold = this.#clock === systemClock ? new Hold() : undefined;
+    this.#keepAlive = this.#clock === systemClock ? new KeepAlive() : undefined;
     this.#core = new SupervisorCore(options, options.seams?.entropy ?? systemEntropy);
     this.ended = new Promise((resolve) => (this.#ended = resolve));
     this.up = new Promise((resolve, reject) => {
@@ -204,7 +204,7 @@ export class Supervisor {
   /** Carries out effects in order, even if one of them causes more. */
   #perform(effects: readonly SupervisorEffect[]): void {
     this.#scheduleTick();
-    this.#hold?.set(!this.#core.settled);
+    this.#keepAlive?.set(!this.#core.settled);
     this.#effects.push(...effects);
     if (this.#performing) return;
     this.#performing = true;

@@ -57,7 +57,7 @@ const capabilities: Readonly<
   reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
   'large-values':
     'Both sides accept arguments and results that are as large as objects. The agent reads `soleMark` in `keys`.',
-  'sole-keys': 'The agent knows the requests of `SoleOperation`.',
+  'sole-keys': 'The agent knows the requests of `ExclusiveOperation`.',
   'queue-children': 'The executor reads `ofQueue` in `run`.',
   ahead:
     'The executor keeps tasks that are sent `ahead`, obeys `hold` and `drop`, and says in `fit` how long a job took.',
@@ -336,7 +336,7 @@ export interface Request {
  * Whether the executor can be reused. After each job without others: `clean`, or `forked` if it has started processes,
  * which the agent then checks. At any time: `spoiled` with the reason, which is empty if it is merely due for `recycle`.
  */
-export interface Fit {
+export interface ReuseReport {
   readonly type: 'fit';
   readonly verdict: Verdict;
   readonly why: string;
@@ -415,7 +415,7 @@ export type FromExecutor =
   | Printed
   | Noticed
   | Request
-  | Fit
+  | ReuseReport
   | Heard
   | Counted
   | Busy

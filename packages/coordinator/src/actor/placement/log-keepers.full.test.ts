@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';
 import type { Cluster } from '../../api/cluster.ts';
-import { Errands } from '../../children/errand.ts';
+import { DirectCasts } from '../../children/errand.ts';
 
 /** Some accounts have this balance, and the others are refused. */
 function expectSome(outcomes: readonly unknown[], balance: number, refusal: RegExp): void {
@@ -122,7 +122,7 @@ describe('An array of nodes', () => {
     await scene.start('ab', { uploads: queue() });
     const pause = async (ids: string, isRunner: boolean): Promise<unknown> => {
       const cluster = await scene.array(ids);
-      if (isRunner) void new Errands(cluster);
+      if (isRunner) void new DirectCasts(cluster);
       return scene.world.run(cluster.queue('uploads', { timeout: 1_000 }).pause().catch(String));
     };
     expect(await pause('ab', false)).toMatch(/None of these nodes keeps the queue "uploads"/);

@@ -1,7 +1,7 @@
 import { option, toggle, type Given } from '@muster/base/cli';
 import type { Terminal } from '../command.ts';
 import { serviceFlags } from '../looking.ts';
-import type { Verb } from '../verbs.ts';
+import type { Subcommand } from '../verbs.ts';
 
 export const flags = {
   logs: option('STORE', 'a log store in place of --nodes; a directory only while its node is stopped'),
@@ -15,7 +15,7 @@ export const ofNodes: readonly string[] = Object.keys(serviceFlags());
 export type Arguments = Given<typeof flags>;
 
 /** One of the things that `muster actors` does. */
-export interface Action extends Verb {
+export interface Action extends Subcommand {
   /** `args.words`: the words after its name. Resolves with the exit code. @throws ClusterError */
   run(args: Arguments, terminal: Terminal): Promise<number>;
 }

@@ -3,9 +3,9 @@ import { flags } from './action.ts';
 import { discard, exportLogs, failed, importLogs, list, repeat, show } from './contents.ts';
 import { accept, giveUp, nodes, rebalance } from './keepers.ts';
 import { move } from './move.ts';
-import { Verbs } from '../verbs.ts';
+import { Subcommands } from '../verbs.ts';
 
-const verbs = new Verbs('muster actors', {
+const subcommands = new Subcommands('muster actors', {
   list,
   show,
   failed,
@@ -23,15 +23,15 @@ const verbs = new Verbs('muster actors', {
 export const actors = command({
   says: 'looks after durable actors and their logs',
   about: 'looks after durable actors and their logs (see the guide "Where state lives").',
-  forms: verbs.forms,
+  forms: subcommands.forms,
   terms: {
     Arguments: {
       'FROM, TO, STORE': 'as for --logs of muster-worker: a directory, a postgres:// URL, or a .json file (mode 0600)',
     },
   },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   run(args, terminal) {
-    return verbs.find(args.words, args.named).run({ ...args, words: args.words.slice(1) }, terminal);
+    return subcommands.find(args.words, args.named).run({ ...args, words: args.words.slice(1) }, terminal);
   },
 });

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { command, jsonFlag, printSaid, type Said } from '../command.ts';
 import { clusterOf, serviceFlags } from '../looking.ts';
 import { asideLines, batchLines } from './lines.ts';
-import { Verbs, type Verb } from '../verbs.ts';
+import { Subcommands, type Subcommand } from '../verbs.ts';
 
 const flags = {
   partition: option('NAME', 'for aside and retry: the partition of the task', nonEmptyText, 'main'),
@@ -24,11 +24,11 @@ type Arguments = Given<typeof flags>;
 
 const operator = (): Promise<typeof Operator> => import('@muster/batch/operator');
 
-interface Action extends Verb {
+interface Action extends Subcommand {
   run?(link: Operator.CatalogLink, word: string, partition: string): Promise<Said>;
 }
 
-const verbs = new Verbs<Action>('muster batches CATALOG', {
+const subcommands = new Subcommands<Action>('muster batches CATALOG', {
   '': { says: "shows the catalog that has this name in cluster.actor('catalog', NAME)" },
   aside: {
     words: 'TASK',
@@ -70,9 +70,9 @@ const verbs = new Verbs<Action>('muster batches CATALOG', {
 export const batches = command({
   says: 'shows how far the stages of a pipeline are, retries rows, removes partitions and checkpoints',
   about: 'shows how far the stages of a pipeline are, and what waits to be removed.',
-  forms: { ...verbs.forms, 'muster batches --checkpoints STORAGE [--remove NAME]': '' },
+  forms: { ...subcommands.forms, 'muster batches --checkpoints STORAGE [--remove NAME]': '' },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const storage = args.checkpoints;
     try {
@@ -90,7 +90,7 @@ export const batches = command({
 async function ofCatalog(args: Arguments): Promise<Said> {
   const [name, , word = ''] = args.words;
   if (name === undefined) throw badUsage('Name one catalog, as in muster batches corpus (see --help).');
-  const action = verbs.find(args.words.slice(1), args.named);
+  const action = subcommands.find(args.words.slice(1), args.named);
   if (args.remove !== undefined) throw badUsage('--remove is an option of --checkpoints (see --help).');
   await using cluster = await clusterOf(args);
   const { CatalogLink, readStatus } = await operator();

@@ -45,7 +45,7 @@ export const certs = command({
     'It creates the authority in DIR (ca.pem, ca.key) if there is none, and ID.pem and ID.key for each of the above. Keys that exist are kept, so pins stay valid.',
     'Give the files to muster-worker as --tls-ca, --tls-cert and --tls-key, and to connect() as tls: { ca, cert, key }.',
   ],
-  takesWords: true,
+  takesPositionals: true,
   run: (args, { out }) => make(optionsOf(args), (text) => out(`${text}\n`)),
 });
 

@@ -50,7 +50,7 @@ export const dev = command({
     'Failed jobs, and errors in the module, are shown with file and line. Type errors too, if the project has typescript and a tsconfig.json. As long as the module cannot be loaded, the nodes keep the previous jobs.',
     'Other commands in this folder, such as muster call, find the nodes by themselves.',
   ],
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0) throw badUsage('Name one file, as in muster dev jobs.ts (see --help).');

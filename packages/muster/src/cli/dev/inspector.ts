@@ -7,7 +7,7 @@ import { createServer } from 'node:http';
 import type { WebSocket } from 'ws';
 import { WebSocketServer } from 'ws';
 import type { Message } from './one-target.ts';
-import { OneTarget } from './one-target.ts';
+import { InspectorMultiplexer } from './one-target.ts';
 
 export interface Inspector {
   /** `127.0.0.1:9229` */
@@ -23,7 +23,7 @@ export async function openInspector(port: number, title: string): Promise<Inspec
   // A web page can open a WebSocket to this machine, but cannot read where to.
   const [id, ofExecutors] = [randomUUID(), randomUUID()];
   const pages = pagesOf(address, id, title);
-  const target = new OneTarget(systemClock);
+  const target = new InspectorMultiplexer(systemClock);
   const sockets = new WebSocketServer({ noServer: true, maxPayload: 0 });
   let attached: WebSocket | undefined;
   const attach = (socket: WebSocket): void => {

@@ -1,11 +1,11 @@
 import { systemClock } from '@muster/base';
 import { describe, expect, it, vi } from 'vitest';
 import type { Message, Order } from './one-target.ts';
-import { OneTarget } from './one-target.ts';
+import { InspectorMultiplexer } from './one-target.ts';
 
 /** A target with a debugger, and executors that answer everything. */
 function debugged() {
-  const target = new OneTarget({ ...systemClock, after: () => ({ cancel: () => undefined }) });
+  const target = new InspectorMultiplexer({ ...systemClock, after: () => ({ cancel: () => undefined }) });
   const seen: Message[] = [];
   target.attach((message) => void seen.push(message));
   const add = () => {

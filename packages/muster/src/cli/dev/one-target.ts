@@ -54,7 +54,7 @@ const ended: Message = { error: { code: -32_000, message: 'That executor has end
 /** Milliseconds for which other paused executors stay hidden while a step is under way. */
 const stepMs = 1_000;
 
-export class OneTarget {
+export class InspectorMultiplexer {
   readonly #clock: Clock;
   readonly #executors: Map<number, Executor> = new Map();
   /** Their events `Debugger.paused`, oldest first. */

@@ -8,7 +8,7 @@ import { aboutFormerQueue } from '@muster/rexi';
 import { command, jsonArguments, jsonFlag, milliseconds, printSaid, type Said, type Terminal } from '../command.ts';
 import { clusterOf, serviceFlags } from '../looking.ts';
 import { jobLines, listLines, plain, queueLines, states, statsLines, type NamedStats } from './lines.ts';
-import { Verbs, type Verb } from '../verbs.ts';
+import { Subcommands, type Subcommand } from '../verbs.ts';
 
 const flags = {
   ...group('Jobs', {
@@ -26,11 +26,11 @@ const flags = {
 type Arguments = Given<typeof flags>;
 type Handle = Queue<unknown>;
 
-interface Action extends Verb {
+interface Action extends Subcommand {
   run(queue: Handle, words: readonly string[], args: Arguments): Promise<Said>;
 }
 
-const verbs = new Verbs<Action>('muster queue NAME', {
+const subcommands = new Subcommands<Action>('muster queue NAME', {
   '': { says: 'shows one queue with its nodes and schedules', run: ofOne },
   list: {
     says: 'lists its jobs, the newest first',
@@ -145,11 +145,11 @@ const verbs = new Verbs<Action>('muster queue NAME', {
 export const queue = command({
   says: 'shows queues and their jobs; adds, retries, cancels and removes jobs; pauses a queue',
   about: 'shows the queues of background jobs, and changes them.',
-  forms: { 'muster queue': 'shows all queues with their counts', ...verbs.forms },
+  forms: { 'muster queue': 'shows all queues with their counts', ...subcommands.forms },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(args, terminal) {
-    const action = verbs.find(args.words.slice(1), args.named);
+    const action = subcommands.find(args.words.slice(1), args.named);
     await using cluster = await clusterOf(args);
     terminal.end.addEventListener('abort', () => void cluster.close(), { once: true });
     await untilHeard(cluster, terminal);

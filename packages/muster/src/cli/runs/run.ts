@@ -30,7 +30,7 @@ import { resolve } from 'node:path';
 import { command, type Terminal } from '../command.ts';
 import { located } from '../whereabouts.ts';
 import { placeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
-import { Drawing, lineOf, treeLines } from './tree.ts';
+import { LiveRegion, lineOf, treeLines } from './tree.ts';
 
 /** The flags that `muster runs resume` passes on. */
 export const resumeFlags = {
@@ -72,7 +72,7 @@ export const run = command({
   about: 'executes a run that a module defines, or continues it where it was. Ctrl-C cancels it.',
   forms: { 'muster run FILE [options]': '' },
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(given, terminal) {
     const args = withPlaces(located(given, null));
     const [file, ...more] = args.words;
@@ -143,7 +143,7 @@ export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun 
 
 /** A program may have given its run any words. */
 export function commandOf({ command = [] }: Pick<ListedRun, 'command'> = {}): Arguments {
-  return orUndefined(() => readFlags(command, flags, { takesWords: true })) ?? readFlags([], flags);
+  return orUndefined(() => readFlags(command, flags, { takesPositionals: true })) ?? readFlags([], flags);
 }
 
 /** A command that only corrects a run leaves it what it was started with. Otherwise `resume` would find all of it changed. */
@@ -183,13 +183,13 @@ async function execute(
 ): Promise<number> {
   const { resultOf } = await import('@muster/engine');
   const { ask } = terminal;
-  const drawing = new Drawing((text) => terminal.out(text));
+  const region = new LiveRegion((text) => terminal.out(text));
   let isDeclined = false;
   const confirm = async (plan: Plan): Promise<boolean> => {
     if (ask === undefined || args.yes) return true;
     const lines = String(plan).split('\n').map(printable);
     // With `| tee`, only the question reaches the terminal for certain.
-    if (terminal.isScreen) drawing.draw([], lines);
+    if (terminal.isScreen) region.draw([], lines);
     const front = terminal.isScreen ? '' : `${lines.join('\n')}\n`;
     isDeclined = true; // Ctrl-C ends the run without an answer.
     const answer = await ask(`${front}This undoes earlier work. Go on? [y/N] `);
@@ -200,7 +200,7 @@ async function execute(
   const cancel = (): void => void handle.cancel().catch(() => undefined);
   terminal.end.addEventListener('abort', cancel, { once: true });
   if (terminal.end.aborted) cancel();
-  show(engine.run, handle, terminal, drawing);
+  show(engine.run, handle, terminal, region);
   const goesBack = (options.from ?? options.backTo) !== undefined;
   const repeat = 'To finish going back, repeat this command.';
   const { status, failed } = await handle.done.catch(resultOf).catch((error: unknown) => {
@@ -312,7 +312,7 @@ function wordsToContinue(path: string, directory: string, args: Arguments): stri
 }
 
 /** On a screen, a tree that moves; elsewhere, a line for each thing that happens. */
-function show(name: string, handle: RunHandle, terminal: Terminal, drawing: Drawing): void {
+function show(name: string, handle: RunHandle, terminal: Terminal, region: LiveRegion): void {
   if (!terminal.isScreen) {
     const states = new Map<string, string>();
     handle.on('step', (step) => {
@@ -324,7 +324,7 @@ function show(name: string, handle: RunHandle, terminal: Terminal, drawing: Draw
     return;
   }
   const draw = (above: readonly LogLine[] = []): void =>
-    drawing.draw(
+    region.draw(
       treeLines({ name, status: 'running', isHeld: true, by: '', completed: [], view: handle.view }),
       above.map(lineOf),
     );

@@ -10,8 +10,8 @@ import { inScratch } from '../../managed/settings.ts';
 import { placeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { remove } from './remove.ts';
 import { entryOf, resumeFlags, run as runCommand } from './run.ts';
-import { Drawing, lineOf, statusOf, timeText, treeLines } from './tree.ts';
-import { Verbs, type Verb } from '../verbs.ts';
+import { LiveRegion, lineOf, statusOf, timeText, treeLines } from './tree.ts';
+import { Subcommands, type Subcommand } from '../verbs.ts';
 
 const flags = {
   follow: toggle('log and errors go on, until no process executes the run'),
@@ -32,12 +32,12 @@ interface Asked {
   printed: number;
 }
 
-interface Action extends Verb {
+interface Action extends Subcommand {
   /** Resolves with the exit code. Absent: the verb needs more than one connected run, so the command does its work. */
   readonly run?: (run: Run, asked: Asked) => Promise<number>;
 }
 
-const verbs = new Verbs<Action>('muster runs', {
+const subcommands = new Subcommands<Action>('muster runs', {
   '': { says: 'lists all runs' },
   start: { words: 'FILE', says: 'is the same as muster run FILE' },
   watch: { words: 'NAME', says: 'shows its checkpoints, until it ends or Ctrl-C', run: watch },
@@ -107,22 +107,22 @@ function isLevel(text: string, levels: readonly string[]): text is Level {
   return levels.includes(text);
 }
 
-const ownVerbs = command({
+const ownSubcommands = command({
   says: 'lists runs, and watches, pauses, resumes and cancels them',
   about: 'lists runs, and watches, pauses, resumes and cancels them. muster run starts one.',
-  forms: verbs.forms,
+  forms: subcommands.forms,
   flags,
-  takesWords: true,
+  takesPositionals: true,
   async run(given, terminal) {
     // Runs that `muster run` has made in this folder come before those of `muster dev`.
     const args = withPlaces(existsSync(inScratch('.muster/node')) ? located(given, null) : locatedAtAnyCopy(given));
-    const known = verbs.find(args.words, args.named).run;
-    const [verb = '', name = '', ...words] = args.words;
+    const known = subcommands.find(args.words, args.named).run;
+    const [subcommand = '', name = '', ...words] = args.words;
     const look = <T>(work: (cluster: Cluster) => Promise<T>): Promise<T> =>
       withNodes(args, undefined, terminal, (cluster) => unlessEnded(work(cluster), terminal.end));
-    if (verb === '') return look((cluster) => list(cluster, args, terminal));
-    if (verb === 'remove') return remove(args, args['older-than'], terminal);
-    if (verb === 'start') throw badUsage('Write start before its options, as in muster runs start FILE --yes.');
+    if (subcommand === '') return look((cluster) => list(cluster, args, terminal));
+    if (subcommand === 'remove') return remove(args, args['older-than'], terminal);
+    if (subcommand === 'start') throw badUsage('Write start before its options, as in muster runs start FILE --yes.');
     const { listRuns, Run } = await import('@muster/engine');
     const asked: Asked = { words, args, terminal, printed: 0 };
     if (known !== undefined)
@@ -153,9 +153,9 @@ function withoutRepetition(words: readonly string[]): readonly string[] {
 
 /** `start` has the flags of `muster run`. */
 export const runs: Command = {
-  ...ownVerbs,
+  ...ownSubcommands,
   run: (argv, terminal) =>
-    argv[0] === 'start' ? runCommand.run(argv.slice(1), terminal) : ownVerbs.run(argv, terminal),
+    argv[0] === 'start' ? runCommand.run(argv.slice(1), terminal) : ownSubcommands.run(argv, terminal),
 };
 
 /** Milliseconds for which a command that is to end still waits for its answer. */
@@ -203,13 +203,13 @@ async function list(cluster: Cluster, args: Arguments, terminal: Terminal): Prom
 }
 
 async function watch(run: Run, { terminal }: Asked): Promise<number> {
-  const drawing = new Drawing((text) => terminal.out(text));
+  const region = new LiveRegion((text) => terminal.out(text));
   try {
     for await (const overview of run.follow(terminal.end)) {
       if (overview.status === 'unknown' && !overview.isHeld)
         throw badUsage(`There is no run "${run.run}"; muster runs lists all.`);
       const lines = treeLines(overview);
-      if (terminal.isScreen) drawing.draw(lines);
+      if (terminal.isScreen) region.draw(lines);
       else terminal.out(`${lines.join('\n')}\n\n`);
       if (!overview.isHeld) break;
     }

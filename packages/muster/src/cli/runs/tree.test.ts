@@ -1,6 +1,6 @@
 import type { Overview } from '@muster/engine';
 import { describe, expect, it } from 'vitest';
-import { Drawing, lineOf, treeLines } from './tree.ts';
+import { LiveRegion, lineOf, treeLines } from './tree.ts';
 
 const step = {
   name: 'build',
@@ -34,9 +34,9 @@ describe('A run on the screen', () => {
 
   it('is drawn again in the same place, below the lines of its log', () => {
     const written: string[] = [];
-    const drawing = new Drawing((text) => written.push(text));
-    drawing.draw(['a', 'b']);
-    drawing.draw(['c'], ['log']);
+    const region = new LiveRegion((text) => written.push(text));
+    region.draw(['a', 'b']);
+    region.draw(['c'], ['log']);
     expect(written).toEqual(['a\nb\n', '\u001b[F\u001b[F\u001b[Jlog\nc\n']);
   });
 });

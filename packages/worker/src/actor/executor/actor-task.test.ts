@@ -16,7 +16,7 @@ import { SnapshotWriter } from '../agent/snapshots/keeping.ts';
 import { overdue } from '../define/orders.ts';
 import { loadJobs } from '../../start/load-jobs.ts';
 import { Runtime } from '../../executor/runtime.ts';
-import { Turn } from '../../executor/turn.ts';
+import { TickScheduler } from '../../executor/turn.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
 
 const codec = new ValueCodec();
@@ -35,7 +35,7 @@ class Bench {
       node: 'n',
       dataDir: '/nowhere',
       clock: this.clock,
-      turn: new Turn(this.clock),
+      tick: new TickScheduler(this.clock),
       jobs: loadJobs({ a: kind }),
       quiet: { check: () => undefined },
       lazyValues: undefined,

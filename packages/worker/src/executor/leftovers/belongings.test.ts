@@ -1,22 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import { Belongings } from './belongings.ts';
+import { ResourceOwners } from './belongings.ts';
 
 const ended = { title: 'the job "old"', isOver: true };
 const open = { holder: ended, what: 'a timer', isOpen: () => true };
 
 /** The time of the first look that finds something, with one every 100 ms. */
-function foundAt(belongings: Belongings, isIdle: boolean, before: (now: number) => void = () => undefined) {
+function foundAt(owners: ResourceOwners, isIdle: boolean, before: (now: number) => void = () => undefined) {
   for (let now = 0; now < 10_000; now += 100) {
     before(now);
-    if (belongings.look(now, isIdle) !== undefined) return now;
+    if (owners.look(now, isIdle) !== undefined) return now;
   }
   return 'never';
 }
 
-function having(belonging: Parameters<Belongings['add']>[0]): Belongings {
-  const belongings = new Belongings();
-  belongings.add(belonging);
-  return belongings;
+function having(resource: Parameters<ResourceOwners['add']>[0]): ResourceOwners {
+  const owners = new ResourceOwners();
+  owners.add(resource);
+  return owners;
 }
 
 describe('Something that a job has started', () => {
@@ -29,8 +29,8 @@ describe('Something that a job has started', () => {
     ['it is closed', { isOpen: () => false }],
     ['it is unreferenced', { counts: () => false }],
   ])('is none if %s', (_, differences) => {
-    const belongings = having({ ...open, ...differences });
-    expect([belongings.left(), foundAt(belongings, true)]).toEqual([undefined, 'never']);
+    const owners = having({ ...open, ...differences });
+    expect([owners.left(), foundAt(owners, true)]).toEqual([undefined, 'never']);
   });
 
   it('has its grace only beside other jobs, unless it began after its job', () => {
@@ -45,8 +45,8 @@ describe('Something that a job has started', () => {
 
 describe('Code of an ended job', () => {
   it('may use a connection for as long as its late request may take', () => {
-    const belongings = having({ ...open, grace: 5_000, isLate: true, isDoubtful: true });
-    expect(foundAt(belongings, true, () => belongings.note(ended, { what: 'reads', isTraffic: true }))).toBe(5_000);
+    const owners = having({ ...open, grace: 5_000, isLate: true, isDoubtful: true });
+    expect(foundAt(owners, true, () => owners.note(ended, { what: 'reads', isTraffic: true }))).toBe(5_000);
   });
 
   it.each([
@@ -54,8 +54,8 @@ describe('Code of an ended job', () => {
     [[0, 500, 1_000], 1_000],
     [[300, 7_000], 7_000],
   ])('that is active at %j ms is found at %s', (moments, expected) => {
-    const belongings = new Belongings();
-    const act = (now: number): unknown => moments.includes(now) && belongings.note(ended, { what: 'polls' });
-    expect(foundAt(belongings, false, act)).toBe(expected);
+    const owners = new ResourceOwners();
+    const act = (now: number): unknown => moments.includes(now) && owners.note(ended, { what: 'polls' });
+    expect(foundAt(owners, false, act)).toBe(expected);
   });
 });

@@ -1,9 +1,9 @@
 import type { Holder } from '../job-contexts.ts';
-import type { Place } from './places.ts';
-import { withPlace } from './places.ts';
+import type { CallSite } from './places.ts';
+import { withCallSite } from './places.ts';
 
 /** Something that goes on by itself until it is closed: a timer, a request, a server, a thread or a program. */
-export interface Belonging {
+export interface OwnedResource {
   readonly holder: Holder;
   /** For the log: `an interval`. */
   readonly what: string;
@@ -19,7 +19,7 @@ export interface Belonging {
   isShort?(): boolean;
   /** Whether it is a referenced timer. Absent: it is no timer. */
   hasRef?(): boolean;
-  place?: Place | undefined;
+  callSite?: CallSite | undefined;
   /** Once false, it is forgotten. */
   isOpen(): boolean;
   /** Whether it counts as work at the moment. Default: yes. */
@@ -32,7 +32,7 @@ export interface Activity {
   readonly what: string;
   /** It may be part of a late request, which has a grace of its own. Default: no. */
   readonly isTraffic?: boolean;
-  readonly place?: Place | undefined;
+  readonly callSite?: CallSite | undefined;
   /** Asked at the next look, since a timer may be unreferenced after its start. Default: yes. */
   counts?(): boolean;
 }
@@ -53,12 +53,12 @@ const maxActivities = 8;
 const sweepFrom = 64;
 
 /** Knows who has started what in an executor, and decides whether the work of an ended job goes on. */
-export class Belongings {
-  readonly #all: Set<Belonging> = new Set();
-  readonly #byHolder: WeakMap<Holder, Set<Belonging>> = new WeakMap();
+export class ResourceOwners {
+  readonly #all: Set<OwnedResource> = new Set();
+  readonly #byHolder: WeakMap<Holder, Set<OwnedResource>> = new WeakMap();
   #limit = sweepFrom;
   /** Belongings of ended holders: when the first look found them, and how many have. */
-  #suspects: Map<Belonging, { readonly since: number; readonly looks: number }> = new Map();
+  #suspects: Map<OwnedResource, { readonly since: number; readonly looks: number }> = new Map();
   readonly #activities: Map<Holder, Activity[]> = new Map();
   readonly #firstActive: WeakMap<Holder, number> = new WeakMap();
 
@@ -71,10 +71,10 @@ export class Belongings {
     return this.#all.size;
   }
 
-  add(belonging: Belonging): void {
-    const { holder } = belonging;
-    this.#byHolder.set(holder, (this.#byHolder.get(holder) ?? new Set()).add(belonging));
-    if (this.#all.add(belonging).size >= this.#limit) this.#sweep();
+  add(resource: OwnedResource): void {
+    const { holder } = resource;
+    this.#byHolder.set(holder, (this.#byHolder.get(holder) ?? new Set()).add(resource));
+    if (this.#all.add(resource).size >= this.#limit) this.#sweep();
   }
 
   hasRequests(holder: Holder): boolean {
@@ -86,12 +86,12 @@ export class Belongings {
   }
 
   /** What ended holders were allowed to leave, without unreferenced timers. */
-  get allowed(): Belonging[] {
+  get allowed(): OwnedResource[] {
     return [...this.#all].filter((each) => each.holder.mayLeave === true && each.isOpen() && each.hasRef?.() !== false);
   }
 
   /** Those that would end by themselves. */
-  get unfinished(): Belonging[] {
+  get unfinished(): OwnedResource[] {
     return this.allowed.filter(endsByItself);
   }
 
@@ -100,15 +100,15 @@ export class Belongings {
     return [...this.#all].some((each) => each.isOpen() && endsByItself(each));
   }
 
-  has(holder: Holder, matches: (belonging: Belonging) => boolean = () => true): boolean {
+  has(holder: Holder, matches: (resource: OwnedResource) => boolean = () => true): boolean {
     const own = this.#byHolder.get(holder);
     return own !== undefined && [...own].some((each) => matches(each) && each.isOpen());
   }
 
   /** Where the first thing began that is left. */
-  get place(): Place | undefined {
-    const isLeft = (each: Belonging): boolean => isDue(each.holder) && each.isOpen();
-    return [...this.#all].find((each) => isLeft(each) && (each.hasRef?.() ?? each.counts?.() ?? true))?.place;
+  get callSite(): CallSite | undefined {
+    const isLeft = (each: OwnedResource): boolean => isDue(each.holder) && each.isOpen();
+    return [...this.#all].find((each) => isLeft(each) && (each.hasRef?.() ?? each.counts?.() ?? true))?.callSite;
   }
 
   /** A holder that has ended does something. */
@@ -140,11 +140,11 @@ export class Belongings {
   #lookAtBelongings(now: number, isIdle: boolean): string | undefined {
     const before = this.#suspects;
     this.#suspects = new Map();
-    for (const belonging of this.#ofEnded()) {
-      const { since, looks } = before.get(belonging) ?? { since: now, looks: 0 };
-      const grace = isIdle && belonging.isDoubtful !== true ? 0 : (belonging.grace ?? 0);
-      if (looks + 1 >= minLooks && now - since >= grace) return leftBehind(belonging);
-      this.#suspects.set(belonging, { since, looks: looks + 1 });
+    for (const resource of this.#ofEnded()) {
+      const { since, looks } = before.get(resource) ?? { since: now, looks: 0 };
+      const grace = isIdle && resource.isDoubtful !== true ? 0 : (resource.grace ?? 0);
+      if (looks + 1 >= minLooks && now - since >= grace) return leftBehind(resource);
+      this.#suspects.set(resource, { since, looks: looks + 1 });
     }
     return undefined;
   }
@@ -159,22 +159,22 @@ export class Belongings {
       if (activity === undefined) continue;
       const first = this.#firstActive.get(holder) ?? now;
       if (now - first >= occasionMs)
-        return withPlace(`${holder.title} has ended, but still ${activity.what}`, activity.place);
+        return withCallSite(`${holder.title} has ended, but still ${activity.what}`, activity.callSite);
       this.#firstActive.set(holder, first);
     }
     return undefined;
   }
 
-  #ofEnded(): Belonging[] {
+  #ofEnded(): OwnedResource[] {
     this.#sweep();
-    return [...this.#all].filter((belonging) => isDue(belonging.holder) && (belonging.counts?.() ?? true));
+    return [...this.#all].filter((resource) => isDue(resource.holder) && (resource.counts?.() ?? true));
   }
 
   #sweep(): void {
-    for (const belonging of this.#all) {
-      if (belonging.isOpen()) continue;
-      this.#all.delete(belonging);
-      this.#byHolder.get(belonging.holder)?.delete(belonging);
+    for (const resource of this.#all) {
+      if (resource.isOpen()) continue;
+      this.#all.delete(resource);
+      this.#byHolder.get(resource.holder)?.delete(resource);
     }
     this.#limit = Math.max(sweepFrom, 2 * this.#all.size);
   }
@@ -186,19 +186,19 @@ export function isDue({ isOver, mayLeave }: Holder): boolean {
 }
 
 /** Whether it is a request or a referenced timeout. */
-export function endsByItself(belonging: Belonging): boolean {
-  return belonging.grace !== undefined && belonging.hasRef?.() !== false;
+export function endsByItself(resource: OwnedResource): boolean {
+  return resource.grace !== undefined && resource.hasRef?.() !== false;
 }
 
-function leftBehind({ holder, what, place }: Belonging): string {
-  return withPlace(`${holder.title} left ${what} behind`, place);
+function leftBehind({ holder, what, callSite }: OwnedResource): string {
+  return withCallSite(`${holder.title} left ${what} behind`, callSite);
 }
 
 /** Receives what user code starts in this process. */
 export interface Follower {
   /** The holder of the running code, which starts something. Undefined: it is the jobs module, or unknown. */
   holder(): Holder | undefined;
-  add(belonging: Belonging): void;
+  add(resource: OwnedResource): void;
   /** The holder does something. That only matters if it has ended. */
   note(holder: Holder, activity: Activity): void;
 }

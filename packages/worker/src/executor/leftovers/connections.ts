@@ -9,7 +9,7 @@ import { needsAnswer } from './protocols.ts';
 import { RedisCommands } from './redis-commands.ts';
 
 // oxlint-disable-next-line no-restricted-globals -- Node's own, from before the timers of user code are followed
-const atEndOfTurn = setImmediate;
+const atEndOfTick = setImmediate;
 
 /** The handle of a socket or server. The types of Node do not contain it. */
 interface Handle {
@@ -250,7 +250,7 @@ function answering(connection: Connection, emit: () => unknown): unknown {
   try {
     return emit();
   } finally {
-    atEndOfTurn(() => (connection.isAnswering = false)).unref();
+    atEndOfTick(() => (connection.isAnswering = false)).unref();
   }
 }
 

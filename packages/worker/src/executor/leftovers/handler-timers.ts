@@ -30,8 +30,8 @@ export class HandlerTimers {
 
   /** Called when a timer starts. `isSleep`: it only resolves a promise. */
   add(isSleep: boolean, { isOpen, drop }: Pending): void {
-    const place = here();
-    const dropOwn = (): void => void (isOwnTimer(framesOf(place), this.#handler, isSleep) && drop());
+    const callSite = here();
+    const dropOwn = (): void => void (isOwnTimer(framesOf(callSite), this.#handler, isSleep) && drop());
     if (this.#isDropped) return dropOwn();
     if (this.#pending.push({ isOpen, drop: dropOwn }) < this.#sweepAt) return;
     this.#pending = this.#pending.filter((timer) => timer.isOpen());

@@ -4,7 +4,7 @@ import { connect, createServer } from 'node:net';
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { LeftoverCheck } from './leftover-check.ts';
-import { Turn } from '../turn.ts';
+import { TickScheduler } from '../turn.ts';
 
 /** More than the kernel buffers for a reader that does not read. */
 const large = Buffer.alloc(64 * 1024 * 1024);
@@ -26,9 +26,15 @@ async function unread(): Promise<{ socket: Socket; close: () => void }> {
 
 function settled(speaks: () => boolean): LeftoverCheck {
   const clock = virtualClock();
-  const surroundings = { settle: () => undefined, areChanged: false, keeping: <T>(load: () => Promise<T>) => load() };
+  const processState = { settle: () => undefined, areChanged: false, keeping: <T>(load: () => Promise<T>) => load() };
   const others = { tenants: () => undefined, descendants: () => [], found: () => undefined };
-  const quiet = new LeftoverCheck({ clock, turn: new Turn(clock), isWriting: speaks, surroundings, ...others });
+  const quiet = new LeftoverCheck({
+    clock,
+    tick: new TickScheduler(clock),
+    isWriting: speaks,
+    processState,
+    ...others,
+  });
   quiet.setBaseline();
   return quiet;
 }

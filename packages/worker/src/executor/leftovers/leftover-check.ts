@@ -8,17 +8,17 @@ import { processes } from '../../reaper/processes.ts';
 import type { Verdict, Warning } from '../../wire/messages.ts';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder, isNoJob, outside, resumeTracking } from '../job-contexts.ts';
-import type { Turn } from '../turn.ts';
-import type { Belonging, Follower } from './belongings.ts';
-import { Belongings, endsByItself, isDue } from './belongings.ts';
+import type { TickScheduler } from '../turn.ts';
+import type { OwnedResource, Follower } from './belongings.ts';
+import { ResourceOwners, endsByItself, isDue } from './belongings.ts';
 import { Connections } from './connections.ts';
 import { writeLogsAtOnce } from './log-writes.ts';
 import { followRequests, mayRequest } from './requests.ts';
 import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
-import { linesOf, Places, withPlace } from './places.ts';
-import { Programs } from './programs.ts';
-import type { Surroundings } from './surroundings.ts';
+import { linesOf, CallSites, withCallSite } from './places.ts';
+import { ChildProcesses } from './programs.ts';
+import type { ProcessState } from './surroundings.ts';
 import type { Suspects } from './thread-pool.ts';
 import { ThreadPool } from './thread-pool.ts';
 import { followTimers } from './timers.ts';
@@ -43,7 +43,7 @@ const afterFailureMs = 3_000;
 const maxProgramLooks = 3;
 
 /** What successful jobs may leave in one executor: timers and requests, open handles, and threads among those. */
-const maxAllowed = { belongings: 10_000, handles: 256, threads: 32 };
+const maxAllowed = { resources: 10_000, handles: 256, threads: 32 };
 
 /** For so many ms after a job that may leave nothing, work of unknown origin counts as that job's. */
 const suspicionMs = 5_000;
@@ -66,10 +66,10 @@ export interface Tenants {
 
 export interface LeftoverOptions {
   readonly clock: Clock;
-  readonly turn: Turn;
+  readonly tick: TickScheduler;
   /** Whether the executor is still writing to its agent, e.g. a large value. */
   readonly isWriting: () => boolean;
-  readonly surroundings: Pick<Surroundings, 'settle' | 'areChanged' | 'keeping'>;
+  readonly processState: Pick<ProcessState, 'settle' | 'areChanged' | 'keeping'>;
   /** Undefined: the jobs module is still loading. */
   readonly tenants: () => Tenants | undefined;
   /** Finds all processes that this one has started. */
@@ -89,7 +89,7 @@ export type Report = (verdict: Verdict, why: string, hasOpened: boolean) => void
 
 /**
  * Finds work that goes on after its job, in two ways. While no job runs, `check` counts everything that keeps the process alive, and
- * compares the surroundings. Regular looks ask who has started what (`Belongings`): they also work beside other jobs, and tell an idle
+ * compares the surroundings. Regular looks ask who has started what (`ResourceOwners`): they also work beside other jobs, and tell an idle
  * pool of connections from one that is in use. What a job `mayLeave` is only counted, and becomes a part of the baseline.
  */
 export class LeftoverCheck {
@@ -99,15 +99,15 @@ export class LeftoverCheck {
   /** Those of the jobs module and of loaded values, which may start more at any time. */
   readonly #keptWorkers: Set<Worker> = new Set();
   readonly #resources: OpenResources = new OpenResources();
-  readonly #belongings: Belongings = new Belongings();
+  readonly #owners: ResourceOwners = new ResourceOwners();
   readonly #forks: Forks = processes.forks();
-  readonly #watchers: Watchers = new Watchers(this.#belongings);
-  readonly #programs: Programs;
+  readonly #watchers: Watchers = new Watchers(this.#owners);
+  readonly #childProcesses: ChildProcesses;
   readonly #connections: Connections;
   readonly #follower: Follower;
   /** Undefined: the process also runs other code than jobs. */
   #threadPool: ThreadPool | undefined;
-  readonly #places: Places;
+  readonly #callSites: CallSites;
   #failedAt = -Infinity;
   /** Whether any job was allowed to leave something. */
   #allows = false;
@@ -136,7 +136,7 @@ export class LeftoverCheck {
   constructor(options: LeftoverOptions) {
     const { tenants, descendants, detached } = options;
     this.#options = options;
-    this.#places = new Places(options.clock);
+    this.#callSites = new CallSites(options.clock);
     const isTrusted = (): boolean => this.#allows && options.clock.now() - this.#suspectedAt > suspicionMs;
     this.#anybody = {
       title: 'a job',
@@ -149,15 +149,19 @@ export class LeftoverCheck {
     };
     this.#follower = {
       holder: () => this.#holder(),
-      add: (belonging) => this.#belongings.add(Object.assign(belonging, { place: this.#places.here() })),
+      add: (resource) => this.#owners.add(Object.assign(resource, { callSite: this.#callSites.here() })),
       note: (holder, activity) => {
         if (!isDue(holder) || isLoadingNativeStrings()) return;
         if (holder.hasFailed === true) this.#failedAt = options.clock.now();
-        this.#belongings.note(holder, { ...activity, place: this.#places.here() });
+        this.#owners.note(holder, { ...activity, callSite: this.#callSites.here() });
         this.#lookAfter(lookMs.soon);
       },
     };
-    this.#programs = new Programs({ descendants, detached, started: () => (this.#forks.note(), this.#places.here()) });
+    this.#childProcesses = new ChildProcesses({
+      descendants,
+      detached,
+      started: () => (this.#forks.note(), this.#callSites.here()),
+    });
     this.#connections = new Connections(this.#follower, this.#anybody, () => options.clock.now());
     subscribe('worker_threads', (made) => this.#followThread((made as { readonly worker: Worker }).worker));
   }
@@ -177,7 +181,7 @@ export class LeftoverCheck {
       () => this.#connections.hasPool,
       (holder) => this.#beforeTimer(holder),
     );
-    this.#programs.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));
+    this.#childProcesses.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));
     writeLogsAtOnce();
     syncBuiltinESMExports();
   }
@@ -186,7 +190,7 @@ export class LeftoverCheck {
   setBaseline(): void {
     this.#forks.settle();
     this.#resources.settle(this.#open());
-    this.#options.surroundings.settle();
+    this.#options.processState.settle();
   }
 
   /** Loads a value that stays, with the resources that it opens and the variables that it sets. */
@@ -194,7 +198,7 @@ export class LeftoverCheck {
     // The handles of its predecessor are counted until the event loop has turned, and would hide its own.
     if (this.#resources.hasClosedValues) await new Promise<void>((go) => void this.#options.clock.after(releaseMs, go));
     const before = this.#open();
-    const value = await this.#watchers.during(() => this.#options.surroundings.keeping(load));
+    const value = await this.#watchers.during(() => this.#options.processState.keeping(load));
     this.#resources.adopt(before, this.#open(), holder);
     return value;
   }
@@ -218,7 +222,7 @@ export class LeftoverCheck {
     this.#isUnchecked ||= !isChecked;
     this.#received = undefined;
     this.#lookAfter(lookMs.soon);
-    if (job.mayLeave === true && this.#belongings.has(job, endsByItself)) this.#tellUnfinished(true);
+    if (job.mayLeave === true && this.#owners.has(job, endsByItself)) this.#tellUnfinished(true);
     if (job.isCutOff !== true || !this.#hasLeftHelpers) return;
     this.#spoiledBy = `${job.title} has ended early, and a thread or program that another job left may still work for it`;
     if (!isChecked) this.#options.found(this.#spoiledBy);
@@ -226,21 +230,21 @@ export class LeftoverCheck {
 
   /** What the end of the process would drop of successful jobs, with one warning for each job. */
   get losses(): Warning[] {
-    const first = new Map<string, Belonging>(); // Stacks are slow to read, and the process is about to be killed.
-    for (const each of this.#belongings.unfinished)
+    const first = new Map<string, OwnedResource>(); // Stacks are slow to read, and the process is about to be killed.
+    for (const each of this.#owners.unfinished)
       if (!first.has(each.holder.title) && isLoss(each)) first.set(each.holder.title, each);
-    return Array.from(first, ([title, { what, place }]) => ({
+    return Array.from(first, ([title, { what, callSite }]) => ({
       type: 'warning',
-      text: `${withPlace(`An executor has ended before ${what} that ${title} left`, place)}. Pass such work to ctx.waitUntil, or clear or unref a timer that does not matter. This is logged only once.`,
+      text: `${withCallSite(`An executor has ended before ${what} that ${title} left`, callSite)}. Pass such work to ctx.waitUntil, or clear or unref a timer that does not matter. This is logged only once.`,
       once: `lost by ${title}`,
     }));
   }
 
   /** What a running job may wait for: work of its `own` (also another job's that ends by itself), something that jobs have `shared`, or `nothing` that is known. */
   awaitedBy(job: Holder): 'own' | 'shared' | 'nothing' {
-    const hasOwn = this.#belongings.has(job) || this.#programs.runsFor((holder) => holder === job);
-    if (hasOwn || this.#belongings.hasPending || this.#connections.awaitsAnswer(0, false)) return 'own';
-    const hasHelpers = this.#workers.size > 0 || this.#programs.hasKept;
+    const hasOwn = this.#owners.has(job) || this.#childProcesses.runsFor((holder) => holder === job);
+    if (hasOwn || this.#owners.hasPending || this.#connections.awaitsAnswer(0, false)) return 'own';
+    const hasHelpers = this.#workers.size > 0 || this.#childProcesses.hasKept;
     const isOpen = this.#connections.hasPool || [...this.#open().keys()].join().includes('Req');
     return hasHelpers || isOpen ? 'shared' : 'nothing';
   }
@@ -248,8 +252,8 @@ export class LeftoverCheck {
   /** Whether successful jobs have left threads or programs, to which later ones can hand work. */
   get #hasLeftHelpers(): boolean {
     if (!this.#allows) return false;
-    const hasThread = this.#belongings.allowed.some(({ what }) => what === aThread);
-    return hasThread || this.#programs.runsFor((holder) => holder?.mayLeave === true);
+    const hasThread = this.#owners.allowed.some(({ what }) => what === aThread);
+    return hasThread || this.#childProcesses.runsFor((holder) => holder?.mayLeave === true);
   }
 
   #tellUnfinished(exists: boolean): void {
@@ -257,7 +261,7 @@ export class LeftoverCheck {
   }
 
   hasRequests(holder: Holder): boolean {
-    return this.#belongings.hasRequests(holder);
+    return this.#owners.hasRequests(holder);
   }
 
   /** Clients such as axios begin a request after a few promises, and Node publishes it one tick later. */
@@ -267,16 +271,16 @@ export class LeftoverCheck {
   }
 
   hasPrograms(holder: Holder): boolean {
-    return this.#programs.hasStarted(holder);
+    return this.#childProcesses.hasStarted(holder);
   }
 
   /** Kills the programs that an ended job has started, and calls `then` when none is found any more. */
   endPrograms(holder: Holder, then: () => void): void {
     const { clock, found } = this.#options;
     try {
-      if (this.#programs.kill(holder)) {
+      if (this.#childProcesses.kill(holder)) {
         // A library may have kept the program for later jobs, and would now fail them all.
-        found(this.#programs.leftBy(holder));
+        found(this.#childProcesses.leftBy(holder));
         return void outside(() =>
           clock.after(Math.max(killedMs, processes.viewPauseMs), () => this.endPrograms(holder, then)),
         );
@@ -294,16 +298,16 @@ export class LeftoverCheck {
   watchWork(allowsPools: boolean): (ownThreads?: number) => Promise<string> {
     const [before, holder] = [this.#open(), this.#holder()];
     const began = this.#options.clock.now();
-    const hasChildWorked = this.#programs.watchUse();
+    const hasChildWorked = this.#childProcesses.watchUse();
     const left = (ownThreads: number, since: number, received: number): string => {
       const open = new Map(this.#open()).set('Worker', this.#workers.size - ownThreads);
       if (ownThreads > 0) open.delete('MessagePort');
-      const hasRequests = holder !== undefined && this.#belongings.hasRequests(holder);
+      const hasRequests = holder !== undefined && this.#owners.hasRequests(holder);
       const hasQuery = this.#connections.hasQuery(began);
       const isAsking = hasQuery || this.#connections.awaitsAnswer(began, hasRequests);
       // A pool hides timers, since it has its own.
       const opened =
-        this.#resources.ofJob(before, open, allowsPools) || (this.#belongings.hasShortTimer(holder) ? 'a timer' : '');
+        this.#resources.ofJob(before, open, allowsPools) || (this.#owners.hasShortTimer(holder) ? 'a timer' : '');
       if (opened === '' && !isAsking && !hasRequests) return '';
       const isReading = (this.#connections.received ?? 0) > received;
       const isBusy = hasQuery || (hasRequests && (isAsking || isReading)) || this.#connections.askedAt > since;
@@ -326,17 +330,17 @@ export class LeftoverCheck {
 
   /** Calls `tell` with the verdict when it is known, unless another job has begun by then. */
   check(tell: Report, tries: readonly number[] = retryDelaysMs): void {
-    const { clock, surroundings, tenants } = this.#options;
+    const { clock, processState, tenants } = this.#options;
     if (this.#spoiledBy !== undefined) return tell('spoiled', this.#spoiledBy, false);
-    if (surroundings.areChanged)
+    if (processState.areChanged)
       return tell('spoiled', 'a job has changed the working directory, the environment, the umask or the user', false);
     if (this.#allows && this.#suspect === undefined) return this.#checkBounds(tell);
     const { left, hasOpened = false } = this.#resources.find(this.#open());
-    const why = left === '' ? this.#belongings.left() : `a job left ${left} behind`;
+    const why = left === '' ? this.#owners.left() : `a job left ${left} behind`;
     if (why === undefined) return this.#checkPrograms(tell, hasOpened);
     const isBusy = tenants()?.isReleasing === true || isLoadingNativeStrings();
     const [wait, ...rest] = isBusy ? [releaseMs, ...retryDelaysMs] : tries;
-    if (wait === undefined) return tell('spoiled', left === '' ? why : withPlace(why, this.#belongings.place), false);
+    if (wait === undefined) return tell('spoiled', left === '' ? why : withCallSite(why, this.#owners.callSite), false);
     const ends = this.#ends;
     clock.after(wait, () => {
       if (ends === this.#ends && tenants()?.isIdle !== false) this.check(tell, rest);
@@ -345,7 +349,7 @@ export class LeftoverCheck {
 
   #checkBounds(tell: Report): void {
     if ((this.#skips -= 1) >= 0) return tell('clean', '', false);
-    this.#skips = Math.floor(this.#belongings.size / timersPerSkip);
+    this.#skips = Math.floor(this.#owners.size / timersPerSkip);
     const { handles, threads } = maxAllowed;
     if (this.#workers.size > threads) tell('spoiled', `jobs have left more than ${threads} threads behind`, false);
     else if (this.#resources.allow(this.#open()) <= handles) tell('clean', '', false);
@@ -353,10 +357,10 @@ export class LeftoverCheck {
   }
 
   #lookAtBounds(): string | undefined {
-    const allowed = this.#allows ? this.#belongings.allowed : [];
-    const last = allowed.findLast(({ place }) => place !== undefined);
-    if (allowed.length <= maxAllowed.belongings) return undefined;
-    return withPlace(`jobs have left more than ${maxAllowed.belongings} timers and requests behind`, last?.place);
+    const allowed = this.#allows ? this.#owners.allowed : [];
+    const last = allowed.findLast(({ callSite }) => callSite !== undefined);
+    if (allowed.length <= maxAllowed.resources) return undefined;
+    return withCallSite(`jobs have left more than ${maxAllowed.resources} timers and requests behind`, last?.callSite);
   }
 
   /**
@@ -386,7 +390,7 @@ export class LeftoverCheck {
 
   /** The agent also knows the executor's cgroup, but not which programs may stay. */
   #checkPrograms(tell: Report, hasOpened: boolean): void {
-    const [programs, suspect] = [this.#programs, this.#suspect];
+    const [programs, suspect] = [this.#childProcesses, this.#suspect];
     this.#suspect = undefined;
     const isKept = (pid: number): boolean => programs.isKept(pid);
     if (!this.#forks.happened(isKept, programs.hasKeptThreads)) return tell('clean', '', hasOpened);
@@ -405,15 +409,15 @@ export class LeftoverCheck {
     const { clock, found } = this.#options;
     const isIdle = this.#anybody.isOver;
     // What ran while jobs did may have been theirs.
-    if (!isIdle || this.#received === undefined) this.#belongings.forgive(this.#anybody);
+    if (!isIdle || this.#received === undefined) this.#owners.forgive(this.#anybody);
     const hasConnections = isIdle && this.#lookAtConnections();
     this.#look = undefined;
     if (this.#suspects !== 'none') this.#threadPool?.follow();
-    this.#tellUnfinished(this.#allows && this.#belongings.unfinished.length > 0);
-    const why = this.#belongings.look(clock.now(), isIdle) ?? this.#lookAtPrograms() ?? this.#lookAtBounds();
+    this.#tellUnfinished(this.#allows && this.#owners.unfinished.length > 0);
+    const why = this.#owners.look(clock.now(), isIdle) ?? this.#lookAtPrograms() ?? this.#lookAtBounds();
     if (why !== undefined) return found(why);
     if (isIdle && this.#isUnchecked) this.#checkShared();
-    if (this.#belongings.hasSuspects || this.#programs.isDue) this.#lookAfter(lookMs.soon);
+    if (this.#owners.hasSuspects || this.#childProcesses.isDue) this.#lookAfter(lookMs.soon);
     else if (hasConnections || this.#hasUnfinished) this.#lookAfter(lookMs.idle);
   }
 
@@ -421,7 +425,7 @@ export class LeftoverCheck {
   #lookAtConnections(): boolean {
     const { received } = this.#connections;
     if ((received ?? 0) > (this.#received ?? Infinity))
-      this.#belongings.note(this.#anybody, { what: 'reads from a connection' });
+      this.#owners.note(this.#anybody, { what: 'reads from a connection' });
     this.#received = received ?? 0;
     return received !== undefined;
   }
@@ -429,8 +433,8 @@ export class LeftoverCheck {
   #lookAtPrograms(): string | undefined {
     const now = this.#options.clock.now();
     if (now - this.#programsSeenAt < processes.viewPauseMs) return undefined;
-    if (this.#programs.isDue) this.#programsSeenAt = now;
-    const why = this.#programs.left(false);
+    if (this.#childProcesses.isDue) this.#programsSeenAt = now;
+    const why = this.#childProcesses.left(false);
     this.#programLooks = why === undefined ? 0 : this.#programLooks + 1;
     return this.#programLooks < maxProgramLooks ? undefined : why;
   }
@@ -439,7 +443,7 @@ export class LeftoverCheck {
   #checkShared(): void {
     this.#isUnchecked = false;
     this.check((verdict, why) => {
-      const left = verdict === 'forked' ? this.#programs.left(true) : why;
+      const left = verdict === 'forked' ? this.#childProcesses.left(true) : why;
       if (left !== undefined && left !== '') this.#options.found(left);
     });
   }
@@ -450,31 +454,31 @@ export class LeftoverCheck {
     const threads = isNoJob() ? this.#keptWorkers : this.#workers;
     threads.add(worker);
     if (!isNoJob()) this.#forks.note();
-    if (isNoJob()) this.#programs.followThread(worker, holder ?? jobsModule);
+    if (isNoJob()) this.#childProcesses.followThread(worker, holder ?? jobsModule);
     worker.once('exit', () => threads.delete(worker));
   }
 
   #open(): Open {
-    const { turn, isWriting } = this.#options;
+    const { tick, isWriting } = this.#options;
     const counts = new Map<string, number>();
     for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
     for (const kind of this.#watchers.open) counts.set(kind, (counts.get(kind) ?? 1) - 1);
     // They come and go, so a baseline could not hold them.
-    const timers = this.#allows ? this.#belongings.allowed.filter((each) => each.hasRef !== undefined).length : 0;
+    const timers = this.#allows ? this.#owners.allowed.filter((each) => each.hasRef !== undefined).length : 0;
     if (timers > 0) counts.set('Timeout', (counts.get('Timeout') ?? 0) - timers);
     if (this.#workers.size > 0) counts.set('Worker', this.#workers.size);
     else if (this.#keptWorkers.size > 0) counts.delete('MessagePort');
-    if (this.#programs.areAllKept) counts.delete('ProcessWrap');
+    if (this.#childProcesses.areAllKept) counts.delete('ProcessWrap');
     // The scheduled end of the turn and data that the agent has not read yet do not belong to the job.
-    if (turn.isScheduled) counts.set('Immediate', (counts.get('Immediate') ?? 1) - 1);
+    if (tick.isScheduled) counts.set('Immediate', (counts.get('Immediate') ?? 1) - 1);
     if (isWriting()) counts.set('SimpleWriteWrap', (counts.get('SimpleWriteWrap') ?? 1) - 1);
     return counts;
   }
 }
 
 /** Libraries set timers to close idle connections. A timer without a known place is taken for such a one while there is a pool. */
-function isLoss(left: Belonging): boolean {
+function isLoss(left: OwnedResource): boolean {
   if (left.hasRef === undefined) return true;
-  const [line] = linesOf(left.place);
+  const [line] = linesOf(left.callSite);
   return line === undefined ? left.counts?.() !== false : !line.includes('node_modules');
 }

@@ -75,11 +75,11 @@ export function watchMuting(isSleep: boolean, ms = 0): ((due: Due) => boolean) |
   const owner = currentOwner();
   if (typeof owner !== 'object' || owner.handler === undefined) return undefined;
   const { handler } = owner;
-  const place = here();
+  const callSite = here();
   let isItsOwn: boolean | undefined;
   return (due) =>
     owner.mutes?.(ms, due.timer) === true &&
-    (isItsOwn ??= isOwnTimer(framesOf(place), handler, isSleep)) &&
+    (isItsOwn ??= isOwnTimer(framesOf(callSite), handler, isSleep)) &&
     (owner.host as { readonly mutedTimers: MutedTimers }).mutedTimers.hold(owner, due);
 }
 

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 
 /** Where user code has started something. Its stack is formatted only when it is read. */
-export type Place = Pick<Error, 'stack'>;
+export type CallSite = Pick<Error, 'stack'>;
 
 /** A stack costs some microseconds, so only this many are taken in so many ms. */
 const budget = { count: 64, ms: 100 };
@@ -18,7 +18,7 @@ export function folderOf(url: string): string {
 }
 
 /** Notes where things are started, for the warning if they are left behind. */
-export class Places {
+export class CallSites {
   readonly #clock: Clock;
   #since = -Infinity;
   #count = 0;
@@ -28,40 +28,40 @@ export class Places {
   }
 
   /** Undefined: too much is being started. */
-  here(): Place | undefined {
+  here(): CallSite | undefined {
     const now = this.#clock.now();
     if (now - this.#since > budget.ms) [this.#since, this.#count] = [now, 0];
     return (this.#count += 1) > budget.count ? undefined : here();
   }
 }
 
-export function here(): Place {
+export function here(): CallSite {
   const limit = Error.stackTraceLimit;
   Reflect.set(Error, 'stackTraceLimit', frames);
-  const place = new Error();
+  const callSite = new Error();
   Reflect.set(Error, 'stackTraceLimit', limit);
-  return place;
+  return callSite;
 }
 
 /** The frames of the project and its libraries, the innermost first. */
-export function framesOf(place: Place): string[] {
-  return String(place.stack)
+export function framesOf(callSite: CallSite): string[] {
+  return String(callSite.stack)
     .split('\n')
     .filter((stack) => linesOf({ stack }).length > 0);
 }
 
 /** The lines of the project and its libraries, the innermost first. */
-export function linesOf(place: Place | undefined): string[] {
+export function linesOf(callSite: CallSite | undefined): string[] {
   const lines = Array.from(
-    String(place?.stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+):\d+\)?$/gm),
+    String(callSite?.stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+):\d+\)?$/gm),
     ([, line = '']) => line,
   );
   return lines.filter((line) => !line.startsWith('node:') && !line.replaceAll('%20', ' ').includes(ownFolder));
 }
 
 /** Adds the first line of the project's code, or else of a library. The text after the colon is only for the node's log. */
-export function withPlace(why: string, place: Place | undefined): string {
-  const foreign = linesOf(place);
+export function withCallSite(why: string, callSite: CallSite | undefined): string {
+  const foreign = linesOf(callSite);
   const line = foreign.find((each) => !each.includes('node_modules')) ?? foreign[0];
   return line === undefined ? why : `${why}: it began at ${line}`;
 }

@@ -11,8 +11,8 @@ import { processes, statOf } from '../../reaper/processes.ts';
 import type { Holder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { isDue } from './belongings.ts';
-import type { Place } from './places.ts';
-import { withPlace } from './places.ts';
+import type { CallSite } from './places.ts';
+import { withCallSite } from './places.ts';
 
 /** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
 const starterName = 'MUSTER_STARTED_BY';
@@ -29,18 +29,18 @@ const maxAllowed = 32;
 /** The method of Node that starts a child. Its types do not contain it. */
 type Spawning = ChildProcess & { spawn(options: { envPairs?: string[]; detached?: boolean }): unknown };
 
-export interface ProgramsOptions {
+export interface ChildProcessesOptions {
   /** Finds all processes that this one has started, however indirectly, and may throw. */
   readonly descendants: (view: ProcessView) => number[];
   /** Somebody starts a program. Returns where. */
-  readonly started: () => Place | undefined;
+  readonly started: () => CallSite | undefined;
   /** A child leads a group of its own, or has done so until now. */
   readonly detached?: ((pid: number, hasEnded: boolean) => void) | undefined;
 }
 
 /** The programs that user code has started. Those of the jobs module and of loaded values may stay. */
-export class Programs {
-  readonly #options: ProgramsOptions;
+export class ChildProcesses {
+  readonly #options: ChildProcessesOptions;
   /** Running children, by PID. */
   readonly #children: Map<number, Holder> = new Map();
   /** Holders that have started a program, by their number. They are forgotten after a search finds nothing of them. */
@@ -53,10 +53,10 @@ export class Programs {
   /** Starters whose programs may stay, and were counted. */
   readonly #counted: WeakSet<Holder> = new WeakSet();
   /** Where each holder has last started one. */
-  readonly #places: WeakMap<Holder, Place | undefined> = new WeakMap();
+  readonly #callSites: WeakMap<Holder, CallSite | undefined> = new WeakMap();
   #lastNumber = 0;
 
-  constructor(options: ProgramsOptions) {
+  constructor(options: ChildProcessesOptions) {
     this.#options = options;
   }
 
@@ -109,9 +109,9 @@ export class Programs {
   /** Follows all children from now on. `starter`: who starts one now, if that is known. */
   follow(follower: Pick<Follower, 'note'>, starter: () => Holder | undefined): void {
     const marked = (): { readonly holder: Holder; readonly number: number } | undefined => {
-      const place = this.#options.started();
+      const callSite = this.#options.started();
       const holder = starter();
-      if (holder !== undefined) this.#places.set(holder, place);
+      if (holder !== undefined) this.#callSites.set(holder, callSite);
       if (holder !== undefined) follower.note(holder, { what: 'starts programs' });
       return holder && { holder, number: this.#numberOf(holder) };
     };
@@ -159,7 +159,7 @@ export class Programs {
 
   /** What to say if a program of this holder is found. */
   leftBy(holder: Holder | undefined): string {
-    return withPlace(`${holder?.title ?? 'a job'} left a program behind`, holder && this.#places.get(holder));
+    return withCallSite(`${holder?.title ?? 'a job'} left a program behind`, holder && this.#callSites.get(holder));
   }
 
   /** Whether a holder has ended whose programs were not searched yet. */

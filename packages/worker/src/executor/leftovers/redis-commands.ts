@@ -6,7 +6,7 @@ const [bulks, lists, maps] = ['$!=', '*~>', '%'].map((marks) => new Set(Buffer.f
 const subscribing = /\*\d+\r\n\$\d+\r\n[ps]?(?:un)?subscribe\r\n/i;
 
 /** Counts the whole values in one direction of a connection to Redis, however they are cut into chunks. */
-class Values {
+class RespCounter {
   count = 0;
   /** Whether messages that the server pushes by itself are counted. */
   hasPushes = false;
@@ -57,8 +57,8 @@ class Values {
  * a BLPOP behind a GET would stay, and take the next item away from its queue.
  */
 export class RedisCommands {
-  readonly #commands: Values = new Values();
-  readonly #replies: Values = new Values();
+  readonly #commands: RespCounter = new RespCounter();
+  readonly #replies: RespCounter = new RespCounter();
 
   /** Undefined: this first write of a connection is no command of Redis. */
   static beginningWith(chunk: unknown): RedisCommands | undefined {

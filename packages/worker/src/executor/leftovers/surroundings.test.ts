@@ -7,20 +7,20 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Worker, SHARE_ENV } from 'node:worker_threads';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Surroundings } from './surroundings.ts';
+import { ProcessState } from './surroundings.ts';
 
 const { env } = process;
 const { loadEnvFile, umask, setuid, seteuid, setgid, setegid, setgroups } = process;
 const functions = { loadEnvFile, umask, setuid, seteuid, setgid, setegid, setgroups };
 const name = 'MUSTER_TEST_OF_SURROUNDINGS';
-let surroundings: Surroundings;
+let processState: ProcessState;
 /** What a jobs module keeps that reads `process.env` while it loads. */
 let kept: NodeJS.ProcessEnv;
 beforeEach(() => {
   env[name] = 'as it was';
-  surroundings = new Surroundings();
+  processState = new ProcessState();
   kept = process.env;
-  surroundings.settle();
+  processState.settle();
 });
 afterEach(() => {
   Object.defineProperty(process, 'env', { value: env, writable: true, enumerable: true, configurable: true });
@@ -31,10 +31,10 @@ afterEach(() => {
 
 describe('the environment of a job', () => {
   it('is unchanged if nobody writes to it, or if all changes were undone', () => {
-    expect(surroundings.areChanged).toBe(false);
+    expect(processState.areChanged).toBe(false);
     process.env[name] = kept[name] = 'something else';
     process.env[name] = 'as it was';
-    expect(surroundings.areChanged).toBe(false);
+    expect(processState.areChanged).toBe(false);
   });
 
   it.each<[string, () => unknown]>([
@@ -50,14 +50,14 @@ describe('the environment of a job', () => {
     ['replaces the environment', () => (process.env = {})],
   ])('is changed if a job %s', (_, change) => {
     change();
-    expect(surroundings.areChanged).toBe(true);
+    expect(processState.areChanged).toBe(true);
   });
 
   it('is changed if a later job writes to the environment through a reference of an earlier one', () => {
     const { env: ofEarlierJob } = process;
-    expect(surroundings.areChanged).toBe(false);
+    expect(processState.areChanged).toBe(false);
     ofEarlierJob[name] = 'another value';
-    expect(surroundings.areChanged).toBe(true);
+    expect(processState.areChanged).toBe(true);
   });
 
   it.each([
@@ -67,40 +67,40 @@ describe('the environment of a job', () => {
     const folder = testFolder('muster-env-');
     writeFileSync(join(folder, '.env'), `${name}_2=from a file\n`);
     load(join(folder, '.env'));
-    expect([env[`${name}_2`], surroundings.areChanged]).toEqual(['from a file', true]);
+    expect([env[`${name}_2`], processState.areChanged]).toEqual(['from a file', true]);
   });
 
   it('is changed by a thread that shares it', async () => {
     const thread = new Worker(`process.env.${name} = 'another value'`, { eval: true, env: SHARE_ENV });
     await once(thread, 'exit');
-    expect(surroundings.areChanged).toBe(true);
+    expect(processState.areChanged).toBe(true);
   });
 
   it('is changed in another directory', () => {
     const before = process.cwd();
     process.chdir(tmpdir());
-    expect(surroundings.areChanged).toBe(true);
+    expect(processState.areChanged).toBe(true);
     process.chdir(before);
-    expect(surroundings.areChanged).toBe(false);
+    expect(processState.areChanged).toBe(false);
   });
 
   it('is changed while new files get other rights', () => {
     const before = process.umask(0o007);
-    expect(surroundings.areChanged).toBe(true);
+    expect(processState.areChanged).toBe(true);
     process.umask(before);
-    expect(surroundings.areChanged).toBe(false);
+    expect(processState.areChanged).toBe(false);
   });
 
   it('is changed by a job that chooses the user', () => {
     process.seteuid?.(process.geteuid?.() ?? 0);
-    expect(surroundings.areChanged).toBe(true);
+    expect(processState.areChanged).toBe(true);
   });
 
   it("is unchanged if a job creates a child's environment that inherits from its own", () => {
     const ofChild = Object.create(kept) as NodeJS.ProcessEnv;
     ofChild[name] = 'for the child';
     expect([ofChild[name], kept[name]]).toEqual(['for the child', 'as it was']);
-    expect(surroundings.areChanged).toBe(false);
+    expect(processState.areChanged).toBe(false);
   });
 
   it('is also written for native code and child processes', () => {

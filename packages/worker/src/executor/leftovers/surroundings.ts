@@ -17,7 +17,7 @@ const [directoryKey, maskKey] = ['=directory', '=mask'];
  * read where writes may pass that proxy. A job gets the environment itself, because a proxy cannot be cloned. From then on, the addon
  * says whether there is anything new to read.
  */
-export class Surroundings {
+export class ProcessState {
   /** What `process.env` is. */
   #env: NodeJS.ProcessEnv = process.env;
   /** The same for the jobs module while it loads. */

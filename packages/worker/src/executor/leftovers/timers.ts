@@ -72,7 +72,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
   };
 
   // First, since `util.promisify` of the others returns these.
-  const { setTimeout: sleep, setInterval: ticks, setImmediate: turn } = promised;
+  const { setTimeout: sleep, setInterval: ticks, setImmediate: nextImmediate } = promised;
   promised.setTimeout = (ms, value, options) => {
     let isOpen = true;
     started(
@@ -110,7 +110,7 @@ export function followTimers(follower: Follower, hasPool: () => boolean, fires: 
       isOpen = false;
     }
   };
-  promised.setImmediate = (value, options) => (immediate(), turn(value, options));
+  promised.setImmediate = (value, options) => (immediate(), nextImmediate(value, options));
   promised.scheduler.wait = (ms, options) => promised.setTimeout(ms, undefined, options);
   promised.scheduler.yield = () => promised.setImmediate();
   followRefresh(follower);

@@ -33,7 +33,7 @@ export class BatchTask extends RunningTask {
   protected unwind(): void {}
 
   async #all(): Promise<void> {
-    const { clock, turn } = this.host;
+    const { clock, tick } = this.host;
     const began = clock.now();
     const until = began + Math.min(maxMs, ((this.context.deadline ?? Infinity) - began) / 4);
     const outcomes: (Uint8Array | ItemExit)[] = [];
@@ -52,7 +52,7 @@ export class BatchTask extends RunningTask {
       bytes += outcome instanceof Uint8Array ? outcome.length : outcome.error.length + outcome.message.length;
       this.host.step(this);
       // Otherwise items that never wait would keep aborts and other jobs waiting.
-      if (turn.isOverAfterStep()) await new Promise<void>((resolve) => turn.next(resolve));
+      if (tick.isOverAfterStep()) await new Promise<void>((resolve) => tick.next(resolve));
       if (this.state !== 'open' || bytes >= maxBytes || clock.now() >= until) break;
     }
     this.report({ is: 'items', number: succeeded });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Flow } from './flow.ts';
+import { StreamCredit } from './flow.ts';
 
 describe('The credit of a stream', () => {
   it('calls a batch filling only while it has room and is not full, whatever the window and the rows', () => {
@@ -17,7 +17,7 @@ describe('The credit of a stream', () => {
     let filling = 0;
     fc.assert(
       fc.property(window, fc.array(run), (granted, runs) => {
-        const flow = new Flow();
+        const flow = new StreamCredit();
         const sent = { rows: 0, bytes: 0 };
         let held = 0;
         flow.open(granted);

@@ -11,7 +11,7 @@ export const batchBytes: number = 64 * 1024 - 512;
  * The credit of one stream decides what may be computed, packed and sent. Unacknowledged rows and bytes never exceed
  * the window, except for a single larger row, which could otherwise never be sent.
  */
-export class Flow {
+export class StreamCredit {
   /** Number of yielded rows that were not sent yet. */
   held = 0;
   /** Their minimum size in bytes. */

@@ -4,7 +4,7 @@ import { isObjectRef, ObjectRef } from '@muster/store';
 import { describe, expect, it } from 'vitest';
 import { FunctionTask } from './function-task.ts';
 import type { Host } from '../host.ts';
-import { Turn } from '../turn.ts';
+import { TickScheduler } from '../turn.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
 
 const codec = new ValueCodec({
@@ -25,7 +25,7 @@ async function run(value: unknown, inlineUpTo: number | undefined, full = false)
   const kept: unknown[] = [];
   const host = {
     clock,
-    turn: new Turn(clock),
+    tick: new TickScheduler(clock),
     codec,
     send: (word: FromExecutor) => said.push(word),
     inside: (_task: unknown, work: () => unknown) => work(),

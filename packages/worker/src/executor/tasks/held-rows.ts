@@ -22,7 +22,7 @@ const none: readonly string[] = [];
  * Rows that were yielded but not sent yet. Later changes of a row have no effect. Usual rows are written straight into the next batch.
  * If one needs the codec, it is copied, and so are those that follow until all of them were sent.
  */
-export class HeldRows {
+export class RowBuffer {
   readonly #codec: ValueCodec;
   readonly #writer: BatchWriter;
   /** Rows for the codec. */

@@ -142,14 +142,14 @@ export abstract class RunningTask implements HostedTask {
     return (this.#notices ??= new Notices({
       codec: host.codec,
       send: (notice) => host.send({ type: 'notice', task: id, ...notice }),
-      atEnd: (run) => host.turn.atEnd(run),
+      atEnd: (run) => host.tick.atEnd(run),
     }));
   }
 
   /** The job has printed this number of lines. */
   print(lines: number): void {
     if (lines === 0 || this.state === 'ended') return;
-    if (this.#unreportedLines === 0) this.host.turn.atEnd(() => this.#reportPrinted());
+    if (this.#unreportedLines === 0) this.host.tick.atEnd(() => this.#reportPrinted());
     this.#unreportedLines += lines;
     if (this.#unreportedLines < maxUnreportedLines) return;
     this.#reportPrinted();
@@ -324,11 +324,11 @@ export abstract class RunningTask implements HostedTask {
     );
   }
 
-  /** `isSole`: the value is a reference that the job has never seen. The agent learns that from a mark behind its key. */
-  #sendResult(type: 'reply' | 'last', value: unknown, isSole = false): void {
+  /** `isExclusive`: the value is a reference that the job has never seen. The agent learns that from a mark behind its key. */
+  #sendResult(type: 'reply' | 'last', value: unknown, isExclusive = false): void {
     try {
       const { keys, value: packed } = this.pack(value);
-      this.finish({ type, task: this.id, keys: isSole ? [...keys, soleMark] : keys, value: packed });
+      this.finish({ type, task: this.id, keys: isExclusive ? [...keys, soleMark] : keys, value: packed });
     } catch (error) {
       const failed = notSerializable(error);
       if (this.context.queued === undefined) this.fail(failed);

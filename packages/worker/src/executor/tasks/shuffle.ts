@@ -102,7 +102,7 @@ function refusalOf(error: unknown): BundleRow & ReducerRow {
 /** Lets the executor read aborts and run other jobs, as it does between the rows of a stream. */
 function pause(task: RunningTask): Promise<void> | undefined {
   const { host } = task;
-  if (!host.turn.isOverAfterStep()) return undefined;
+  if (!host.tick.isOverAfterStep()) return undefined;
   host.step(task);
-  return new Promise<void>((resolve) => host.turn.next(resolve)).then(() => task.context.signal.throwIfAborted());
+  return new Promise<void>((resolve) => host.tick.next(resolve)).then(() => task.context.signal.throwIfAborted());
 }

@@ -9,7 +9,7 @@ import type { JobContext } from '../../job/context.ts';
 import type { Totals } from '../../contract/executor.ts';
 import type { Host } from '../host.ts';
 import { StreamTask } from './stream-task.ts';
-import { Turn } from '../turn.ts';
+import { TickScheduler } from '../turn.ts';
 import type { FromExecutor, Rows, RunMessage } from '../../wire/messages.ts';
 
 type Source = (args: unknown, ctx: JobContext) => AsyncGenerator;
@@ -33,7 +33,7 @@ class Rig {
     const clock: Clock = { ...this.clock, now: () => this.clock.now() + this.spent };
     const host = {
       clock,
-      turn: new Turn(clock),
+      tick: new TickScheduler(clock),
       codec: this.codec,
       send: (word: FromExecutor) => this.#hear(word),
       step: () => undefined,

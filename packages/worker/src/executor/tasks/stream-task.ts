@@ -5,8 +5,8 @@ import type { Failure, Totals } from '../../contract/executor.ts';
 import { inBlocks } from '../../job/handing-over.ts';
 import type { Thrown } from './failure.ts';
 import { described, failure, notSerializable, thrown } from './failure.ts';
-import { Flow } from './flow.ts';
-import { HeldRows } from './held-rows.ts';
+import { StreamCredit } from './flow.ts';
+import { RowBuffer } from './held-rows.ts';
 import type { RunOptions } from '../host.ts';
 import { RunningTask } from './running-task.ts';
 import type * as Shuffling from './shuffle.ts';
@@ -15,7 +15,7 @@ import type * as Shuffling from './shuffle.ts';
 const maxWaitMs = 2;
 
 /** So many batches that are full of bytes share a write, which wakes agent and coordinator. More would not fit into the socket. */
-const batchesPerTurn = 3;
+const batchesPerTick = 3;
 
 /** Few executors need it, and it is nearly half as large as what all of them load. */
 const loadShuffling = async (): Promise<typeof Shuffling> => import('./shuffle.ts');
@@ -33,8 +33,8 @@ type End = { readonly result: unknown } | { readonly failure: Failure | Thrown }
  *                    └─return, throw──> last, failed: after all rows were sent
  */
 export class StreamTask extends RunningTask {
-  readonly #flow: Flow = new Flow();
-  readonly #rows: HeldRows;
+  readonly #flow: StreamCredit = new StreamCredit();
+  readonly #rows: RowBuffer;
   #generator: AsyncGenerator | undefined;
   /** What is passed to `next()`. */
   #wanted: typeof inBlocks | undefined;
@@ -45,7 +45,7 @@ export class StreamTask extends RunningTask {
   /** Whether its end is being sent. */
   #concluded = false;
   /** Whether the end of this turn will send waiting rows. */
-  #isTurnScheduled = false;
+  #isTickScheduled = false;
   #waitTimer: Timer | undefined;
   #onCredit: (() => void) | undefined;
   /** When the last batch was sent. */
@@ -55,7 +55,7 @@ export class StreamTask extends RunningTask {
 
   constructor(order: RunOptions) {
     super(order);
-    this.#rows = new HeldRows(order.host.codec);
+    this.#rows = new RowBuffer(order.host.codec);
   }
 
   /** Whether it is only its reader that it waits for. */
@@ -137,7 +137,7 @@ export class StreamTask extends RunningTask {
     if (generator === undefined) return this.finish({ type: 'stopped', task: this.id });
     // A `yield` within `finally` returns a result without ending the generator.
     const again = (result: IteratorResult<unknown>): void =>
-      result.done === true ? this.finish({ type: 'stopped', task: this.id }) : this.host.turn.next(() => this.unwind());
+      result.done === true ? this.finish({ type: 'stopped', task: this.id }) : this.host.tick.next(() => this.unwind());
     this.host
       .inside(this, () => generator.return(undefined))
       .then(again, () => this.finish({ type: 'stopped', task: this.id }));
@@ -173,11 +173,11 @@ export class StreamTask extends RunningTask {
     else if (!this.#addRow(value)) return;
     const isFilling = done !== true && this.#flow.isFilling;
     if (!isFilling && this.#flow.full) this.#flushFull();
-    else if (this.#fullBatches < batchesPerTurn && !this.host.turn.isOverAfterStep())
+    else if (this.#fullBatches < batchesPerTick && !this.host.tick.isOverAfterStep())
       return isFilling ? this.#next() : this.#pull();
     this.#fullBatches = 0;
     this.host.step(this);
-    this.host.turn.next(this.#continuePulling);
+    this.host.tick.next(this.#continuePulling);
   };
 
   #mayPull(): boolean {
@@ -222,10 +222,10 @@ export class StreamTask extends RunningTask {
 
   /** Makes sure that waiting rows are sent soon. */
   #scheduleSend(): void {
-    if (this.#isTurnScheduled) return;
-    this.#isTurnScheduled = true;
-    this.host.turn.atEnd(() => {
-      this.#isTurnScheduled = false;
+    if (this.#isTickScheduled) return;
+    this.#isTickScheduled = true;
+    this.host.tick.atEnd(() => {
+      this.#isTickScheduled = false;
       if (this.state !== 'open' || this.#flow.held === 0) return;
       // Acks arrive soon, and one batch per turn would cost more than its rows.
       if (this.#flow.unacked === 0 && this.host.clock.now() - this.#sentAt >= maxWaitMs) this.#flush();
@@ -250,7 +250,7 @@ export class StreamTask extends RunningTask {
 
   /** Whether waiting rows will be sent soon, given enough credit. */
   get #isScheduled(): boolean {
-    return this.#isTurnScheduled || this.#waitTimer !== undefined;
+    return this.#isTickScheduled || this.#waitTimer !== undefined;
   }
 
   #cancelTimer(): void {

@@ -189,7 +189,7 @@ export class Admission {
     const { constants, lanes, parents } = this.#jobs;
     if (table.jobs.size >= constants.jobs) return `The session already has ${constants.jobs} jobs, which is the limit.`;
     if (shortage !== undefined || host !== undefined) return shortage;
-    return lanes.full(lane, session.incarnation, parents.places.heldOf(name, session.incarnation));
+    return lanes.full(lane, session.incarnation, parents.admission.heldOf(name, session.incarnation));
   }
 
   #refuse(arrival: Arrival, part: Part, code: ErrorCode, message: string, detail = ''): undefined {

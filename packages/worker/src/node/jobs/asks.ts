@@ -5,9 +5,9 @@ import type { AskFrame } from '../../nested/pieces.ts';
 import { joinAsk, splitAsk } from '../../nested/pieces.ts';
 import type { AskOperation } from '../../nested/child-call.ts';
 import type { Job } from './job.ts';
-import { soleKeyOf } from '../../contract/sole-keys.ts';
+import { exclusiveKeyOf } from '../../contract/sole-keys.ts';
 
-export interface AsksOptions {
+export interface ChildRequestProxyOptions {
   /** Sends in the job's session. @throws ClusterError `not_serializable` for a message that is too large. */
   readonly send: (job: Pick<Job, 'session'>, message: Message) => void;
   /** The job starts to wait, and others may use its slot. @throws ClusterError `overloaded` */
@@ -37,8 +37,8 @@ export function isAsk(operation: string): operation is Operation {
 }
 
 /** Forwards requests of jobs to their coordinators, and the answers back. */
-export class Asks {
-  readonly #options: AsksOptions;
+export class ChildRequestProxy {
+  readonly #options: ChildRequestProxyOptions;
   readonly #open: Map<number, Open> = new Map();
   /** Ids of open requests by task. */
   readonly #byTask: Map<number, Set<number>> = new Map();
@@ -46,14 +46,14 @@ export class Asks {
   readonly #finishing: Map<number, Job> = new Map();
   #last = 0;
 
-  constructor(options: AsksOptions) {
+  constructor(options: ChildRequestProxyOptions) {
     this.#options = options;
   }
 
   /** @throws BadWord for an invalid message, after which the executor is killed. */
   ask(job: Job, operation: Operation, payload: Uint8Array): Promise<Uint8Array> {
     if (operation === 'wait' || operation === 'go-on') return this.#wait(job, operation);
-    if (operation === 'sole') return this.#holdSole(job, soleKeyOf(payload));
+    if (operation === 'sole') return this.#holdExclusive(job, exclusiveKeyOf(payload));
     const frame = read(payload);
     return new Promise((resolve, reject) => {
       try {
@@ -66,8 +66,8 @@ export class Asks {
   }
 
   /** The object may be on another node, where only the coordinator can drop it. */
-  async #holdSole({ executor, session, counter }: Job, key: string): Promise<Uint8Array> {
-    executor?.soleKeys?.add(key, () =>
+  async #holdExclusive({ executor, session, counter }: Job, key: string): Promise<Uint8Array> {
+    executor?.exclusiveRefs?.add(key, () =>
       this.#options.send({ session }, { type: 'ask', counter, id: 0, head: plain.pack(key), body: nothing }),
     );
     return nothing;

@@ -9,7 +9,7 @@ import type { Backpressure } from './backpressure.ts';
 import type { Exits } from './exits.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobsPort } from './jobs-port.ts';
-import type { Outlets } from './outlets.ts';
+import type { NoticeSender } from './outlets.ts';
 import type { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
 
@@ -22,7 +22,7 @@ export interface JobsContext {
   readonly port: JobsPort;
   readonly table: JobTable;
   readonly backpressure: Backpressure;
-  readonly outlets: Outlets;
+  readonly noticeSender: NoticeSender;
   readonly exits: Exits;
   readonly parents: Parents;
   readonly extensions: readonly Extension[];

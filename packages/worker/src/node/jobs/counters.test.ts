@@ -2,11 +2,11 @@ import { CloseCode } from '@muster/rexi';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { processorTime } from '../../../test/processor-time.ts';
-import { Counters } from './counters.ts';
+import { CastDeduplicator } from './counters.ts';
 
 describe('the counters of a session', () => {
   it('rule 2: accept a counter once, and never below the highest one', () => {
-    const counters = new Counters();
+    const counters = new CastDeduplicator();
     expect([3, 3, 2, 7, 5, 7].map((counter) => counters.cast(counter))).toEqual([
       'new',
       'duplicate',
@@ -19,7 +19,7 @@ describe('the counters of a session', () => {
   });
 
   it('rule 3: match a kill above the highest counter with its later cast', () => {
-    const counters = new Counters();
+    const counters = new CastDeduplicator();
     counters.cast(1);
     counters.killed(3);
     expect(counters.tombstones).toBe(1);
@@ -30,7 +30,7 @@ describe('the counters of a session', () => {
   });
 
   it('rule 3: remove a tombstone when the counter passes it', () => {
-    const counters = new Counters();
+    const counters = new CastDeduplicator();
     counters.killed(3);
     counters.killed(9);
     expect(counters.cast(5)).toBe('new');
@@ -38,7 +38,7 @@ describe('the counters of a session', () => {
   });
 
   it('rule 3: are not slowed down by tombstones far ahead', () => {
-    const counters = new Counters();
+    const counters = new CastDeduplicator();
     for (let i = 0; i < 65_536; i += 1) counters.killed(2 ** 40 + i);
     const since = processorTime();
     for (let counter = 1; counter <= 50_000; counter += 1) counters.cast(counter);
@@ -48,7 +48,7 @@ describe('the counters of a session', () => {
   });
 
   it('rule 3: store nothing for a kill at or below the highest counter', () => {
-    const counters = new Counters();
+    const counters = new CastDeduplicator();
     counters.cast(5);
     counters.killed(5);
     counters.killed(2);
@@ -56,7 +56,7 @@ describe('the counters of a session', () => {
   });
 
   it('reject more tombstones than a correct coordinator can cause', () => {
-    const counters = new Counters();
+    const counters = new CastDeduplicator();
     for (let counter = 1; counter <= 65_536; counter += 1) counters.killed(counter);
     counters.killed(65_536);
     expect(() => counters.killed(65_537)).toThrow(expect.objectContaining({ closeCode: CloseCode.badState }));
@@ -66,7 +66,7 @@ describe('the counters of a session', () => {
     const step = fc.record({ kill: fc.boolean(), counter: fc.integer({ min: 1, max: 30 }) });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-        const counters = new Counters();
+        const counters = new CastDeduplicator();
         const read: number[] = [0];
         const killed = new Set<number>();
         for (const { kill, counter } of steps) {

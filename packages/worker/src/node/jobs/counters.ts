@@ -1,14 +1,14 @@
 import { CloseCode, mostTombstones, ProtocolError } from '@muster/rexi';
-import { Agenda } from '../../supervisor/agenda.ts';
+import { DeadlineHeap } from '../../supervisor/agenda.ts';
 
 /**
  * Remembers which casts of a session were read, and which were killed before. So each job starts at most once, and not
  * at all if its kill arrived first.
  */
-export class Counters {
+export class CastDeduplicator {
   #highest = 0;
   /** A tombstone can be removed when the counter has passed it. */
-  readonly #tombstones: Agenda<number> = new Agenda();
+  readonly #tombstones: DeadlineHeap<number> = new DeadlineHeap();
 
   get highest(): number {
     return this.#highest;

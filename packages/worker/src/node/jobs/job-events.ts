@@ -50,10 +50,10 @@ export class JobEvents implements ExecutorEvents {
   reply(_task: number, value: Uint8Array, keys: readonly string[], goesOn = false): void {
     if (this.#isAlive()) checkEnd(this.#job, value, 'running');
     const { counter } = this.#job;
-    const isSole = keys.length === 2 && keys[1] === soleMark;
+    const isExclusive = keys.length === 2 && keys[1] === soleMark;
     this.#jobs.termination.reply(
       this.#job,
-      { type: 'reply', counter, value: isSole ? marked(value) : value },
+      { type: 'reply', counter, value: isExclusive ? marked(value) : value },
       keys,
       goesOn,
     );
@@ -99,7 +99,7 @@ export class JobEvents implements ExecutorEvents {
     if (!this.#isAlive()) return;
     checkNotice(notice);
     if (!this.#jobs.limiter.allows(this.#job, { lines: notice.lines.length })) return;
-    this.#jobs.outlets.add(this.#job, notice);
+    this.#jobs.noticeSender.add(this.#job, notice);
   }
 
   report(_task: number, report: Report & Failure): void {
@@ -127,7 +127,7 @@ export class JobEvents implements ExecutorEvents {
   }
 }
 
-class SoleKey {
+class ExclusiveKey {
   readonly text: string;
   constructor(key: string) {
     this.text = soleMark + key;
@@ -136,7 +136,10 @@ class SoleKey {
 
 const marking = new ValueCodec({
   limits: { bytes: 256 },
-  refs: { decode: (key) => new SoleKey(key), encode: (value) => (value instanceof SoleKey ? value.text : undefined) },
+  refs: {
+    decode: (key) => new ExclusiveKey(key),
+    encode: (value) => (value instanceof ExclusiveKey ? value.text : undefined),
+  },
 });
 
 /** The packed reference with the mark that lets its coordinator drop it. @throws ProtocolError `badValue` */

@@ -2,12 +2,12 @@ import { SerialMap } from '@muster/base';
 import type { Ref } from '@muster/rexi';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
-import { Counters } from './counters.ts';
+import { CastDeduplicator } from './counters.ts';
 import type { Job } from './job.ts';
 
 /** The jobs of a session, by counter. A session has them from its first cast or kill until it and its jobs have ended. */
 export interface SessionJobs {
-  readonly counters: Counters;
+  readonly counters: CastDeduplicator;
   readonly jobs: SerialMap<Job>;
   ended: { readonly code: SessionEndCode; readonly by: EndedBy } | undefined;
   killed: number;
@@ -26,7 +26,7 @@ export class JobTable {
   open(session: Session): SessionJobs {
     const known = this.sessions.get(session);
     if (known !== undefined) return known;
-    const fresh: SessionJobs = { counters: new Counters(), jobs: new SerialMap(), ended: undefined, killed: 0 };
+    const fresh: SessionJobs = { counters: new CastDeduplicator(), jobs: new SerialMap(), ended: undefined, killed: 0 };
     this.sessions.set(session, fresh);
     return fresh;
   }

@@ -26,9 +26,9 @@ import { isHandedOver, queueKeyOf, releaseSlot, slotSignal, storyOf, taskAt, tra
 import type { JobsPort } from './jobs-port.ts';
 import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
-import { MapPlaces } from './map-places.ts';
-import { Outlets } from './outlets.ts';
-import { ParentPlaces } from './parent-places.ts';
+import { MapLimiter } from './map-places.ts';
+import { NoticeSender } from './outlets.ts';
+import { ParentAdmission } from './parent-places.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
 import { Streams, takesTurns } from './streams.ts';
@@ -81,7 +81,7 @@ export class Jobs implements JobsContext {
   readonly streams: Streams = new Streams(this);
   readonly termination: Termination = new Termination(this);
   readonly limiter: Limiter;
-  readonly outlets: Outlets;
+  readonly noticeSender: NoticeSender;
   readonly exits: Exits;
   readonly parents: Parents;
   /** They are added before the first cast. */
@@ -90,7 +90,7 @@ export class Jobs implements JobsContext {
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly polling: Polling | undefined;
-  readonly #maps: MapPlaces = new MapPlaces(this, (job) => this.#placeOrFail(job));
+  readonly #maps: MapLimiter = new MapLimiter(this, (job) => this.#placeOrFail(job));
   /** The names of the jobs that change their shard. */
   readonly writers: () => string[];
 
@@ -102,7 +102,7 @@ export class Jobs implements JobsContext {
     this.lanes = options.lanes;
     this.port = port;
     this.admission = new Admission(this, options.limits, options.room);
-    const places = new ParentPlaces({
+    const parentAdmission = new ParentAdmission({
       clock,
       executors,
       table: this.table,
@@ -110,7 +110,7 @@ export class Jobs implements JobsContext {
       place: (job) => this.#placeAgain(job),
       ping: (job) => this.#ping(job),
     });
-    this.parents = new Parents(options.lanes, executors, places);
+    this.parents = new Parents(options.lanes, executors, parentAdmission);
     this.writers = () => [...executors.jobs.values()].flatMap(({ name, writes }) => (writes ? name : []));
     this.replicas = new Replicas(
       () => this.all.flatMap(({ kind, entry, task }) => (kind.host ? [] : { part: task.shard, writes: entry.writes })),
@@ -122,7 +122,7 @@ export class Jobs implements JobsContext {
     this.metrics = options.metrics ?? new JobMetrics(clock);
     this.exits = new Exits({ clock, port, executors, metrics: this.metrics, showsData: options.showJobData === true });
     this.polling = options.polling;
-    this.outlets = new Outlets({
+    this.noticeSender = new NoticeSender({
       constants,
       tell: (job, message, left) => this.termination.sendOrEnd(job, message, left),
       said: (job, lines) => {
@@ -178,7 +178,7 @@ export class Jobs implements JobsContext {
     if (holdsArgs) job.exitListeners.push(() => spill.release(job.task));
     if (!job.kind.isBackground) this.#time(job);
     job.kind.gate?.enter(job);
-    if (arrival.cast.isChild === true) this.parents.places.addChild(job);
+    if (arrival.cast.isChild === true) this.parents.admission.addChild(job);
     const { ofMap } = arrival.cast;
     if (ofMap === undefined) this.#placeOrFail(job);
     else this.#maps.enter(job, ofMap);
@@ -222,7 +222,7 @@ export class Jobs implements JobsContext {
   #withSlot(job: Job, slot: Slot): void | Promise<void> {
     if (job.state !== 'queued') return slot();
     job.slot = slot;
-    if (this.parents.places.holds(job)) return;
+    if (this.parents.admission.holds(job)) return;
     job.state = 'placing';
     return this.#acquire(job);
   }
@@ -255,7 +255,7 @@ export class Jobs implements JobsContext {
 
   /** The job has got an executor. False: it must give that back, and is placed again later. */
   #admits(job: Job, wasSent: boolean): boolean {
-    return this.#maps.admits(job, wasSent) && (wasSent || !this.parents.places.holds(job));
+    return this.#maps.admits(job, wasSent) && (wasSent || !this.parents.admission.holds(job));
   }
 
   #granted(job: Job, executor: Executor, wasSent: boolean): void {
@@ -333,7 +333,7 @@ export class Jobs implements JobsContext {
   #run(job: Job, executor: Executor): void {
     const { gate } = job.kind;
     job.slotWait = undefined;
-    this.parents.places.begins(job);
+    this.parents.admission.begins(job);
     if (gate?.holds(job) !== true) return this.run(job, executor, new JobEvents(this, job));
     const begin = (): void => this.#placeOrFail(job, executor);
     gate.ask(job, begin, () => this.executors.release(executor));

@@ -20,7 +20,7 @@ interface Share {
  * A job that was sent ahead begins unasked, but only behind one of its own map. So a place is taken until its executor is clean, and
  * is offered to others only a turn later, when such a job has it already.
  */
-export class MapPlaces {
+export class MapLimiter {
   readonly #jobs: Pick<JobsContext, 'clock' | 'executors'>;
   readonly #place: (job: Job) => void;
   readonly #shares: Map<string, Share> = new Map();

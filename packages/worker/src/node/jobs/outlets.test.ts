@@ -5,7 +5,7 @@ import { InvalidMessage } from '../../wire/inbox.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { packLine, sizeOf } from '../../wire/notice.ts';
 import type { Job } from './job.ts';
-import { Outlets } from './outlets.ts';
+import { NoticeSender } from './outlets.ts';
 import type { Session } from '../sessions.ts';
 
 const codec = new ValueCodec();
@@ -18,12 +18,12 @@ class Rig {
   readonly answers: string[] = [];
   /** Log lines of the job, including lost ones. */
   readonly logged: string[] = [];
-  readonly outlets: Outlets;
+  readonly outlets: NoticeSender;
   readonly #leaving: (() => void)[] = [];
   #jobs = 0;
 
   constructor() {
-    this.outlets = new Outlets({
+    this.outlets = new NoticeSender({
       constants,
       said: (_job, lines) =>
         this.logged.push(...lines.map((line) => (codec.unpack(line) as { message: string }).message)),

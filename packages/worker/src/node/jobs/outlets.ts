@@ -6,7 +6,7 @@ import { droppedLine, sizeOf } from '../../wire/notice.ts';
 import type { Job } from './job.ts';
 import type { Session } from '../sessions.ts';
 
-export interface OutletsOptions {
+export interface NoticeSenderOptions {
   readonly constants: Pick<Constants, 'inFlight' | 'noticeQueue'>;
   /**
    * Sends in the job's session. `left` is called when the message was handed to the link. Returns false if the job
@@ -26,7 +26,7 @@ interface QueuedNotice {
 }
 
 /** The notices of a session. */
-interface Outlet {
+interface NoticeOutbox {
   /** Bytes that were sent and have not left the link. */
   ahead: number;
   /** Waiting bytes. */
@@ -42,11 +42,11 @@ const nothing = new Uint8Array(0);
  * one notice. Further ones wait here, up to `noticeQueue` bytes, and then in their executors. An executor sends the
  * next notice of a job only after an answer, so that a stalled link costs no more memory.
  */
-export class Outlets {
-  readonly #options: OutletsOptions;
-  readonly #outlets: Map<Session, Outlet> = new Map();
+export class NoticeSender {
+  readonly #options: NoticeSenderOptions;
+  readonly #bySession: Map<Session, NoticeOutbox> = new Map();
 
-  constructor(options: OutletsOptions) {
+  constructor(options: NoticeSenderOptions) {
     this.#options = options;
   }
 
@@ -59,94 +59,94 @@ export class Outlets {
     // One unanswered notice, and one just before the end.
     if (job.notices > 1) throw new InvalidMessage('it sent notices without waiting for the answers');
     job.notices += 1;
-    const outlet = this.#of(job.session);
+    const outbox = this.#of(job.session);
     const size = sizeOf(notice);
-    const leaves = outlet.queue.length === 0 && this.#hasRoom(outlet, size);
-    const kept = leaves || outlet.held + size <= this.#options.constants.noticeQueue;
+    const leaves = outbox.queue.length === 0 && this.#hasRoom(outbox, size);
+    const kept = leaves || outbox.held + size <= this.#options.constants.noticeQueue;
     // A notice that is not kept will be sent again.
     if (kept) this.#options.said?.(job, notice.lines);
-    if (leaves) return this.#send(outlet, job, owned(notice), size);
-    if (kept) outlet.held += size;
-    outlet.queue.push({ job, notice: kept ? owned(notice) : undefined, size, lines: notice.lines.length });
+    if (leaves) return this.#send(outbox, job, owned(notice), size);
+    if (kept) outbox.held += size;
+    outbox.queue.push({ job, notice: kept ? owned(notice) : undefined, size, lines: notice.lines.length });
   }
 
   /** Sends the waiting notices of a job that is about to end, as far as the limit allows. */
   flush(job: Job): void {
-    const outlet = job.notices === 0 ? undefined : this.#outlets.get(job.session);
-    if (outlet === undefined) return;
+    const outbox = job.notices === 0 ? undefined : this.#bySession.get(job.session);
+    if (outbox === undefined) return;
     let dropped = 0;
-    for (const { notice, size, lines } of this.#remove(outlet, job)) {
+    for (const { notice, size, lines } of this.#remove(outbox, job)) {
       if (job.state === 'dying') return;
-      if (notice !== undefined && outlet.ahead + size <= this.#options.constants.noticeQueue) {
-        this.#send(outlet, job, notice, size);
+      if (notice !== undefined && outbox.ahead + size <= this.#options.constants.noticeQueue) {
+        this.#send(outbox, job, notice, size);
       } else dropped += lines;
     }
     if (dropped === 0 || job.state === 'dying') return;
     const lines = [droppedLine(codec, dropped)];
     this.#options.said?.(job, lines);
-    this.#send(outlet, job, { ping: false, lines, value: nothing }, 0);
+    this.#send(outbox, job, { ping: false, lines, value: nothing }, 0);
   }
 
   /** The job has ended: drops its notices. */
   forget(job: Job): void {
-    const outlet = job.notices === 0 ? undefined : this.#outlets.get(job.session);
-    if (outlet !== undefined) this.#remove(outlet, job);
+    const outbox = job.notices === 0 ? undefined : this.#bySession.get(job.session);
+    if (outbox !== undefined) this.#remove(outbox, job);
     job.notices = 0;
   }
 
   /** The session's jobs have ended. */
   close(session: Session): void {
-    this.#outlets.delete(session);
+    this.#bySession.delete(session);
   }
 
-  #of(session: Session): Outlet {
-    const known = this.#outlets.get(session);
+  #of(session: Session): NoticeOutbox {
+    const known = this.#bySession.get(session);
     if (known !== undefined) return known;
-    const fresh: Outlet = { ahead: 0, held: 0, queue: [] };
-    this.#outlets.set(session, fresh);
+    const fresh: NoticeOutbox = { ahead: 0, held: 0, queue: [] };
+    this.#bySession.set(session, fresh);
     return fresh;
   }
 
-  #hasRoom({ ahead }: Outlet, size: number): boolean {
+  #hasRoom({ ahead }: NoticeOutbox, size: number): boolean {
     return ahead === 0 || ahead + size <= this.#options.constants.inFlight;
   }
 
   /** Removes the waiting notices of a job. */
-  #remove(outlet: Outlet, job: Job): QueuedNotice[] {
-    const own = outlet.queue.filter((waiting) => waiting.job === job);
+  #remove(outbox: NoticeOutbox, job: Job): QueuedNotice[] {
+    const own = outbox.queue.filter((waiting) => waiting.job === job);
     if (own.length === 0) return own;
-    const others = outlet.queue.filter((waiting) => waiting.job !== job);
-    outlet.queue.splice(0, outlet.queue.length, ...others);
-    for (const { notice, size } of own) if (notice !== undefined) outlet.held -= size;
+    const others = outbox.queue.filter((waiting) => waiting.job !== job);
+    outbox.queue.splice(0, outbox.queue.length, ...others);
+    for (const { notice, size } of own) if (notice !== undefined) outbox.held -= size;
     return own;
   }
 
   /** The last message of a notice reports when it has left. */
-  #send(outlet: Outlet, job: Job, notice: Notice, size: number): void {
+  #send(outbox: NoticeOutbox, job: Job, notice: Notice, size: number): void {
     const messages = messagesOf(job.counter, notice);
     const left = (): void => {
-      outlet.ahead -= size;
+      outbox.ahead -= size;
       this.#answer(job, true);
-      this.#next(outlet);
+      this.#next(outbox);
     };
-    outlet.ahead += size;
+    outbox.ahead += size;
     for (const [at, message] of messages.entries()) {
       if (!this.#options.tell(job, message, at === messages.length - 1 ? left : undefined)) {
-        outlet.ahead -= size;
+        outbox.ahead -= size;
         return;
       }
     }
   }
 
-  #next(outlet: Outlet): void {
-    for (let first = outlet.queue[0]; first !== undefined; first = outlet.queue[0]) {
+  #next(outbox: NoticeOutbox): void {
+    for (let first = outbox.queue[0]; first !== undefined; first = outbox.queue[0]) {
       const { job, notice, size } = first;
-      if (notice !== undefined && !this.#hasRoom(outlet, size)) return;
-      outlet.queue.shift();
+      if (notice !== undefined && !this.#hasRoom(outbox, size)) return;
+      outbox.queue.shift();
       if (notice === undefined) this.#answer(job, false);
       else {
-        outlet.held -= size;
-        this.#send(outlet, job, notice, size);
+        outbox.held -= size;
+        this.#send(outbox, job, notice, size);
       }
     }
   }

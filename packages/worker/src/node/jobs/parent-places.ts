@@ -41,7 +41,7 @@ interface Calls {
   latest: { readonly job: Job; readonly at: number } | undefined;
 }
 
-export interface ParentPlacesOptions {
+export interface ParentAdmissionOptions {
   readonly clock: Clock;
   readonly executors: Executors;
   readonly table: JobTable;
@@ -53,8 +53,8 @@ export interface ParentPlacesOptions {
 }
 
 /** Decides when a call of a job that has had children may begin. */
-export class ParentPlaces {
-  readonly #options: ParentPlacesOptions;
+export class ParentAdmission {
+  readonly #options: ParentAdmissionOptions;
   readonly #calls: Map<string, Calls> = new Map();
   /** The jobs with a process of their own that are parents, or may become some. */
   readonly #parents: Set<Job> = new Set();
@@ -65,7 +65,7 @@ export class ParentPlaces {
   #isLooking = false;
   #isWaking = false;
 
-  constructor(options: ParentPlacesOptions) {
+  constructor(options: ParentAdmissionOptions) {
     this.#options = options;
   }
 

@@ -2,7 +2,7 @@ import type { Executors, Suspension } from '../../contract/executor.ts';
 import type { Lanes } from '../lanes/lanes.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
-import type { ParentPlaces } from './parent-places.ts';
+import type { ParentAdmission } from './parent-places.ts';
 
 interface ChildWait {
   /** Number of children or requests that it waits for. */
@@ -15,13 +15,13 @@ interface ChildWait {
  * executors, because its children may need them.
  */
 export class Parents {
-  readonly places: ParentPlaces;
+  readonly admission: ParentAdmission;
   readonly #lanes: Lanes;
   readonly #executors: Executors;
   readonly #waits: Map<Job, ChildWait> = new Map();
 
-  constructor(lanes: Lanes, executors: Executors, places: ParentPlaces) {
-    this.places = places;
+  constructor(lanes: Lanes, executors: Executors, admission: ParentAdmission) {
+    this.admission = admission;
     this.#lanes = lanes;
     this.#executors = executors;
   }
@@ -34,7 +34,7 @@ export class Parents {
     const wait = this.#waits.get(job);
     if (wait !== undefined) return void (wait.open += 1);
     if (job.executor === undefined || (job.state === 'dying' && !job.stillAsks)) return;
-    this.places.suspended(job);
+    this.admission.suspended(job);
     this.#waits.set(job, { open: 1, suspension: this.#executors.suspend?.(job.executor) });
     job.slot?.();
     job.slot = undefined;
@@ -45,7 +45,7 @@ export class Parents {
    * killed.
    */
   async resume(job: Job): Promise<void> {
-    this.places.answered(job);
+    this.admission.answered(job);
     const wait = this.#waits.get(job);
     if (wait === undefined || (wait.open -= 1) > 0) return;
     // A hosted job has no slot, and a stream may wait for credit.
@@ -62,7 +62,7 @@ export class Parents {
 
   /** The job has ended completely. */
   over(job: Job): void {
-    this.places.over(job);
+    this.admission.over(job);
     if (this.#waits.size === 0) return;
     this.#waits.get(job)?.suspension?.end();
     this.#waits.delete(job);

@@ -26,7 +26,7 @@ const weight = 0.2;
  */
 export class Polling {
   readonly #clock: Pick<Clock, 'now' | 'soon'>;
-  readonly #trials: Trials = new Trials();
+  readonly #probe: PollingProbe = new PollingProbe();
   #jobs = 0;
   #points = 0;
   /** When the last job began or ended, if it was the only one. */
@@ -52,14 +52,14 @@ export class Polling {
     const gap = this.#jobs === 1 ? now - this.#since : Infinity;
     this.#since = now;
     // A single long pause must not decide a trial.
-    if (this.#points >= points.needed) this.#trials.add(Math.min(gap, 2 * maxPollMs));
+    if (this.#points >= points.needed) this.#probe.add(Math.min(gap, 2 * maxPollMs));
     this.#points = gap <= maxPollMs ? Math.min(points.most, this.#points + 1) : Math.max(0, this.#points - points.lost);
     if (!this.#isScheduled) this.#poll();
   }
 
   /** An event loop that has something to do soon looks at its sockets without waiting. */
   readonly #poll = (): void => {
-    const isWanted = this.#points >= points.needed && this.#trials.polls;
+    const isWanted = this.#points >= points.needed && this.#probe.polls;
     this.#isScheduled = isWanted && this.#clock.now() < this.#since + maxPollMs;
     if (this.#isScheduled) this.#clock.soon(this.#poll);
   };
@@ -69,7 +69,7 @@ export class Polling {
  * Finds out again and again whether polling helps: it does harm if those whom the agent waits for need its processor. One round sleeps,
  * the next one polls, and the rest of the cycle does what was faster in the recent trials.
  */
-class Trials {
+class PollingProbe {
   /** Whether the agent polls in this round. */
   polls = false;
   #gaps = 0;

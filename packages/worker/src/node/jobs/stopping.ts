@@ -45,7 +45,7 @@ export interface StopOptions {
  * just be waiting. It does no harm while the executor's event loop runs, so it stays until the other jobs have ended,
  * or have made no progress for `lingerTime`.
  */
-export class Stopping {
+export class KillPolicy {
   readonly #jobs: JobsContext;
   /** Jobs that have exceeded their grace period. */
   readonly #lingering: Map<Executor, Set<Job>> = new Map();

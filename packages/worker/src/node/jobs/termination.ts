@@ -8,7 +8,7 @@ import { maxWaiting } from './backpressure.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun, isHandedOver, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
 import { LateWorkWatch } from './late-work-watch.ts';
-import { killExecutor, Stopping } from './stopping.ts';
+import { killExecutor, KillPolicy } from './stopping.ts';
 
 // How a job ends:
 //
@@ -49,7 +49,7 @@ export class Termination {
   /** Attempts that have succeeded since the start of the node. */
   done = 0;
   readonly #jobs: TerminationContext;
-  readonly #stopping: Stopping;
+  readonly #killPolicy: KillPolicy;
   readonly #lateWork: LateWorkWatch;
   /** The counters whose messages that wait for the link survive a kill. */
   readonly #keptOutput: WeakMap<Session, Set<number>> = new WeakMap();
@@ -59,14 +59,14 @@ export class Termination {
   constructor(jobs: TerminationContext) {
     this.#jobs = jobs;
     this.#lateWork = new LateWorkWatch(jobs);
-    this.#stopping = new Stopping(jobs);
+    this.#killPolicy = new KillPolicy(jobs);
   }
 
   /** Sends the job's value, and releases its memory. `keys`: the objects that it refers to. `goesOn`: it has late work. Each step may end the job. */
   reply(job: Job, message: Reply | Last, keys: readonly string[], goesOn: boolean = false): void {
-    const { limiter, outlets, port, table } = this.#jobs;
+    const { limiter, noticeSender, port, table } = this.#jobs;
     if (job.state !== 'dying') limiter.allows(job, { bytes: message.value.length });
-    if (job.state !== 'dying') outlets.flush(job);
+    if (job.state !== 'dying') noticeSender.flush(job);
     if (goesOn && job.state !== 'dying') this.#lateWork.announce(job);
     const isHeld = job.kind.repliesWhenClean?.(job, goesOn) === true;
     if (isHeld && job.state !== 'dying' && job.executor !== undefined)
@@ -94,10 +94,10 @@ export class Termination {
 
   /** The job stays in the table, with its slot and its limits. So a drain waits for it, and it ends with its session. */
   #awaitLateWork(job: Job): void {
-    const { clock, outlets, parents } = this.#jobs;
+    const { clock, noticeSender, parents } = this.#jobs;
     job.isAnswered = true;
     job.state = 'running';
-    outlets.forget(job);
+    noticeSender.forget(job);
     parents.over(job);
     job.wait?.cancel();
     job.deadline?.cancel();
@@ -131,8 +131,8 @@ export class Termination {
 
   /** Reports the failure. Nothing of the job runs any more. */
   fail(job: Job, reason: Reason): void {
-    const { exits, outlets } = this.#jobs;
-    if (job.state !== 'dying') outlets.flush(job);
+    const { exits, noticeSender } = this.#jobs;
+    if (job.state !== 'dying') noticeSender.flush(job);
     if (job.state !== 'dying' && job.isAnswered) this.#lateWorkLost(job, reason);
     else if (job.state !== 'dying') {
       exits.ended(job, reason, true);
@@ -171,7 +171,7 @@ export class Termination {
     const jobs = this.#jobs;
     const recalled = this.#recalled.get(job);
     if (recalled !== undefined) return void (recalled.grace = Math.min(recalled.grace, grace));
-    if (job.state === 'dying') return this.#stopping.askAgain(job, grace, surely);
+    if (job.state === 'dying') return this.#killPolicy.askAgain(job, grace, surely);
     if (job.executor === undefined) job.kind.host?.follow(job, reason, surely);
     if (reason !== undefined && !job.isAnswered) jobs.exits.send(job.session, job.counter, reason);
     const cause = reason ?? job.story?.overdue ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
@@ -179,7 +179,7 @@ export class Termination {
     else jobs.exits.ended(job, cause ?? cancelled, cause?.code === 'maintenance');
     const wasHandedOver = isHandedOver(job);
     this.stopWaiting(job);
-    jobs.outlets.forget(job);
+    jobs.noticeSender.forget(job);
     const begun = hasBegun(job);
     job.state = 'dying';
     job.lost = reason?.message;
@@ -195,7 +195,7 @@ export class Termination {
     if (job.kind.host?.end(job, job.executor, reason, surely) === true) return;
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
-    this.#stopping.ask(job, job.executor, options, begun);
+    this.#killPolicy.ask(job, job.executor, options, begun);
   }
 
   /** Ends a job whose session or node is over. No neighbour, and no grace that it got before, keeps it for longer. */
@@ -210,7 +210,7 @@ export class Termination {
     const { reason, grace = 0 } = this.#recalled.get(job) ?? {};
     this.#recalled.delete(job);
     if (grace === 0) killExecutor(job, 'kill');
-    else this.#stopping.ask(job, executor, { grace, reason: reason?.code ?? 'cancelled', surely: true }, true);
+    else this.#killPolicy.ask(job, executor, { grace, reason: reason?.code ?? 'cancelled', surely: true }, true);
   }
 
   /** The coordinator is about to kill these jobs for a timeout. */
@@ -350,7 +350,7 @@ export class Termination {
 
   /** The job has ended completely. */
   finish(job: Job): void {
-    const { backpressure, executors, history, metrics, outlets, parents, polling, port, table } = this.#jobs;
+    const { backpressure, executors, history, metrics, noticeSender, parents, polling, port, table } = this.#jobs;
     this.stopWaiting(job);
     if (job.isOver) return job.kind.host?.finished(job, true);
     table.delete(job);
@@ -359,7 +359,7 @@ export class Termination {
     if (succeeded > 0 && job.release === executors.jobsRelease)
       this.#jobs.exits.regressions.count(job.entry.name, succeeded, 0);
     history.ended(job);
-    outlets.forget(job);
+    noticeSender.forget(job);
     metrics.over(job);
     if (job.began !== undefined) polling?.ended();
     if (job.stillAsks === undefined) parents.over(job);
@@ -367,7 +367,7 @@ export class Termination {
     if (job.kind.host !== undefined) job.kind.host.finished(job, false);
     else if (job.executor !== undefined) executors.release(job.executor);
     if (job.wasSentAhead) this.#timeWhenClean(job);
-    this.#stopping.over(job);
+    this.#killPolicy.over(job);
     if (job.stillAsks === undefined) port.release(job.task.id);
     if (port.followsJobs()) port.note('gone', { ref: job.task.ref });
     for (const listener of job.exitListeners.splice(0)) listener();
@@ -395,13 +395,13 @@ export class Termination {
 
   /** Reports an ended session as gone when its last job is. */
   #closeIfDone(session: Session): void {
-    const { history, outlets, port, table } = this.#jobs;
+    const { history, noticeSender, port, table } = this.#jobs;
     const own = table.sessions.get(session);
     if (own?.ended === undefined || own.jobs.size > 0) return;
     const { killed, ended } = own;
     table.sessions.delete(session);
     port.note('session-gone', { incarnation: session.incarnation, session: session.number, killed, ...ended });
-    outlets.close(session);
+    noticeSender.close(session);
     history.cleaned(session, ended);
     port.gone(session, killed);
   }
