@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest';
 import { drawProgram } from '../../packages/testkit/src/differ/draw.ts';
 import * as jobs from '../../packages/testkit/src/differ/jobs.ts';
 import { MemoryStage } from '../../packages/testkit/src/differ/memory-stage.ts';
-import { Patience } from '../../packages/testkit/src/differ/outcome.ts';
+import { StuckDetector } from '../../packages/testkit/src/differ/outcome.ts';
 import { perform } from '../../packages/testkit/src/differ/perform.ts';
 import { jobActions } from '../../packages/testkit/src/differ/stage.ts';
 import { Random } from '../../packages/testkit/src/simulation/random.ts';
@@ -46,7 +46,7 @@ it('Commands, dashboard and metrics agree with each other, and with what the job
     await using stage = await MemoryStage.open(watchedJobs(threw));
     const { world, keeping, observer, nodes } = stage;
     const kills = nodes.map(({ agent }) => vi.spyOn(agent.jobs.termination, 'end'));
-    await perform(program, { world, keeping, patience: new Patience(60_000), name: 'test' });
+    await perform(program, { world, keeping, patience: new StuckDetector(60_000), name: 'test' });
     await until('nothing is left', async () => (await stage.leftOver()) === '');
 
     const page = dashboard({ observer, may: () => 'observer' });

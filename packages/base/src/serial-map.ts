@@ -1,4 +1,4 @@
-import { TurnoverMap } from './turnover-map.ts';
+import { ShortLivedMap } from './turnover-map.ts';
 
 /** Maximum length of the list, and of a gap in it. */
 const maxListed = 512;
@@ -12,7 +12,7 @@ export class SerialMap<V extends object> {
   /** Number of entries. Only the map changes it. */
   size = 0;
   /** Entries with keys below `#first`. All were added before those in the list. */
-  readonly #older: TurnoverMap<number, V> = new TurnoverMap();
+  readonly #older: ShortLivedMap<number, V> = new ShortLivedMap();
   readonly #list: (V | undefined)[] = [];
   /** The key of the list's first place, and the place behind the last one that was used. */
   #first = 0;

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Slots } from './slots.ts';
+import { Semaphore } from './slots.ts';
 
 const { signal } = new AbortController();
 
-describe('Slots', () => {
+describe('Semaphore', () => {
   it('admits a limited number at a time, and the others in order', async () => {
-    const slots = new Slots(1);
+    const slots = new Semaphore(1);
     const seen: string[] = [];
     const visit = async (name: string): Promise<void> => {
       await slots.take(signal);
@@ -19,7 +19,7 @@ describe('Slots', () => {
   });
 
   it('counts a slot above the limit until it is released', async () => {
-    const slots = new Slots(1);
+    const slots = new Semaphore(1);
     await slots.take(signal);
     slots.hold();
     let entered = false;
@@ -33,7 +33,7 @@ describe('Slots', () => {
   });
 
   it('gives no slot to a caller that has left the queue', async () => {
-    const slots = new Slots(1);
+    const slots = new Semaphore(1);
     await slots.take(signal);
     const control = new AbortController();
     const impatient = slots.take(control.signal);

@@ -6,7 +6,7 @@ import { onAbort } from './abort.ts';
  * Not on p-queue: every executor loads this module, and p-queue would add 16 ms of CPU time to each start. An operation
  * that waits would cost 5.4 µs instead of 1.4 µs.
  */
-export class Slots {
+export class Semaphore {
   #free: number;
   readonly #queue = new Set<() => void>();
 

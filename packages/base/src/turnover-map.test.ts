@@ -2,7 +2,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { TurnoverMap } from './turnover-map.ts';
+import { ShortLivedMap } from './turnover-map.ts';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as (options?: { readonly type: 'minor' }) => void;
@@ -11,7 +11,7 @@ test('behaves like a Map for any sequence of operations', () => {
   const steps = fc.array(fc.record({ key: fc.nat(40), adds: fc.boolean() }), { maxLength: 400 });
   fc.assert(
     fc.property(steps, (all) => {
-      const [ours, theirs] = [new TurnoverMap<number, number>(), new Map<number, number>()];
+      const [ours, theirs] = [new ShortLivedMap<number, number>(), new Map<number, number>()];
       for (const [value, { key, adds }] of all.entries()) {
         if (adds) ours.set(key, value);
         else expect(ours.delete(key)).toBe(theirs.delete(key));
@@ -25,7 +25,7 @@ test('behaves like a Map for any sequence of operations', () => {
 });
 
 test('releases removed values at the next small collection, even after a large one', () => {
-  const map = new TurnoverMap<number, unknown>();
+  const map = new ShortLivedMap<number, unknown>();
   const turnOver = (times: number): void => {
     for (let i = 0; i < times; i += 1) {
       map.set(i, Array.from({ length: 1_000 }));

@@ -6,7 +6,7 @@ const minAdded = 64;
  * Once one of them is old, all later ones stay in memory until the next full collection, together with their former
  * entries, and each small collection copies them. So this class switches to a new Map from time to time.
  */
-export class TurnoverMap<K, V> {
+export class ShortLivedMap<K, V> {
   #map: Map<K, V> = new Map();
   #added = 0;
 

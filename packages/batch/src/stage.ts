@@ -1,4 +1,4 @@
-import { ClusterError, delayAfter, isInterruption, onAbort, pause, shown, Slots, type Clock } from '@muster/base';
+import { ClusterError, delayAfter, isInterruption, onAbort, pause, shown, Semaphore, type Clock } from '@muster/base';
 import { beginRetry, holderOf, isLastAttempt, isRetry, renew, turns, withoutGone, type Claim } from './claim.ts';
 import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
 import { BatchError } from './errors.ts';
@@ -82,7 +82,7 @@ export class Stage {
   /** The claims that are not over, also those that have left their slot to wait for a backoff. */
   readonly #open: Set<Promise<unknown>> = new Set();
   /** Keeps the calls within `concurrency`, since an interrupted claim goes on after it has left its slot. */
-  readonly #calls: Slots;
+  readonly #calls: Semaphore;
   /** The rows that had succeeded when new ones failed last. */
   #succeeded = 0;
   /** Whether none had succeeded since the failure before that. This looks like an outage, in which further rows would fail too. */
@@ -90,7 +90,7 @@ export class Stage {
 
   constructor(parts: StageParts) {
     this.#turn = turns(parts.clock);
-    this.#calls = new Slots(parts.concurrency);
+    this.#calls = new Semaphore(parts.concurrency);
     this.#parts = parts;
   }
 
@@ -100,7 +100,7 @@ export class Stage {
     const cancel = (): void => over.abort(new BatchError('cancelled', undefined, { cause: signal?.reason }));
     if (signal?.aborted === true) cancel();
     const forgets = [signal && onAbort(signal, cancel), onAbort(closed, () => over.abort(new BatchError('closed')))];
-    const slots = new Slots(concurrency);
+    const slots = new Semaphore(concurrency);
     const running = new Set<Promise<unknown>>();
     try {
       for (;;) {

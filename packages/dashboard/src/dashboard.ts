@@ -21,7 +21,7 @@ import { foreignHost, hostnameOf, isOwnHost } from './http/same-origin.ts';
 import { askOfFetch, responseOf } from './http/serve-fetch.ts';
 import { askOf, send, sendFailure } from './http/serve-node.ts';
 import type { DashboardOptions } from './options.ts';
-import { QueueLooks } from './service/queues.ts';
+import { QueueHistory } from './service/queues.ts';
 import { Requests } from './service/requests.ts';
 import { Watcher } from './watch/watcher.ts';
 
@@ -90,7 +90,7 @@ export function dashboard(options: DashboardOptions): Dashboard {
   const now = (): number => clock.now();
   const requests = new Requests(cluster, now);
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
-  const queues = new QueueLooks({ source, cluster, now, format, nodes: () => watcher.facts });
+  const queues = new QueueHistory({ source, cluster, now, format, nodes: () => watcher.facts });
   const watcher: Watcher = new Watcher({ source, clock, always, format, seen, queues: () => queues.summary() });
   const answers = new PageAnswers({ source, watcher, requests, queues, cluster, now, format });
   const about = {

@@ -7,7 +7,7 @@ import { badOptions, checkOptions, systemClock } from '@muster/base';
 import { aListOfHosts, dashboard } from './dashboard.ts';
 import { foreignHost, isOwnHost } from './http/same-origin.ts';
 import { send, sendFailure } from './http/serve-node.ts';
-import { Gate } from './login/gate.ts';
+import { LoginGuard } from './login/gate.ts';
 import { Logins } from './login/logins.ts';
 import { TokenGate } from './login/token-gate.ts';
 import type { DashboardOptions } from './options.ts';
@@ -44,7 +44,7 @@ export async function serveDashboard(options: ServeOptions): Promise<DashboardSe
   const { host, port } = addressOf(listen);
   const isSecure = tls !== undefined || (rest.publicUrl?.startsWith('https:') ?? false);
   checkExposure(host, logins, isSecure);
-  const login = logins === undefined ? undefined : new Gate(new Logins(logins), clock, isSecure);
+  const login = logins === undefined ? undefined : new LoginGuard(new Logins(logins), clock, isSecure);
   const gate = login ?? (proxyChecksLogins === true ? undefined : new TokenGate(isSecure));
   const ownRole = rest.operator === undefined ? 'observer' : 'operator';
   const page = dashboard({

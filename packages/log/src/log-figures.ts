@@ -3,7 +3,7 @@ import { shared } from '@muster/metrics';
 import type { LogError } from './errors.ts';
 
 /** What a log store adds to the metrics of its process. */
-export class LogFigures {
+export class LogMetricsSource {
   readonly #store: string;
   readonly #duration: Histogram;
   readonly #entries: Counter;

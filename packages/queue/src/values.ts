@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import { ValueCodec, withConversion } from '@muster/rexi';
-import { isHolding, looksLikeObjectKey, refHook, type Resolver } from '@muster/store';
+import { isHoldToken, looksLikeObjectKey, refHook, type Resolver } from '@muster/store';
 import { maxValueBytes } from './protocol.ts';
 
 let codec: ValueCodec | undefined;
@@ -17,8 +17,8 @@ function lastingCodec(): ValueCodec {
   // Nothing is unpacked here, so no reference is resolved.
   const hook = refHook(undefined as unknown as Resolver);
   const encode = (value: object): string | undefined => {
-    const key = isHolding(value) ? undefined : hook.encode(value);
-    if (isHolding(value) || (key !== undefined && looksLikeObjectKey(key))) throw passing();
+    const key = isHoldToken(value) ? undefined : hook.encode(value);
+    if (isHoldToken(value) || (key !== undefined && looksLikeObjectKey(key))) throw passing();
     return key;
   };
   return new ValueCodec({ refs: { ...hook, encode }, limits: { bytes: maxValueBytes } });

@@ -35,7 +35,7 @@ export { keyOfItem, mapRules, noticesOf } from './query/map/map-options.ts';
 export { MapStream } from './query/map/map-stream.ts';
 export * from './row-reader.ts';
 export { BatchWriter } from './value/batch-writer.ts';
-export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
+export { isShortAscii, StringCache, writeAscii } from './value/fast/known-texts.ts';
 export { largeMemory } from './large-memory.ts';
 export { isLoadingNativeStrings } from './value/native-strings.ts';
 export { withConversion } from './value/conversion.ts';

@@ -154,7 +154,7 @@ export { resume } from './channel/resume.ts';
 export type { ResumeAnswer } from './channel/resume.ts';
 
 export { BatchWriter } from './value/batch-writer.ts';
-export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
+export { isShortAscii, StringCache, writeAscii } from './value/fast/known-texts.ts';
 export { isLoadingNativeStrings } from './value/native-strings.ts';
 export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';

@@ -7,7 +7,7 @@ import { authorityOf, schemeOf } from '../src/handshake/authority.ts';
 import { plain } from '../src/handshake/certificate.ts';
 import { type Reply, reply, type HandshakeAnswer } from '../src/handshake/client.ts';
 import type { Clock, Identity, Role, Transport } from '../src/seams.ts';
-import { Reached } from '../src/transport/open-tcp.ts';
+import { AddressCache } from '../src/transport/open-tcp.ts';
 import { openTls, type Connection } from '../src/transport/tls-connection.ts';
 import type { TlsOptions } from '../src/transport/tls-source.ts';
 import { TlsSource } from '../src/transport/tls-source.ts';
@@ -81,7 +81,7 @@ export async function opened(address: string, tls: TlsOptions): Promise<Connecti
   const material = await new TlsSource(tls).read(asker);
   return openTls(address, authorityOf(address), material, undefined, {
     clock: systemClock,
-    reached: new Reached(),
+    addressCache: new AddressCache(),
     urgent: false,
     lost: new AbortController().signal,
     step: () => undefined,

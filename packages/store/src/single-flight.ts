@@ -15,7 +15,7 @@ export interface WaitContext {
  * Options for work that can be cancelled. The signal is created on first use, because that takes longer than many
  * requests.
  */
-class Leaving {
+class LazyAbortOptions {
   readonly options: { readonly signal: AbortSignal };
   #controller: AbortController | undefined;
   #isOver = false;
@@ -44,11 +44,11 @@ class Leaving {
 }
 
 /** Starts work whose signal is aborted when nobody waits for it any more. */
-type Start<T> = (leaving: Leaving['options']) => Promise<T>;
+type Start<T> = (leaving: LazyAbortOptions['options']) => Promise<T>;
 
 interface Flight<T> {
   readonly result: Promise<T>;
-  readonly leaving: Leaving;
+  readonly leaving: LazyAbortOptions;
   waiters: number;
 }
 
@@ -79,7 +79,7 @@ export class SingleFlight<T> {
   }
 
   #begin(key: string, start: Start<T>): Flight<T> {
-    const leaving = new Leaving();
+    const leaving = new LazyAbortOptions();
     const flight: Flight<T> = { leaving, waiters: 0, result: begin(start, leaving) };
     this.#flights.set(key, flight);
     const over = (): void => void this.#forget(key, flight);
@@ -103,7 +103,7 @@ export class SingleFlight<T> {
 /** Runs one call with a deadline. The signal of `start` is aborted when the caller has left or the call has failed. */
 export async function bounded<T>(options: CallOptions, waiting: WaitContext, start: Start<T>): Promise<T> {
   refuseOver(options, waiting);
-  const leaving = new Leaving();
+  const leaving = new LazyAbortOptions();
   try {
     return await waitFor(begin(start, leaving), options, waiting);
   } catch (error) {
@@ -125,7 +125,7 @@ export function waitFor<T>(work: Promise<T>, options: CallOptions, { clock, abou
 
 /** Also turns synchronous errors of `start` into rejections. */
 // oxlint-disable-next-line require-await
-async function begin<T>(start: Start<T>, { options }: Leaving): Promise<T> {
+async function begin<T>(start: Start<T>, { options }: LazyAbortOptions): Promise<T> {
   return start(options);
 }
 

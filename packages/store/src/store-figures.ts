@@ -4,7 +4,7 @@ import { StoreError } from './errors.ts';
 import type { Operation } from './metrics.ts';
 
 /** What a store adds to the metrics of its process. Stores with the same name add up. */
-export class StoreFigures {
+export class StoreMetricsSource {
   readonly hits: Counter;
   readonly misses: Counter;
   readonly #store: string;

@@ -14,7 +14,7 @@ import { checkCompress, compressed, expanded, type CompressOptions } from './ser
 import { NewerFormat } from './serial/form.ts';
 import { sealed, unsealed } from './serial/sealed.ts';
 import { storeCodec } from './serial/store-codec.ts';
-import { StoreFigures } from './store-figures.ts';
+import { StoreMetricsSource } from './store-figures.ts';
 import { bounded, SingleFlight } from './single-flight.ts';
 import { routed, storePrefix } from './store-names.ts';
 
@@ -93,7 +93,7 @@ export class Store implements Resolver {
     exists: new Meter(),
     drop: new Meter(),
   };
-  readonly #figures: StoreFigures;
+  readonly #metricsSource: StoreMetricsSource;
   #hits = 0;
   #misses = 0;
   #drops = 0;
@@ -110,7 +110,7 @@ export class Store implements Resolver {
     this.name = name;
     this.connector = connector;
     this.clock = clock;
-    this.#figures = new StoreFigures(options.measuredAs ?? name);
+    this.#metricsSource = new StoreMetricsSource(options.measuredAs ?? name);
     this.#prefix = named ? storePrefix(name) : '';
     this.#routed = routed(this, this.#prefix);
     this.#unresolved = new UnresolvedRefs(refHook(this.#routed));
@@ -175,7 +175,7 @@ export class Store implements Resolver {
     const cached = this.#cache.get(checkKeyText(key));
     if (cached === undefined) this.#misses += 1;
     else this.#hits += 1;
-    (cached === undefined ? this.#figures.misses : this.#figures.hits).add();
+    (cached === undefined ? this.#metricsSource.misses : this.#metricsSource.hits).add();
     try {
       const bytes = cached ?? (await this.#fetch(key, options));
       return this.#decode(key, bytes);
@@ -361,12 +361,12 @@ export class Store implements Resolver {
       const result = await work();
       const [ms, size] = [this.clock.now() - began, typeof bytes === 'number' ? bytes : bytes(result)];
       meter.add(ms, size, false);
-      this.#figures.over(operation, ms, size);
+      this.#metricsSource.over(operation, ms, size);
       return result;
     } catch (error) {
       const ms = this.clock.now() - began;
       meter.add(ms, 0, true);
-      this.#figures.failed(operation, ms, error);
+      this.#metricsSource.failed(operation, ms, error);
       throw error;
     }
   }

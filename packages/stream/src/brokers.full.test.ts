@@ -13,7 +13,7 @@ import { dispatch, StreamConsumer, StreamProducer, type StreamEvent } from './in
 import { MemoryEvents } from './memory/memory-events.ts';
 import { Attempts } from './nats/attempts.ts';
 import { jetStream } from './nats/index.ts';
-import { ackWait, Places } from './nats/places.ts';
+import { ackWait, TopicLayout } from './nats/places.ts';
 import { redisStreams } from './redis/index.ts';
 import { acknowledge, bytesOf, messages, take } from './testing/messages.ts';
 
@@ -484,7 +484,7 @@ for (const program of ['redis-server', 'nats-server'] as const)
       await events.open('silent', { producer: 'b' });
       await events.end('silent', 'b');
       let now = Date.now();
-      const [reader, time] = [await events.subscribe('silent'), vi.spyOn(Places.prototype, 'serverTime')];
+      const [reader, time] = [await events.subscribe('silent'), vi.spyOn(TopicLayout.prototype, 'serverTime')];
       onTestFinished(() => time.mockRestore());
       for (const ms of [0, 90_000, 12_000, producerTimes.grace + 1]) {
         time.mockResolvedValue((now += ms));
@@ -501,7 +501,9 @@ for (const program of ['redis-server', 'nats-server'] as const)
       await events.open('no room', { producer: 'b', groups: ['g'] });
       await events.publish('no room', messages(1, 2), { producer: 'b' });
       await events.end('no room', 'b');
-      const time = vi.spyOn(Places.prototype, 'serverTime').mockRejectedValue(new ClusterError('overloaded', 'Full.'));
+      const time = vi
+        .spyOn(TopicLayout.prototype, 'serverTime')
+        .mockRejectedValue(new ClusterError('overloaded', 'Full.'));
       onTestFinished(() => time.mockRestore());
       expect(await take(await events.subscribe('no room', { group: 'g' }), 2)).toHaveLength(2);
     });

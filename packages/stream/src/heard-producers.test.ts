@@ -1,7 +1,7 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { collect } from '@muster/rigs/collect';
 import { describe, expect, it } from 'vitest';
-import { HeardProducers, idWithName } from './heard-producers.ts';
+import { EndOfTopicTracker, idWithName } from './heard-producers.ts';
 import { Inbox } from './inbox.ts';
 import { StreamConsumer, StreamProducer, type Publisher, type Subscriber } from './index.ts';
 
@@ -32,7 +32,7 @@ describe('A topic that is only broadcast', () => {
     ['waits for producers with other names, or without one', 1, 'a:x b:y c d:x. b:y. c.'],
     ['counts a producer and its successor as one', 2, 'a:x. b:x. c:y.'],
   ])('%s', (_what, count, frames) => {
-    const producers = new HeardProducers(count);
+    const producers = new EndOfTopicTracker(count);
     const ends = frames.split(' ').map((frame) => {
       const [id = '', name] = frame.replace('.', '').split(':');
       return producers.hear({ producer: idWithName(id, name), isEnd: frame.endsWith('.') });
@@ -129,7 +129,7 @@ describe('Where events are only broadcast, a producer without a name', () => {
 
   it('succeeds neither one with a name nor one of the earlier release, which send no signs of life', () => {
     for (const producer of ['a', idWithName('a', 'x')]) {
-      const producers = new HeardProducers(1);
+      const producers = new EndOfTopicTracker(1);
       producers.hear({ producer, isEnd: false });
       expect(producers.hear({ producer: 'b', isEnd: true })).toBe(false);
       expect(Array.from({ length: 100 }, () => producers.tick())).not.toContain(true);

@@ -29,7 +29,7 @@ interface Heard {
  * Decides when a topic that is only broadcast has ended: when at least `count` producers have ended it, and so has each one that was
  * heard and has no successor. Event systems that store messages know their producers, and decide that themselves. Pure.
  */
-export class HeardProducers {
+export class EndOfTopicTracker {
   readonly #count: number;
   readonly #known = new Set<string>();
   /** By name, or by id without one: the producer that was the last to appear. */

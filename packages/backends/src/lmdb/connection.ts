@@ -65,10 +65,10 @@ export class LmdbConnection {
    */
   async commit(change: Change, write: () => Promise<boolean>): Promise<boolean> {
     if (this.#closed !== undefined) throw new BackendError('refused', `${this.path} is closed`);
-    const { reserve, gate } = this.#shared;
+    const { preallocator, openLock } = this.#shared;
     try {
-      reserve.take(change);
-      const isWritten = await gate.write(write);
+      preallocator.take(change);
+      const isWritten = await openLock.write(write);
       if (this.#mustFlush) await this.#flush();
       return isWritten;
     } catch (error) {
@@ -77,7 +77,7 @@ export class LmdbConnection {
       const reason = await commitError?.catch((inner: unknown) => inner);
       throw translated(reason ?? error, `${this.path} cannot be written`);
     } finally {
-      reserve.done(change);
+      preallocator.done(change);
     }
   }
 
@@ -91,14 +91,14 @@ export class LmdbConnection {
 
   /** Makes room for a later write, and keeps it until the returned function is called. @throws BackendError `full`, `refused` */
   keepRoom(change: Change): () => void {
-    const { reserve } = this.#shared;
+    const { preallocator } = this.#shared;
     try {
-      reserve.take(change);
+      preallocator.take(change);
     } catch (error) {
-      reserve.done(change);
+      preallocator.done(change);
       throw translated(error, `${this.path} cannot be written`);
     }
-    return () => reserve.done(change);
+    return () => preallocator.done(change);
   }
 
   /** What the pages of the entries take. */

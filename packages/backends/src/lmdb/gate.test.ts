@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { virtualClock } from '@muster/base/testing';
-import { Gate, type Flag } from './gate.ts';
+import { OpenLock, type Flag } from './gate.ts';
 
 /** Processes that share one database. */
 function machine() {
@@ -12,8 +12,8 @@ function machine() {
     holders: () => [...raised],
     close: async () => {},
   });
-  const gateOf = (pid: number): Gate =>
-    new Gate({ path: 'a.mdb', clock, writing: flag(writing, pid), opening: flag(opening, pid) });
+  const gateOf = (pid: number): OpenLock =>
+    new OpenLock({ path: 'a.mdb', clock, writing: flag(writing, pid), opening: flag(opening, pid) });
   const done: string[] = [];
   /** Work that takes so long, and notes its begin and its end. */
   const work = (name: string, ms: number) => async (): Promise<string> => {

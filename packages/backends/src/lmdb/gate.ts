@@ -12,7 +12,7 @@ export interface Flag {
   close(): Promise<void>;
 }
 
-export interface GateOptions {
+export interface OpenLockOptions {
   /** Of the database, for messages. */
   readonly path: string;
   readonly writing: Flag;
@@ -38,14 +38,14 @@ interface Write {
  * Keeps the opening of a database apart from the writes of all processes. Each side raises its flag and then looks at the other's, so
  * at least one sees the other. Writers give way. Nobody blocks the thread.
  */
-export class Gate {
-  readonly #options: GateOptions;
+export class OpenLock {
+  readonly #options: OpenLockOptions;
   readonly #waiting: Write[] = [];
   /** Writes that have started and not ended. The flag is raised while there are any. */
   #running = 0;
   readonly #onIdle: (() => void)[] = [];
 
-  constructor(options: GateOptions) {
+  constructor(options: OpenLockOptions) {
     this.#options = options;
   }
 

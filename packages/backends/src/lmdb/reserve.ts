@@ -36,7 +36,7 @@ let zeros: Buffer | undefined;
  * be written, lmdb 3.5.6 prints its message beyond the end of a buffer, and the process aborts some time later. 3.5.9 has
  * repaired that: this file can go once that is the least version.
  */
-export class Reserve {
+export class Preallocator {
   /** Only appends, which never overwrites what another process has written. */
   readonly #file: number;
   readonly #database: Paged;

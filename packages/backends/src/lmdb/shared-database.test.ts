@@ -12,7 +12,7 @@ it.each([
     batch: async () => calls.push('batch'),
     close: async () => calls.push('close'),
   };
-  const gate = { idle() {}, close() {} };
-  await release({ database, reserve: { close() {} }, gate, users: 1 } as unknown as SharedDatabase);
+  const openLock = { idle() {}, close() {} };
+  await release({ database, preallocator: { close() {} }, openLock, users: 1 } as unknown as SharedDatabase);
   expect(calls).toEqual(expected);
 });

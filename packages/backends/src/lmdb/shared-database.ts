@@ -5,17 +5,17 @@ import { systemClock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { checkFile } from './check-file.ts';
 import { openFlags } from './flags.ts';
-import { Gate } from './gate.ts';
+import { OpenLock } from './gate.ts';
 import { openFile, type Database, type DatabaseOptions } from './open-file.ts';
-import { Reserve } from './reserve.ts';
+import { Preallocator } from './reserve.ts';
 
 /** LMDB's locks belong to the process, so it opens each file only once, under whichever path. */
 export interface SharedDatabase {
   readonly file: string | undefined;
   readonly lock: string | undefined;
   readonly database: Database;
-  readonly reserve: Reserve;
-  readonly gate: Gate;
+  readonly preallocator: Preallocator;
+  readonly openLock: OpenLock;
   /** As its first user in any thread has asked. */
   readonly fsync: boolean;
   users: number;
@@ -62,18 +62,18 @@ function share(path: string): SharedDatabase | undefined {
 async function openAnew(library: typeof Lmdb, options: DatabaseOptions): Promise<SharedDatabase> {
   const { path } = options;
   await checkFile(path);
-  const gate = new Gate({ path, clock: systemClock, ...(await openFlags(library, path)) });
+  const openLock = new OpenLock({ path, clock: systemClock, ...(await openFlags(library, path)) });
   let database: Database | undefined;
   try {
-    const opened = await gate.open(() => openFile(library, options));
+    const opened = await openLock.open(() => openFile(library, options));
     ({ database } = opened);
     handleLostPromises(database);
-    const shared = { ...filesAt(path), ...opened, reserve: new Reserve(path, database), gate, users: 1 };
+    const shared = { ...filesAt(path), ...opened, preallocator: new Preallocator(path, database), openLock, users: 1 };
     open.add(shared);
     return shared;
   } catch (error) {
     await database?.close();
-    await gate.close();
+    await openLock.close();
     throw error;
   }
 }
@@ -83,13 +83,13 @@ export async function release(shared: SharedDatabase): Promise<void> {
   shared.users -= 1;
   if (shared.users > 0) return;
   open.delete(shared);
-  shared.reserve.close();
-  const { database, gate } = shared;
-  await gate.idle();
+  shared.preallocator.close();
+  const { database, openLock } = shared;
+  await openLock.idle();
   // Closing waits for the flush of the last commit, which never comes if that has failed. An empty one needs no room.
   await database.committed.then(ignore, () => database.batch(ignore));
   await database.close();
-  await gate.close();
+  await openLock.close();
 }
 
 function ignore(): void {}

@@ -1,6 +1,6 @@
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
-import { asBuffer, Slots, within, type Timer } from '@muster/base';
+import { asBuffer, Semaphore, within, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
 import { isAnswer, refusalOf } from './errors.ts';
@@ -42,8 +42,8 @@ export class Messages {
   /** With several replicas, any of them may answer a direct request, also with what is outdated. So may a mirror. */
   #isDirect: boolean;
   readonly #hasReplicas: boolean;
-  readonly #singles = new Slots(singlesUnderWay);
-  readonly #pages = new Slots(pagesUnderWay);
+  readonly #singles = new Semaphore(singlesUnderWay);
+  readonly #pages = new Semaphore(pagesUnderWay);
   /** Ends the wait of those in line who have no signal of their own. */
   #line = new AbortController();
   #checking: Promise<unknown> | undefined;

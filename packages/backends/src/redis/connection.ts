@@ -1,4 +1,4 @@
-import { backoffDelay, pause, Slots, systemClock, systemEntropy, warn, type Clock, type Timer } from '@muster/base';
+import { backoffDelay, pause, Semaphore, systemClock, systemEntropy, warn, type Clock, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { Outage } from '../outage.ts';
 import { timeoutOf } from '../timeout.ts';
@@ -6,7 +6,7 @@ import { loadClient } from './client.ts';
 import { checkCombination, type RedisOptions } from './options.ts';
 import { isRefusal } from './refusals.ts';
 import type { Script } from './script.ts';
-import { closed, Lane, notCluster, RedisServers } from './servers.ts';
+import { closed, SocketSet, notCluster, RedisServers } from './servers.ts';
 import type { Argument, RedisSocket } from './socket.ts';
 
 /** The feature that uses a connection. */
@@ -42,7 +42,7 @@ interface Shared {
 /** How many requests may be under way on each socket. Those that wait end with their socket, and hold up no other server's. */
 interface Bound {
   readonly count: number;
-  readonly slots: WeakMap<RedisSocket, Slots>;
+  readonly slots: WeakMap<RedisSocket, Semaphore>;
 }
 
 const never = new AbortController().signal;
@@ -62,7 +62,7 @@ export class RedisConnection {
   /** For writes: its requests resolve when as many replicas have them as the options say. They block no others. */
   readonly confirmed: RedisConnection;
   readonly #shared: Shared;
-  readonly #lane: Lane;
+  readonly #socketSet: SocketSet;
   readonly #replicas: number;
   readonly #listeners = new Set<Listener>();
   #bound: Bound | undefined;
@@ -70,9 +70,9 @@ export class RedisConnection {
   #beat: Timer | undefined;
   #isClosed = false;
 
-  private constructor(shared: Shared, lane: Lane, replicas: number, confirmed?: RedisConnection) {
+  private constructor(shared: Shared, socketSet: SocketSet, replicas: number, confirmed?: RedisConnection) {
     this.#shared = shared;
-    this.#lane = lane;
+    this.#socketSet = socketSet;
     this.#replicas = replicas;
     this.confirmed = confirmed ?? this;
   }
@@ -87,16 +87,19 @@ export class RedisConnection {
     const { kind, report = warn, clock = systemClock, linger = 0 } = user;
     const library = await loadClient(kind);
     const blind = (why: string): void => report(`The ${kind} can miss a failover, because ${why}.`);
-    const [servers, lane] = [new RedisServers({ ...options, library, clock, timeout, linger, blind }), new Lane()];
-    await servers.open(lane).catch((error: unknown) => {
+    const [servers, socketSet] = [
+      new RedisServers({ ...options, library, clock, timeout, linger, blind }),
+      new SocketSet(),
+    ];
+    await servers.open(socketSet).catch((error: unknown) => {
       servers.close();
       throw error;
     });
     const outage = user.reportsOutages ? undefined : new Outage({ subject: `The ${kind}`, clock, report });
     const shared = { servers, clock, timeout, outage, user };
-    if (replicas === 0) return new RedisConnection(shared, lane, 0);
-    lane.twin = Object.assign(new Lane(), { twin: lane });
-    return new RedisConnection(shared, lane, 0, new RedisConnection(shared, lane.twin, replicas));
+    if (replicas === 0) return new RedisConnection(shared, socketSet, 0);
+    socketSet.twin = Object.assign(new SocketSet(), { twin: socketSet });
+    return new RedisConnection(shared, socketSet, 0, new RedisConnection(shared, socketSet.twin, replicas));
   }
 
   /** The server's answers to questions about its settings, without those that this user may not ask. @throws BackendError */
@@ -109,12 +112,12 @@ export class RedisConnection {
 
   /** The same servers over other sockets, for requests that block for up to so many milliseconds, or for listening. */
   another(blocks: number = 0): RedisConnection {
-    return new RedisConnection(this.#shared, new Lane(blocks), 0);
+    return new RedisConnection(this.#shared, new SocketSet(blocks), 0);
   }
 
   /** The same sockets, with only so many requests under way on each: Redis keeps all answers in its memory until they have left. */
   bounded(count: number): RedisConnection {
-    const connection = new RedisConnection(this.#shared, this.#lane, 0);
+    const connection = new RedisConnection(this.#shared, this.#socketSet, 0);
     connection.#bound = { count, slots: new WeakMap() };
     return connection;
   }
@@ -122,7 +125,7 @@ export class RedisConnection {
   /** The same line as this bounded connection. A request whose turn comes after the signal was aborted fails with its reason, unsent. */
   until(signal: AbortSignal | undefined): RedisConnection {
     if (signal === undefined) return this;
-    const connection = new RedisConnection(this.#shared, this.#lane, 0);
+    const connection = new RedisConnection(this.#shared, this.#socketSet, 0);
     connection.#bound = this.#bound;
     connection.#signal = signal;
     return connection;
@@ -167,7 +170,7 @@ export class RedisConnection {
         const args = ['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000', ...(type ? ['TYPE', type] : [])];
         const [next, keys] = await this.#attempt<[Buffer, Buffer[]]>('', args, address, 0);
         // A cursor means something else to another process.
-        if (this.#lane.sockets.get(address) !== socket)
+        if (this.#socketSet.sockets.get(address) !== socket)
           throw new BackendError('unreachable', 'the connection to Redis was replaced while keys were listed');
         cursor = String(next);
         yield keys;
@@ -198,7 +201,7 @@ export class RedisConnection {
   leave(): void {
     this.#isClosed = true;
     this.#beat?.cancel();
-    for (const socket of this.#lane.sockets.values()) socket.end(closed);
+    for (const socket of this.#socketSet.sockets.values()) socket.end(closed);
   }
 
   /** Ends the requests of all lanes. */
@@ -208,12 +211,12 @@ export class RedisConnection {
 
   #socket(address: string): RedisSocket {
     if (this.#isClosed) throw closed;
-    return this.#shared.servers.socket(this.#lane, address);
+    return this.#shared.servers.socket(this.#socketSet, address);
   }
 
   async #attempt<T>(key: Argument, args: readonly Argument[], address: string, hops: number, asks = false): Promise<T> {
     const { servers, timeout, outage } = this.#shared;
-    let slots: Slots | undefined;
+    let slots: Semaphore | undefined;
     try {
       const socket = this.#socket(address);
       slots = this.#slotsOf(socket);
@@ -243,9 +246,9 @@ export class RedisConnection {
     }
   }
 
-  #slotsOf(socket: RedisSocket): Slots | undefined {
+  #slotsOf(socket: RedisSocket): Semaphore | undefined {
     const bound = this.#bound;
-    if (bound?.slots.has(socket) === false) bound.slots.set(socket, new Slots(bound.count));
+    if (bound?.slots.has(socket) === false) bound.slots.set(socket, new Semaphore(bound.count));
     return bound?.slots.get(socket);
   }
 
@@ -256,7 +259,7 @@ export class RedisConnection {
     // A primary that has become a replica keeps its connections. Only new ones reach its successor.
     if (isRefusal(error, 'READONLY', 'UNBLOCKED', 'MASTERDOWN')) servers.leave(address, error);
     // A primary without replicas may have been replaced by one of them.
-    if (error.code === 'unconfirmed') this.#lane.sockets.get(address)?.retire(error);
+    if (error.code === 'unconfirmed') this.#socketSet.sockets.get(address)?.retire(error);
     if (error.retryable && error.code !== 'full') servers.topology.doubt(address);
     const blindness = error.retryable && error.code !== 'full' ? servers.blindness : undefined;
     const told = blindness
@@ -293,7 +296,7 @@ export class RedisConnection {
     return clock.after(Math.min(beatMs, timeout), () => {
       this.#beat = this.#listeners.size > 0 ? this.#nextBeat() : undefined;
       servers.topology.addressOf('');
-      for (const socket of this.#lane.sockets.values()) socket.probe();
+      for (const socket of this.#socketSet.sockets.values()) socket.probe();
     });
   }
 }

@@ -7,12 +7,12 @@ import { RedisSocket } from './socket.ts';
 import { topologyOf, type SlotRange, type Topology } from './topology.ts';
 
 /** A socket to each server, for requests that may wait for each other. */
-export class Lane {
+export class SocketSet {
   readonly sockets: Map<string, RedisSocket> = new Map();
   /** Milliseconds for which a request may block on purpose. */
   readonly blocks: number;
   /** A lane that must see the same server. An address may lead to another one each time, so both reconnect together. */
-  twin: Lane | undefined;
+  twin: SocketSet | undefined;
 
   constructor(blocks: number = 0) {
     this.blocks = blocks;
@@ -38,7 +38,7 @@ export class RedisServers {
   readonly #options: ServersOptions;
   /** With their addresses, also those that only wait for their last answers. */
   readonly #sockets = new Map<RedisSocket, string>();
-  readonly #questions = new Lane();
+  readonly #questions = new SocketSet();
   /** A new socket belongs to whoever opened the servers, and not to the job that happens to need it. */
   readonly #newSocket: (...given: ConstructorParameters<typeof RedisSocket>) => RedisSocket = AsyncResource.bind(
     (...given: ConstructorParameters<typeof RedisSocket>) => new RedisSocket(...given),
@@ -76,12 +76,12 @@ export class RedisServers {
   }
 
   /** @throws BackendError */
-  async open(lane: Lane): Promise<void> {
+  async open(socketSet: SocketSet): Promise<void> {
     const { cluster } = this.#options;
     await this.topology.open();
     this.#isOpen = true;
     if (cluster) return;
-    const socket = this.socket(lane, this.topology.addressOf(''));
+    const socket = this.socket(socketSet, this.topology.addressOf(''));
     await socket.send(['HELLO', '3']);
     if (!this.#isMember) return;
     // A cluster with one primary works like one server.
@@ -90,17 +90,17 @@ export class RedisServers {
   }
 
   /** The lane's socket to a server, or a new one in its place. @throws BackendError */
-  socket(lane: Lane, address: string): RedisSocket {
+  socket(socketSet: SocketSet, address: string): RedisSocket {
     if (this.#isClosed) throw closed;
-    const known = lane.sockets.get(address);
+    const known = socketSet.sockets.get(address);
     const reason = known?.inspect();
     if (known && !reason) return known;
-    const twin = lane.twin?.sockets.get(address);
+    const twin = socketSet.twin?.sockets.get(address);
     if (reason && reason !== twinned && twin?.isOpening === false) twin.retire(twinned);
-    const socket = this.#dial(lane, address, reason?.code === 'timeout' ? reason : undefined);
+    const socket = this.#dial(socketSet, address, reason?.code === 'timeout' ? reason : undefined);
     for (const each of this.#sockets.keys()) if (each.hasEnded) this.#sockets.delete(each);
     this.#sockets.set(socket, address);
-    lane.sockets.set(address, socket);
+    socketSet.sockets.set(address, socket);
     socket.hold(this.#isHeld);
     return socket;
   }
@@ -139,7 +139,7 @@ export class RedisServers {
     }
   }
 
-  #dial(lane: Lane, address: string, follows: BackendError | undefined): RedisSocket {
+  #dial(socketSet: SocketSet, address: string, follows: BackendError | undefined): RedisSocket {
     const {
       library,
       clock,
@@ -152,7 +152,7 @@ export class RedisServers {
       database,
       tls,
     } = this.#options;
-    const isSentinel = sentinel !== undefined && lane === this.#questions;
+    const isSentinel = sentinel !== undefined && socketSet === this.#questions;
     const isSecure = tls !== undefined || cluster.some((seed) => seed.startsWith('rediss:'));
     const login = isSentinel ? {} : { username, password, database, ...loginIn(cluster) };
     try {
@@ -163,8 +163,8 @@ export class RedisServers {
         follows,
         url: completed(isSecure ? address.replace(/^redis:/i, 'rediss:') : address, login),
         login,
-        timeout: timeout + lane.blocks,
-        linger: lane === this.#questions ? 0 : linger,
+        timeout: timeout + socketSet.blocks,
+        linger: socketSet === this.#questions ? 0 : linger,
         check: (facts) => this.#check(facts, address, isSentinel),
         leave: (reason) => this.leave(address, reason),
       });

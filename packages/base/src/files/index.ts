@@ -10,7 +10,7 @@
 //   state-folder.ts        finds the folder in which `Cluster.start` keeps state
 export { expectNode, expectNodeForJobs, ownFile, withRequire } from './bundled.ts';
 export { flush, flushPath, replaceFile, replaceUnflushed, whenFree } from './flush.ts';
-export { KeptBuild } from './kept-build.ts';
+export { PinnedBuild } from './kept-build.ts';
 export { makeDirectory } from './make-directory.ts';
 export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';
 export { privateDirectory } from './private-directory.ts';

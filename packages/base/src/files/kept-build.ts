@@ -33,7 +33,7 @@ interface KeptFile extends Original {
  *
  * Its files are written as such only if the installed ones have changed.
  */
-export class KeptBuild {
+export class PinnedBuild {
   readonly #files: ReadonlyMap<string, KeptFile>;
   /** The folder with packages that are not kept, e.g. clients of stores. */
   readonly #others: string;
@@ -50,7 +50,7 @@ export class KeptBuild {
    * Reads the packages that a module needs. `loadRest` loads what this process may still need from them. Undefined: this is
    * impossible, or the installed build has already changed.
    */
-  static async take(module: string, loadRest?: () => Promise<void>): Promise<KeptBuild | undefined> {
+  static async take(module: string, loadRest?: () => Promise<void>): Promise<PinnedBuild | undefined> {
     try {
       const files = new Map<string, KeptFile>();
       const packages = await packagesFrom(fileURLToPath(module));
@@ -62,7 +62,7 @@ export class KeptBuild {
       if ([...files.values()].some(({ path, version }) => versionOf(statsOf(path)) !== version)) return undefined;
       await loadRest?.();
       const [others = ''] = [...packages].filter(([name]) => !isOurs(name)).map(([name, dir]) => parentOf(name, dir));
-      return new KeptBuild(files, copies, others);
+      return new PinnedBuild(files, copies, others);
     } catch {
       return undefined;
     }

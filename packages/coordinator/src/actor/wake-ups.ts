@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@muster/base';
-import { messageOf, pause, Slots, within } from '@muster/base';
+import { messageOf, pause, Semaphore, within } from '@muster/base';
 import type { Delivery, Receipt, WakeArgs } from '@muster/rexi';
 import type { ActorHost, ActorName } from './placement/actor-place.ts';
 
@@ -40,7 +40,7 @@ interface Watch {
   asksAtOnce?: boolean;
   waking: number;
   /** For further reminders of an actor, which may never end. */
-  readonly turns: Slots;
+  readonly turns: Semaphore;
 }
 
 /**
@@ -68,7 +68,7 @@ export class WakeUps {
   /** A node has announced its jobs. */
   watch(node: ActorHost): void {
     if (this.#watches.has(node) || !hasReminders(node)) return;
-    const watch: Watch = { timer: undefined, waking: 0, turns: new Slots(maxWaking) };
+    const watch: Watch = { timer: undefined, waking: 0, turns: new Semaphore(maxWaking) };
     this.#watches.set(node, watch);
     this.#plan(node, watch, pollMs);
   }

@@ -3,7 +3,7 @@ import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
 import { certificateEnds, constants, Keyring, largeLimits, newIdentity, startDefaults, ValueCodec } from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
-import { holdingHook, isHolding, lookingHook, refHook, routed, SoleRefs, storeCodec } from '@muster/store';
+import { holdingHook, isHoldToken, lookingHook, refHook, routed, FinalizedRefs, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';
 import type { RequestOptions } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -88,7 +88,7 @@ export class Coordinator {
   readonly #owner: CoordinatorOwner;
   readonly #keyring: Keyring;
   readonly #objects: ClusterObjects;
-  readonly #soleRefs: SoleRefs;
+  readonly #soleRefs: FinalizedRefs;
   /** Listeners run in the context of the caller of `connect`. */
   readonly #context: CallerContext = new CallerContext();
   /** The nodes with which the next incarnation begins. */
@@ -131,7 +131,7 @@ export class Coordinator {
     const refs = refHook(this.resolver);
     // Objects arrive in chunks and may be larger than any message.
     const objectCodec = storeCodec(refs);
-    this.#soleRefs = new SoleRefs(this.resolver, clock === systemClock);
+    this.#soleRefs = new FinalizedRefs(this.resolver, clock === systemClock);
     this.unread = new UnreadRows(this.#soleRefs.hook);
     this.codec = new ValueCodec({ refs: this.unread.hook });
     this.readingCodec = new ValueCodec({ refs: lookingHook(refs) });
@@ -346,7 +346,7 @@ class UnreadRows {
   constructor(refs: RefHook) {
     this.hook = holdingHook(refs, () => (this.#mayOwn = true));
     const encode: RefHook['encode'] = (value) => {
-      if (!isHolding(value)) return refs.encode(value);
+      if (!isHoldToken(value)) return refs.encode(value);
       value[Symbol.dispose]();
       return value.key;
     };

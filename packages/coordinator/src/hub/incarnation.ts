@@ -1,5 +1,5 @@
 import type { Clock, Entropy, ErrorCode, ErrorContext } from '@muster/base';
-import { ClusterError, TurnoverMap, within } from '@muster/base';
+import { ClusterError, ShortLivedMap, within } from '@muster/base';
 import type { Constants, Identity, Message, Transport, ValueCodec } from '@muster/rexi';
 import { formatRef, graceAtEnd } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -115,7 +115,7 @@ export class Incarnation {
   readonly #isDynamic: boolean;
   readonly #identity: Identity;
   readonly #hold: () => () => void;
-  readonly #requests: TurnoverMap<OpenRequest, OpenState> = new TurnoverMap();
+  readonly #requests: ShortLivedMap<OpenRequest, OpenState> = new ShortLivedMap();
   readonly #waiting: Set<() => void> = new Set();
   readonly #pauseDetector: PauseDetector;
   readonly #idleCloser: IdleSessionCloser | undefined;

@@ -1,4 +1,4 @@
-import { TurnoverMap } from '@muster/base';
+import { ShortLivedMap } from '@muster/base';
 
 /** How many requests a coordinator accepts. */
 export interface AdmissionLimits {
@@ -33,7 +33,7 @@ const maxRetryAfter = 30_000;
 export class Admission<Request> {
   readonly #limits: Required<AdmissionLimits>;
   /** The start time of each running request. */
-  readonly #running: TurnoverMap<Request, number> = new TurnoverMap();
+  readonly #running: ShortLivedMap<Request, number> = new ShortLivedMap();
   /** Waiting requests by priority, oldest first. */
   readonly #waiting: Map<number, Set<Request>> = new Map();
   #waitingCount = 0;

@@ -1,5 +1,5 @@
 import type { ClusterError, Timer } from '@muster/base';
-import type { Escort } from '@muster/store';
+import type { TransferPin } from '@muster/store';
 import { escortOf } from '@muster/store';
 import type { Reservation } from '../limits/reservation.ts';
 import type { PartSpec } from '../placement/placement.ts';
@@ -44,7 +44,7 @@ export class Part {
   readonly plan: AttemptPlan;
   readonly askedRange: number;
   /** Those of the owned and borrowed objects that its job gets. */
-  readonly escorts: readonly Escort[];
+  readonly escorts: readonly TransferPin[];
   /** Whether its rows count. They do not while an overlapping part may answer instead. */
   counts: boolean;
   /** Attempts that have not failed: usually one. */

@@ -2,7 +2,7 @@ import type { Carrier, Trace } from '@muster/base';
 import { CallerContext, ClusterError, hasTracer } from '@muster/base';
 import { isOwnName, maxCounter, withConversion } from '@muster/rexi';
 import type { Selection } from '@muster/rexi';
-import { Escort, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
+import { TransferPin, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -44,7 +44,7 @@ export interface RequestSpec<T> {
   readonly job: string;
   readonly args: Uint8Array;
   /** One for the arguments and for each part that have owned or borrowed objects. Absent: none has. */
-  readonly escorts?: readonly Escort[] | undefined;
+  readonly escorts?: readonly TransferPin[] | undefined;
   /** A packed value of more bytes than this stays at its node. Absent: every value travels. */
   readonly inlineUpTo?: number | undefined;
   /** Aborting it ends the request. */
@@ -295,7 +295,7 @@ function withSpan(trace: Trace | undefined, { traceparent, tracestate }: Carrier
 }
 
 /** @throws ClusterError `bad_options` if an owned or borrowed object would reach several jobs */
-function escortsOf(job: string, args: Uint8Array, parts: readonly PartSpec[]): Escort[] | undefined {
+function escortsOf(job: string, args: Uint8Array, parts: readonly PartSpec[]): TransferPin[] | undefined {
   const ofArgs = escortOf(args);
   if (ofArgs !== undefined && parts.length > 1) throw forOneJob(job, `the arguments go to ${parts.length} jobs`);
   let escorts = ofArgs && [ofArgs];
@@ -303,7 +303,7 @@ function escortsOf(job: string, args: Uint8Array, parts: readonly PartSpec[]): E
     const escort = escortOf(value);
     if (escort !== undefined) (escorts ??= []).push(escort);
   }
-  if (escorts !== undefined) Escort.assertSingle(escorts, job);
+  if (escorts !== undefined) TransferPin.assertSingle(escorts, job);
   return escorts;
 }
 

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { KeeperStats } from '@muster/store';
+import type { ObjectServerCoreStats } from '@muster/store';
 import type { Listed, ObjectServerLook, ObjectsLook } from '../../src/wire/answers.ts';
 import { bytes, count, many, percent } from '../format.ts';
 import { Listing } from '../parts/listing.tsx';
@@ -90,7 +90,7 @@ function Servers(): JSX.Element | null {
   );
 }
 
-const numbers: readonly (readonly [name: string, of: keyof KeeperStats, isExtra?: boolean])[] = [
+const numbers: readonly (readonly [name: string, of: keyof ObjectServerCoreStats, isExtra?: boolean])[] = [
   ['Objects', 'objects'],
   ['Owned', 'owned'],
   ['Borrowed', 'borrows'],

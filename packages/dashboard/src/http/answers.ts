@@ -1,7 +1,7 @@
 /** What the page asks for besides the events. One answer serves all pages within a second. */
 import { objectServers } from '../service/object-servers.ts';
 import { pipelinesOf } from '../service/pipelines.ts';
-import type { QueueLooks } from '../service/queues.ts';
+import type { QueueHistory } from '../service/queues.ts';
 import { runsOf } from '../service/runs.ts';
 import { topicsOf } from '../service/topics.ts';
 import type { ServiceCluster } from '../service/cluster.ts';
@@ -16,7 +16,7 @@ export interface AnswersOptions {
   readonly source: Source;
   readonly watcher: Watcher;
   readonly requests: Requests;
-  readonly queues: QueueLooks;
+  readonly queues: QueueHistory;
   readonly cluster: ServiceCluster | undefined;
   readonly now: () => number;
   /** What may be shown of the message of a failure. */

@@ -3,13 +3,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { systemClock } from '@muster/base';
 import { expect, it, vi } from 'vitest';
-import { Gate } from './gate.ts';
+import { LoginGuard } from './gate.ts';
 import { Logins } from './logins.ts';
 
 it('A login that is busy says so, and not that the password is wrong', async () => {
   const logins = new Logins(`ann observer ${'a'.repeat(22)} ${'a'.repeat(43)}`);
   vi.spyOn(logins, 'check').mockResolvedValue('busy');
-  const gate = new Gate(logins, systemClock, false);
+  const gate = new LoginGuard(logins, systemClock, false);
   const server = createServer((request, response) => void gate.answer(request, response)).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;

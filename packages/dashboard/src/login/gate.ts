@@ -34,7 +34,7 @@ ${sentence === '' ? '' : `<p role="alert">${sentence}</p>`}
 `;
 
 /** Asks people who they are before they see the page. */
-export class Gate {
+export class LoginGuard {
   readonly #logins: Logins;
   readonly #clock: Clock;
   readonly #isSecure: boolean;

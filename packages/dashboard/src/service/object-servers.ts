@@ -1,8 +1,8 @@
-import type { KeeperStats } from '@muster/store';
+import type { ObjectServerCoreStats } from '@muster/store';
 import type { ObjectServerLook } from '../wire/answers.ts';
 
 interface WithStats {
-  stats(options: { readonly timeout: number }): Promise<KeeperStats>;
+  stats(options: { readonly timeout: number }): Promise<ObjectServerCoreStats>;
 }
 
 /** How long an object server may take to answer, in ms. */

@@ -15,7 +15,7 @@ const timeout = 3_000;
 const freshMs = 2_000;
 const drawn = ['waiting', 'delayed', 'running', 'failed'] as const;
 
-interface QueueLooksOptions {
+interface QueueHistoryOptions {
   readonly source: Source;
   readonly cluster: ServiceCluster | undefined;
   /** The nodes that answer, by address. Empty: nobody watches them. */
@@ -26,13 +26,13 @@ interface QueueLooksOptions {
 }
 
 /** The queues of a cluster, each with its counts of the last hour as far as somebody has looked. Outside a service, nodes ask them. */
-export class QueueLooks {
-  readonly #options: QueueLooksOptions;
+export class QueueHistory {
+  readonly #options: QueueHistoryOptions;
   readonly #hours: Map<string, LastHour<(typeof drawn)[number]>> = new Map();
   #latest: readonly QueueLook[] = [];
   #readAt = -Infinity;
 
-  constructor(options: QueueLooksOptions) {
+  constructor(options: QueueHistoryOptions) {
     this.#options = options;
   }
 

@@ -1,5 +1,5 @@
 /** Numbers for things that have long names, from 1. Beyond `most`, the one that was used least recently is forgotten. */
-export class Names<T> {
+export class NameInterner<T> {
   readonly #most: number;
   readonly #byKey: Map<string, number> = new Map();
   readonly #all: Map<number, readonly [key: string, value: T]> = new Map();

@@ -2,7 +2,7 @@ import type { JobFacts, NodeEvent } from '@muster/rexi';
 import type { BarFacts } from '../wire/answers.ts';
 import type { Bars } from '../wire/events.ts';
 import { barKind, outcome } from '../wire/events.ts';
-import { Names } from './names.ts';
+import { NameInterner } from './names.ts';
 import { failuresOf } from './recent-failures.ts';
 
 /** Entries that are remembered, so that the page opens with the last minutes. */
@@ -45,8 +45,8 @@ export const beginning: TaskCursor = { entry: 0, row: 0, job: 0 };
 export class TaskStream {
   /** Before this moment, jobs are missing, since nobody has asked the nodes. On the server's clock. */
   since: number = -Infinity;
-  readonly #rows: Names<readonly [node: string, executor: number]> = new Names(4_096);
-  readonly #jobs: Names<string> = new Names(1_024);
+  readonly #rows: NameInterner<readonly [node: string, executor: number]> = new NameInterner(4_096);
+  readonly #jobs: NameInterner<string> = new NameInterner(1_024);
   /** By reference. */
   readonly #open: Map<string, Bar> = new Map();
   /** Those that have ended, by id. */

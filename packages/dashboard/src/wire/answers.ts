@@ -3,7 +3,7 @@ import type { ClusterLoad, RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
 import type { SeenJob } from '@muster/queue/client';
 import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
-import type { KeeperStats } from '@muster/store';
+import type { ObjectServerCoreStats } from '@muster/store';
 
 /** Lists say how many entries they have left out, and which nodes did not answer. */
 export interface Listed<T> {
@@ -168,7 +168,7 @@ export interface GroupLook {
 export interface ObjectServerLook {
   readonly store: string;
   /** Undefined: it does not answer. */
-  readonly stats?: KeeperStats | undefined;
+  readonly stats?: ObjectServerCoreStats | undefined;
 }
 
 /** The answer to an action. */

@@ -1,6 +1,6 @@
 import { LogError } from '../errors.ts';
 import type { LogBackend, Span } from './backend.ts';
-import type { LogFigures } from '../log-figures.ts';
+import type { LogMetricsSource } from '../log-figures.ts';
 import type { RecordIds } from './record.ts';
 import { bytesPerValue, draftOf, idOf, joinDrafts, readRecord, stamp } from './record.ts';
 import { backOff, counted, patiently, type Patience } from './waiting.ts';
@@ -11,7 +11,7 @@ export interface AppendsOptions extends Omit<Patience, 'signals'> {
   readonly ids: RecordIds;
   readonly maxBytes: number;
   readonly limit?: string | undefined;
-  readonly figures: LogFigures;
+  readonly metricsSource: LogMetricsSource;
   /** Counts the reads and trims that the store has answered, for all of its logs. */
   readonly reads: { count: number };
 }
@@ -88,16 +88,16 @@ export class Appends {
   async #write(): Promise<void> {
     while (this.#line.length > 0) {
       const batch = this.#next();
-      const { clock, figures } = this.#options;
+      const { clock, metricsSource } = this.#options;
       const began = clock.now();
       try {
         const total = batch.reduce((sum, { count }) => sum + count, 0);
         let position = (await this.#store(batch, total)) - 1;
-        figures.appended(total, clock.now() - began);
+        metricsSource.appended(total, clock.now() - began);
         for (const { count, resolve } of batch) resolve((position += count));
       } catch (error) {
         const failure = this.#options.errorOf(error);
-        figures.failed(failure);
+        metricsSource.failed(failure);
         if (failure.code !== 'conflict') this.#isUnsure = true;
         for (const { reject } of [...batch, ...this.#dependants()]) reject(failure);
       }

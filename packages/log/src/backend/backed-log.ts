@@ -97,17 +97,17 @@ export class BackedLog implements Log {
     const { clock } = this.#options;
     const { keepAlive } = options;
     const begin = () => (keepAlive === false ? undefined : this.#options.begin(keepAlive === undefined));
-    const bell = new Bell();
+    const wakeSignal = new WakeSignal();
     const refusal = new AbortController();
     const place: Place = { after: options.after };
-    const stop = this.#watch(bell, refusal);
+    const stop = this.#watch(wakeSignal, refusal);
     const signals = [this.#closing.signal, options.signal, refusal.signal];
     let isChecked = (options.after ?? 0) === 0;
     let attempt = 0;
     this.#waiters += 1;
     try {
       for (;;) {
-        const rung = bell.next();
+        const rung = wakeSignal.next();
         try {
           if (!isChecked) await this.#checkedEnd(place, options.signal);
           isChecked = true;
@@ -145,12 +145,12 @@ export class BackedLog implements Log {
     return this.#closed;
   }
 
-  #watch(bell: Bell, refusal: AbortController): () => void {
+  #watch(wakeSignal: WakeSignal, refusal: AbortController): () => void {
     const { backend, errorOf } = this.#options;
     try {
       return backend.watch(
         this.name,
-        () => bell.ring(),
+        () => wakeSignal.ring(),
         (error) => refusal.abort(errorOf(error)),
       );
     } catch (error) {
@@ -247,7 +247,7 @@ class Pages {
 }
 
 /** Wakes a follower. A ring is not lost while the follower reads. */
-class Bell {
+class WakeSignal {
   #ring: () => void = () => undefined;
 
   /** Resolves with the next ring from now on. */

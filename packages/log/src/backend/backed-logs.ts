@@ -10,7 +10,7 @@ import {
   type Timer,
 } from '@muster/base';
 import { LogError } from '../errors.ts';
-import { LogFigures } from '../log-figures.ts';
+import { LogMetricsSource } from '../log-figures.ts';
 import type { Log, LogStore } from '../log.ts';
 import { BackedLog } from './backed-log.ts';
 import type { LogBackend } from './backend.ts';
@@ -56,7 +56,7 @@ export class BackedLogs implements LogStore {
   readonly #entropy: Entropy;
   readonly #timeout: number | undefined;
   readonly #limit: string | undefined;
-  readonly #figures: LogFigures;
+  readonly #metricsSource: LogMetricsSource;
   readonly #open: Set<Log> = new Set();
   readonly #removals: Set<Promise<unknown>> = new Set();
   readonly #closing: AbortController = new AbortController();
@@ -69,7 +69,7 @@ export class BackedLogs implements LogStore {
 
   constructor({ name, reach, backend, clock, entropy, timeout, maxBytes = 1_000_000, limit }: BackedLogsOptions) {
     this.name = name;
-    this.#figures = new LogFigures(name);
+    this.#metricsSource = new LogMetricsSource(name);
     this.reach = reach;
     this.maxBytes = maxBytes;
     this.#limit = limit;
@@ -97,7 +97,7 @@ export class BackedLogs implements LogStore {
       timeout: this.#timeout,
       maxBytes: this.maxBytes,
       limit: this.#limit,
-      figures: this.#figures,
+      metricsSource: this.#metricsSource,
       errorOf: (error) => this.#errorOf(error, name),
       begin: (mayBeForgotten) => this.#begin(mayBeForgotten),
       reads: this.#reads,

@@ -77,7 +77,7 @@ interface Mark {
 }
 
 /** Of each log the sequence of one message, by the position at which it ends. */
-class Marks {
+class SequenceIndex {
   readonly #all: Map<string, Mark> = new Map();
 
   get(log: string, position: number, id?: Uint8Array): Mark | undefined {
@@ -157,8 +157,8 @@ class NatsBackend implements LogBackend {
   readonly #mayHaveReplicas: boolean;
   readonly #watchers: Watchers = new Watchers();
   /** Sequence of the message that ends at a position: of each log the newest, and the one that was read last. */
-  readonly #ends: Marks = new Marks();
-  readonly #read: Marks = new Marks();
+  readonly #ends: SequenceIndex = new SequenceIndex();
+  readonly #read: SequenceIndex = new SequenceIndex();
   /** Of the names that `isAmbiguous` finds: whether each has the subject that they share. */
   readonly #isOwner: Map<string, boolean> = new Map();
   /** Those of them for which the server has said so since it could last have lost its data. */

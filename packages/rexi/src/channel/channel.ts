@@ -11,7 +11,7 @@ import type { Clock, Link, LinkEnd, Peer } from '../seams.ts';
 import { largeMemory } from '../large-memory.ts';
 import { Inbox } from './inbox.ts';
 import { largestWith } from './large-messages.ts';
-import { Liveness, Pulse } from './liveness.ts';
+import { Liveness, HeartbeatTimer } from './liveness.ts';
 import { parcelOf } from './parcel.ts';
 import { Sender } from './sender.ts';
 
@@ -76,7 +76,7 @@ export class Channel {
   readonly #sender: Sender;
   readonly #inbox: Inbox;
   readonly #liveness: Liveness;
-  readonly #pulse: Pulse;
+  readonly #heartbeatTimer: HeartbeatTimer;
 
   constructor(link: Link, options: ChannelOptions) {
     const { clock, constants, handler } = options;
@@ -95,9 +95,9 @@ export class Channel {
     });
     this.#inbox = new Inbox(constants, this.largest);
     this.#liveness = new Liveness(constants, clock.now(), keep);
-    this.#pulse = new Pulse(clock, constants.heartbeat, (now, isLate) => this.#beat(now, isLate));
+    this.#heartbeatTimer = new HeartbeatTimer(clock, constants.heartbeat, (now, isLate) => this.#beat(now, isLate));
     this.#attach(link);
-    this.#pulse.start();
+    this.#heartbeatTimer.start();
   }
 
   /** Whether the channel has a link now. */
@@ -278,7 +278,7 @@ export class Channel {
    * between two of them.
    */
   beatBetween(): void {
-    this.#pulse.shift();
+    this.#heartbeatTimer.shift();
   }
 
   /** Judges the peer's silence, and sends a heartbeat. */
@@ -402,7 +402,7 @@ export class Channel {
     if (this.ended) return;
     this.#state = state;
     this.#sender.link = undefined;
-    this.#pulse.stop();
+    this.#heartbeatTimer.stop();
     if (state === 'ended') this.#sender.releaseWaiters();
   }
 }

@@ -1,4 +1,4 @@
-import { TurnoverMap } from '@muster/base';
+import { ShortLivedMap } from '@muster/base';
 import { Queue } from './queue.ts';
 
 /** What waits in a fair queue. It belongs to one flow. */
@@ -38,7 +38,7 @@ export const fairness = {
 export class FairQueue<T extends FlowItem<T>> {
   /** Bytes that each flow may send in its turn. */
   turn: number;
-  readonly #flows: TurnoverMap<number, Flow<T>> = new TurnoverMap();
+  readonly #flows: ShortLivedMap<number, Flow<T>> = new ShortLivedMap();
   readonly #fresh: Queue<Flow<T>> = new Queue();
   readonly #busy: Queue<Flow<T>> = new Queue();
   /** The shared turn. Its credit is spent when entries arrive. */

@@ -94,7 +94,7 @@ export class Liveness {
 }
 
 /** The timer for heartbeats. `isLate`: it is more than an interval late, so this process was stopped. */
-export class Pulse {
+export class HeartbeatTimer {
   readonly #clock: Clock;
   readonly #interval: number;
   readonly #beat: (now: number, isLate: boolean) => void;

@@ -7,7 +7,7 @@ import { virtualClock } from '@muster/base/testing';
 import { requestTo } from '../transport/memory.ts';
 import { readBuild, writeBuild } from './build.ts';
 import { reply } from './client.ts';
-import { Gate } from './gate.ts';
+import { HandshakeAcceptor } from './gate.ts';
 import { newIdentity } from './identity.ts';
 import { parseRoleKey, formatRoleKey } from './role-key.ts';
 import type { Transcript } from './transcript.ts';
@@ -23,7 +23,7 @@ function meet(client: Build, listener: Build, tamper = (header: string | undefin
   const identity = (role: 'worker' | 'coordinator'): Identity => newIdentity(role, role, entropy);
   const authorities = () => new Set(['w.test:7101']);
   const options = { clock: virtualClock(), entropy, secret, authorities };
-  const gate = new Gate({ ...options, identity: identity('worker'), build: listener });
+  const gate = new HandshakeAcceptor({ ...options, identity: identity('worker'), build: listener });
   const ask = (shown = {}): Verdict => gate.judge(requestTo('w.test:7101', shown));
   const dialler = { identity: identity('coordinator'), secret, build: client };
   const shown = reply(address, dialler, entropy, answerOf(ask()));

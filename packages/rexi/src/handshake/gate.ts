@@ -25,7 +25,10 @@ export interface UpgradeRequest {
   readonly underlay?: Underlay;
 }
 
-export interface GateOptions extends Pick<ListenOptions, 'identity' | 'secret' | 'origins' | 'roles' | 'build'> {
+export interface HandshakeAcceptorOptions extends Pick<
+  ListenOptions,
+  'identity' | 'secret' | 'origins' | 'roles' | 'build'
+> {
   readonly clock: Clock;
   readonly entropy: Entropy;
   /** Replaces `secret`. */
@@ -50,11 +53,11 @@ const defaultRoles: readonly Role[] = everyRole.filter((role) => role !== 'worke
  *       | <- 101, Rexi-Proof ------------------------------- |
  * verifies, and only then reads frames
  */
-export class Gate {
-  readonly #options: GateOptions;
+export class HandshakeAcceptor {
+  readonly #options: HandshakeAcceptorOptions;
   readonly #nonces: Nonces;
 
-  constructor(options: GateOptions) {
+  constructor(options: HandshakeAcceptorOptions) {
     this.#options = options;
     const { clock, entropy, nonceLifetime: lifetime, usedNonces: most } = options;
     this.#nonces = new Nonces({ clock, entropy, lifetime, max: most });

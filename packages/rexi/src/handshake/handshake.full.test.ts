@@ -6,7 +6,7 @@ import { virtualClock, type VirtualClock } from '@muster/base/testing';
 import type { Certificate, Underlay } from './certificate.ts';
 import { everyRole } from './claim.ts';
 import { reply, type HandshakeAnswer, type Reply } from './client.ts';
-import { Gate, type GateOptions, type UpgradeRequest } from './gate.ts';
+import { HandshakeAcceptor, type HandshakeAcceptorOptions, type UpgradeRequest } from './gate.ts';
 import { newIdentity, privateKey, publicKeyOf } from './identity.ts';
 import { answerOf, type Verdict } from './verdict.ts';
 
@@ -16,18 +16,18 @@ const plain: UpgradeRequest = { host: 'w.test:7101', origin: undefined, protocol
 
 interface Scene {
   readonly clock: VirtualClock;
-  readonly gate: Gate;
+  readonly gate: HandshakeAcceptor;
   readonly client: Identity;
   readonly ask: (changes?: Partial<UpgradeRequest>) => Verdict;
   readonly answer: (identity?: Identity, to?: string) => Reply;
 }
 
-function scene(options: Partial<GateOptions> = {}): Scene {
+function scene(options: Partial<HandshakeAcceptorOptions> = {}): Scene {
   const clock = virtualClock();
   const entropy = seededEntropy('handshake');
   const identity = newIdentity('worker', 'w', entropy);
   const authorities = new Set(['w.test:7101']);
-  const gate = new Gate({ clock, entropy, identity, secret, authorities: () => authorities, ...options });
+  const gate = new HandshakeAcceptor({ clock, entropy, identity, secret, authorities: () => authorities, ...options });
   const client = newIdentity('coordinator', 'c', entropy);
   // By `Authorization`: the header `Rexi-Build` that goes with it.
   const builds = new Map<string | undefined, string | undefined>();

@@ -3,7 +3,7 @@ import type { Credential, Role } from '../seams.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
 import { virtualClock } from '@muster/base/testing';
 import { reply, type Reply } from './client.ts';
-import { Gate } from './gate.ts';
+import { HandshakeAcceptor } from './gate.ts';
 import { newIdentity } from './identity.ts';
 import { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './role-key.ts';
 import { answerOf } from './verdict.ts';
@@ -15,7 +15,7 @@ const keyOf = (role: Role, of: Uint8Array = secret): Credential => parseRoleKey(
 
 /** The result of a handshake in this role with that credential: `in`, or the side that refused it and why. */
 function outcome(role: Role, credential: Credential, nodeSecret: Uint8Array = secret): string {
-  const gate = new Gate({
+  const gate = new HandshakeAcceptor({
     clock: virtualClock(),
     entropy,
     identity: newIdentity('worker', 'w', entropy),

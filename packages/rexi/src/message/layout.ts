@@ -1,7 +1,7 @@
 import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
-import { isShortAscii, KnownTexts, writeAscii } from '../value/fast/known-texts.ts';
+import { isShortAscii, StringCache, writeAscii } from '../value/fast/known-texts.ts';
 
 /** Reads the fields of one message, and never beyond its end. */
 export class Reader {
@@ -139,7 +139,7 @@ export const flag: Field<boolean> = {
   },
 };
 
-const names = new KnownTexts();
+const names = new StringCache();
 
 /** UTF-8 after its length. Invalid UTF-8 is rejected. */
 export function text(most: number): Field<string> {

@@ -6,7 +6,7 @@ import { nonceBytes } from '../handshake/transcript.ts';
 import type { Clock, Entropy, Refusal, Timer } from '../seams.ts';
 import { listenFailed } from '../transport/failure.ts';
 import { wsDefaults, type WsLimits } from '../transport/ws-limits.ts';
-import { Lobby } from '../transport/ws-lobby.ts';
+import { UnauthenticatedSockets } from '../transport/ws-lobby.ts';
 import { hereLine, readAnswer, readLines, useLine, waitLine, writeGreeting, writeRefusal } from './greeting.ts';
 import { passOperator, type Question, readQuestion } from './operator-lines.ts';
 import { WaitingConnections, type WaitingConnection } from './waiting-connections.ts';
@@ -66,8 +66,8 @@ export async function acceptNodes(options: AcceptOptions): Promise<Entrance> {
   const wanted = hostAndPort(options.listen);
   const server = createServer({ noDelay: true, keepAlive: true, keepAliveInitialDelay: probeAfter });
   server.maxConnections = connections;
-  const entrance = new NodeEntrance(options, new Lobby({ clock, max, timeout }));
-  server.on('connection', (socket) => entrance.greet(socket));
+  const reverseListener = new ReverseListener(options, new UnauthenticatedSockets({ clock, max, timeout }));
+  server.on('connection', (socket) => reverseListener.greet(socket));
   // If no file descriptor is left for a connection, the connection fails, not the process.
   server.on('error', () => undefined);
   // Otherwise the workers of `node:cluster` would all get the same free port.
@@ -78,21 +78,21 @@ export async function acceptNodes(options: AcceptOptions): Promise<Entrance> {
   return {
     address: authority(wanted.host, port),
     get nodes() {
-      return entrance.nodes;
+      return reverseListener.nodes;
     },
-    open: (name, lost, urgent) => entrance.open(name, lost, urgent),
+    open: (name, lost, urgent) => reverseListener.open(name, lost, urgent),
     close: () => {
       server.close();
-      entrance.close();
+      reverseListener.close();
     },
   };
 }
 
 type WaitingSocket = WaitingConnection & { readonly socket: Socket };
 
-class NodeEntrance {
+class ReverseListener {
   readonly #options: AcceptOptions;
-  readonly #lobby: Lobby;
+  readonly #unauthenticated: UnauthenticatedSockets;
   readonly #connections: WaitingConnections<WaitingSocket> = new WaitingConnections();
   readonly #sockets: Set<Socket> = new Set();
   /** When each node has closed its last connection that waited. */
@@ -100,9 +100,9 @@ class NodeEntrance {
   /** The ids of known nodes by name. */
   readonly #ids: Map<string, string> = new Map();
 
-  constructor(options: AcceptOptions, lobby: Lobby) {
+  constructor(options: AcceptOptions, unauthenticated: UnauthenticatedSockets) {
     this.#options = options;
-    this.#lobby = lobby;
+    this.#unauthenticated = unauthenticated;
   }
 
   get nodes(): readonly string[] {
@@ -113,7 +113,7 @@ class NodeEntrance {
   /** Waits for the proof of a new connection. */
   greet(socket: Socket): void {
     const { secure, entropy, keyring, refused } = this.#options;
-    this.#lobby.enter(socket);
+    this.#unauthenticated.enter(socket);
     socket.on('error', () => socket.destroy());
     // A service that has nothing to do may end, as with nodes that it dials.
     socket.unref();
@@ -143,7 +143,7 @@ class NodeEntrance {
 
   /** An operator has proved his role. */
   #pass(socket: Socket, question: Question): void {
-    this.#lobby.leave(socket);
+    this.#unauthenticated.leave(socket);
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
     const open = (id: string, lost: AbortSignal): Promise<Socket> => this.open(waitingName(id), lost);
@@ -152,7 +152,7 @@ class NodeEntrance {
 
   #admit(socket: Socket, id: string): void {
     const name = waitingName(id);
-    this.#lobby.leave(socket);
+    this.#unauthenticated.leave(socket);
     this.#sockets.add(socket);
     // While a connection waits, the node has nothing to say.
     const quiet = readLines(socket, () => void socket.destroy());
@@ -161,11 +161,11 @@ class NodeEntrance {
       drop: () => void socket.destroy(),
       ask: () => {
         quiet();
-        this.#lobby.enter(socket);
+        this.#unauthenticated.enter(socket);
         const stop = readLines(socket, (line) => {
           if (line !== hereLine) return void socket.destroy();
           stop();
-          this.#lobby.leave(socket);
+          this.#unauthenticated.leave(socket);
           this.#sockets.delete(socket);
           this.#connections.answered(name, connection);
         });
@@ -231,7 +231,7 @@ class NodeEntrance {
   }
 
   close(): void {
-    this.#lobby.clear();
+    this.#unauthenticated.clear();
     for (const socket of this.#sockets) socket.destroy();
   }
 }

@@ -3,7 +3,7 @@ import { authority, hostAndPort, isLoopback } from '@muster/base';
 import { backoff } from '../backoff.ts';
 import type { ServiceDial, Timer } from '../seams.ts';
 import { dialFailed } from '../transport/failure.ts';
-import { WaitingLine, type WaitingLineOptions } from './waiting-line.ts';
+import { StandbyConnection, type StandbyConnectionOptions } from './waiting-line.ts';
 
 /** How often the addresses of a name are looked up, in ms. */
 const interval = 30_000;
@@ -14,27 +14,27 @@ const maxAddresses = 64;
 /** Keeps a connection open that waits at each address of a service. A name with several addresses may stand for several services. */
 export class DialledService implements ServiceDial {
   readonly #to: string;
-  readonly #options: WaitingLineOptions;
-  readonly #lines: Map<string, WaitingLine> = new Map();
+  readonly #options: StandbyConnectionOptions;
+  readonly #standbys: Map<string, StandbyConnection> = new Map();
   #failures = 0;
   #isOver = false;
   #next: Timer | undefined;
 
   /** `to`: `host:port` */
-  constructor(to: string, options: WaitingLineOptions) {
+  constructor(to: string, options: StandbyConnectionOptions) {
     this.#to = to;
     this.#options = options;
     void this.#look();
   }
 
   hurry(): void {
-    for (const line of this.#lines.values()) line.hurry();
+    for (const standby of this.#standbys.values()) standby.hurry();
   }
 
   close(): void {
     this.#isOver = true;
     this.#next?.cancel();
-    for (const line of this.#lines.values()) line.close();
+    for (const standby of this.#standbys.values()) standby.close();
   }
 
   async #look(): Promise<void> {
@@ -43,7 +43,7 @@ export class DialledService implements ServiceDial {
     if (this.#isOver) return;
     if (found instanceof Error) {
       // Addresses that were found earlier stay in use.
-      if (this.#lines.size === 0) report?.({ address: this.#to, trouble: dialFailed(this.#to, found) });
+      if (this.#standbys.size === 0) report?.({ address: this.#to, trouble: dialFailed(this.#to, found) });
       this.#next = clock.after(backoff((this.#failures += 1), entropy), () => void this.#look());
     } else {
       this.#failures = 0;
@@ -66,11 +66,11 @@ export class DialledService implements ServiceDial {
 
   #take(addresses: ReadonlySet<string>): void {
     for (const address of addresses)
-      if (!this.#lines.has(address)) this.#lines.set(address, new WaitingLine(address, this.#options));
-    for (const [address, line] of this.#lines) {
-      if (addresses.has(address) || line.isUp) continue;
-      line.close();
-      this.#lines.delete(address);
+      if (!this.#standbys.has(address)) this.#standbys.set(address, new StandbyConnection(address, this.#options));
+    for (const [address, standby] of this.#standbys) {
+      if (addresses.has(address) || standby.isUp) continue;
+      standby.close();
+      this.#standbys.delete(address);
     }
   }
 }

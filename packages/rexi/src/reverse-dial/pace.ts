@@ -12,7 +12,7 @@ const urgentFor = 10_000;
 const maxUrgent = 250;
 
 /** When a node opens its next connection to a service. */
-export class Pace {
+export class RedialBackoff {
   readonly #entropy: Entropy;
   #failures = 0;
   #uses: number[] = [];

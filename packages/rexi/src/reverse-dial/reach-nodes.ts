@@ -3,7 +3,7 @@ import { ClusterError } from '@muster/base';
 import { Keyring } from '../handshake/keyring.ts';
 import type { Clock, Credential, Role } from '../seams.ts';
 import { dialFailed } from '../transport/failure.ts';
-import { openTcp, Reached } from '../transport/open-tcp.ts';
+import { openTcp, AddressCache } from '../transport/open-tcp.ts';
 import type { OpenWaiting } from './accept-nodes.ts';
 import { hereLine, readGreeting, readLines, readRefusal } from './greeting.ts';
 import { endLine, readNode, writeQuestion, type Question } from './operator-lines.ts';
@@ -26,7 +26,7 @@ export interface ReachOptions {
 /** Reaches nodes that nobody can dial through a service that they have dialled. */
 export class ReachedNodes {
   readonly #options: ReachOptions;
-  readonly #reached: Reached = new Reached();
+  readonly #addressCache: AddressCache = new AddressCache();
   /** The ids of the nodes by name. */
   #ids: ReadonlyMap<string, string> = new Map();
 
@@ -59,7 +59,7 @@ export class ReachedNodes {
 
   async #askWith(key: Credential, id: Question['id'], lost: AbortSignal, isLast: (line: string) => boolean) {
     const { clock, service, role } = this.#options;
-    const socket = await openTcp(service, { clock, reached: this.#reached, lost, urgent: false }).catch(
+    const socket = await openTcp(service, { clock, addressCache: this.#addressCache, lost, urgent: false }).catch(
       (error: Error) => {
         throw dialFailed(service, error);
       },

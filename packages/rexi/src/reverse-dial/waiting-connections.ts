@@ -10,14 +10,14 @@ export interface WaitingConnection {
 const maxWaiting = 8;
 
 /** Somebody who needs a connection. */
-interface Wish<Connection> {
+interface ConnectionRequest<Connection> {
   take(connection: Connection): void;
 }
 
 interface Node<Connection> {
   /** The newest one comes last. */
   readonly waiting: Connection[];
-  readonly wishes: Set<Wish<Connection>>;
+  readonly wishes: Set<ConnectionRequest<Connection>>;
 }
 
 /**
@@ -52,11 +52,11 @@ export class WaitingConnections<Connection extends WaitingConnection> {
   /** Calls `take` with the next connection that works. The returned function ends the wish. */
   want(name: string, take: (connection: Connection) => void): () => void {
     const node = this.#node(name);
-    const wish = { take };
-    node.wishes.add(wish);
+    const request = { take };
+    node.wishes.add(request);
     node.waiting.pop()?.ask();
     return () => {
-      node.wishes.delete(wish);
+      node.wishes.delete(request);
       this.#tidy(name, node);
     };
   }
@@ -64,17 +64,17 @@ export class WaitingConnections<Connection extends WaitingConnection> {
   /** A connection that was asked works. The oldest wish gets it. If nobody needs it any more, it is closed. */
   answered(name: string, connection: Connection): void {
     const node = this.#nodes.get(name);
-    const [wish] = node?.wishes ?? [];
-    if (node === undefined || wish === undefined) return connection.drop();
-    node.wishes.delete(wish);
+    const [request] = node?.wishes ?? [];
+    if (node === undefined || request === undefined) return connection.drop();
+    node.wishes.delete(request);
     this.#tidy(name, node);
-    wish.take(connection);
+    request.take(connection);
   }
 
   #node(name: string): Node<Connection> {
     const known = this.#nodes.get(name);
     if (known !== undefined) return known;
-    const node = { waiting: [], wishes: new Set<Wish<Connection>>() };
+    const node = { waiting: [], wishes: new Set<ConnectionRequest<Connection>>() };
     this.#nodes.set(name, node);
     return node;
   }

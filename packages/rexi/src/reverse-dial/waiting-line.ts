@@ -6,10 +6,10 @@ import { openTcp } from '../transport/open-tcp.ts';
 import type { WsTools } from '../transport/ws-dial.ts';
 import { probeAfter } from './accept-nodes.ts';
 import { hereLine, readGreeting, readLines, readRefusal, useLine, waitLine, writeAnswer } from './greeting.ts';
-import { Pace } from './pace.ts';
+import { RedialBackoff } from './pace.ts';
 
-export interface WaitingLineOptions
-  extends ServiceDialOptions, Pick<WsTools, 'clock' | 'entropy' | 'reached' | 'keyring'> {
+export interface StandbyConnectionOptions
+  extends ServiceDialOptions, Pick<WsTools, 'clock' | 'entropy' | 'addressCache' | 'keyring'> {
   readonly id: string;
   readonly secret: Uint8Array;
   /** Whether this node has certificates. */
@@ -21,20 +21,20 @@ export interface WaitingLineOptions
 }
 
 /** The connection that waits at one address. When it is used or has ended, another one is opened. */
-export class WaitingLine {
+export class StandbyConnection {
   readonly #to: string;
-  readonly #options: WaitingLineOptions;
-  readonly #pace: Pace;
+  readonly #options: StandbyConnectionOptions;
+  readonly #backoff: RedialBackoff;
   readonly #over = new AbortController();
   #waiting: Socket | undefined;
   /** The attempt that runs. */
   #opening: object | undefined;
   #next: Timer | undefined;
 
-  constructor(to: string, options: WaitingLineOptions) {
+  constructor(to: string, options: StandbyConnectionOptions) {
     this.#to = to;
     this.#options = options;
-    this.#pace = new Pace(options.entropy);
+    this.#backoff = new RedialBackoff(options.entropy);
     void this.#open();
   }
 
@@ -44,7 +44,7 @@ export class WaitingLine {
 
   /** Links are silent, so the waiting connection may be cut as well. */
   hurry(): void {
-    this.#pace.hurry(this.#options.clock.now());
+    this.#backoff.hurry(this.#options.clock.now());
     this.#next?.cancel();
     void this.#open();
   }
@@ -69,7 +69,7 @@ export class WaitingLine {
       if (this.#over.signal.aborted) return;
       this.#opening = undefined;
       report?.({ address: this.#to, trouble: troubleOf(this.#to, error as Error) });
-      this.#openLater(this.#pace.failed(clock.now()));
+      this.#openLater(this.#backoff.failed(clock.now()));
     } finally {
       if (this.#opening === own) this.#opening = undefined;
       timer.cancel();
@@ -79,8 +79,8 @@ export class WaitingLine {
 
   /** Resolves when the connection waits. */
   async #reach(lost: AbortSignal, secret: Credential): Promise<void> {
-    const { clock, reached } = this.#options;
-    const socket = await openTcp(this.#to, { clock, reached, lost, urgent: this.#pace.isUrgent(clock.now()) });
+    const { clock, addressCache } = this.#options;
+    const socket = await openTcp(this.#to, { clock, addressCache, lost, urgent: this.#backoff.isUrgent(clock.now()) });
     socket.setKeepAlive(true, probeAfter);
     await new Promise<void>((resolve, reject) => {
       const ended = (): void => reject((lost.reason as Error | undefined) ?? new Error('the connection was closed'));
@@ -125,13 +125,13 @@ export class WaitingLine {
 
   #wait(socket: Socket): void {
     this.#opening = undefined;
-    this.#pace.connected(this.#options.clock.now());
+    this.#backoff.connected(this.#options.clock.now());
     this.#waiting?.destroy();
     this.#waiting = socket;
     socket.once('close', () => {
       if (this.#waiting !== socket) return;
       this.#waiting = undefined;
-      this.#openLater(this.#pace.lost(this.#options.clock.now()));
+      this.#openLater(this.#backoff.lost(this.#options.clock.now()));
     });
   }
 
@@ -142,7 +142,7 @@ export class WaitingLine {
     socket.write(`${hereLine}\n`);
     use(socket);
     // Not later: the coordinator opens its session only when its guardian has a connection too.
-    this.#openLater(this.#pace.used(clock.now()));
+    this.#openLater(this.#backoff.used(clock.now()));
   }
 
   #openLater(wait: number): void {

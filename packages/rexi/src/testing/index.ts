@@ -15,7 +15,7 @@ export { authority, hostAndPort } from '@muster/base';
 export { authorityOf, authoritySet } from '../handshake/authority.ts';
 export { plain, type Underlay } from '../handshake/certificate.ts';
 export { reply, refusalOf as unwelcome, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
-export { Gate } from '../handshake/gate.ts';
+export { HandshakeAcceptor } from '../handshake/gate.ts';
 export { requestTo } from '../transport/memory.ts';
 export { answerOf } from '../handshake/verdict.ts';
 export { race } from '../transport/dial-race.ts';

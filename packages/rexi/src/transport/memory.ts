@@ -2,7 +2,7 @@ import { authority, hostAndPort, refuseUnknown } from '@muster/base';
 import { defaults } from '../constants.ts';
 import { authorityOf, authoritySet } from '../handshake/authority.ts';
 import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
-import { Gate, type UpgradeRequest } from '../handshake/gate.ts';
+import { HandshakeAcceptor, type UpgradeRequest } from '../handshake/gate.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import { answerOf, type Verdict } from '../handshake/verdict.ts';
 import type { Clock, DialOptions, Entropy, Link, Listener, ListenOptions, Transport } from '../seams.ts';
@@ -41,7 +41,7 @@ export function memoryNetwork(options: MemoryOptions): MemoryNetwork {
 }
 
 interface Bound {
-  readonly gate: Gate;
+  readonly handshake: HandshakeAcceptor;
   readonly options: ListenOptions;
 }
 
@@ -61,7 +61,10 @@ class Network implements MemoryNetwork {
     const name = authority(wanted.host, wanted.port || this.#port++);
     if (this.#listeners.has(name)) throw listenFailed(address, Object.assign(new Error(name), { code: 'EADDRINUSE' }));
     const names = authoritySet([name, ...(options.advertise ?? [])]);
-    const listener = { gate: new Gate({ ...this.#options, ...options, authorities: () => names }), options };
+    const listener = {
+      handshake: new HandshakeAcceptor({ ...this.#options, ...options, authorities: () => names }),
+      options,
+    };
     for (const each of names) this.#listeners.set(each, listener);
     return { address: `ws://${name}`, close: () => this.#close(listener) };
   }
@@ -106,7 +109,7 @@ class Network implements MemoryNetwork {
     await this.#roundTrip();
     const listener = this.#listeners.get(host);
     if (listener === undefined) throw dialFailed(address, Object.assign(new Error(host), { code: 'ECONNREFUSED' }));
-    return { listener, verdict: listener.gate.judge(requestTo(host, shown)) };
+    return { listener, verdict: listener.handshake.judge(requestTo(host, shown)) };
   }
 
   #roundTrip(): Promise<void> {

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer, Socket, type AddressInfo, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { virtualClock } from '@muster/base/testing';
-import { openTcp, Reached } from './open-tcp.ts';
+import { openTcp, AddressCache } from './open-tcp.ts';
 
 const name = 'node.test:7101';
 
@@ -11,14 +11,14 @@ describe('A connection for an urgent dial', () => {
   let server: Server;
   let attempts: Socket[];
   let addresses: (string | undefined)[];
-  let reached: Reached;
+  let addressCache: AddressCache;
   let end: AbortController;
 
   beforeEach(async () => {
     server = createServer((socket) => socket.on('error', () => undefined).resume());
     await once(server.listen(0, '127.0.0.1'), 'listening');
-    [attempts, addresses, reached, end] = [[], [], new Reached(), new AbortController()];
-    reached.note(name, '127.0.0.1');
+    [attempts, addresses, addressCache, end] = [[], [], new AddressCache(), new AbortController()];
+    addressCache.note(name, '127.0.0.1');
   });
   afterEach(() => {
     end.abort();
@@ -28,7 +28,7 @@ describe('A connection for an urgent dial', () => {
   /** Connects, where only later attempts than the first `unanswered` ones are answered. */
   function open(unanswered: number, urgent = true): Promise<Socket> {
     const { port } = server.address() as AddressInfo;
-    return openTcp(name, { clock, reached, urgent, lost: end.signal }, (_to, address) => {
+    return openTcp(name, { clock, addressCache, urgent, lost: end.signal }, (_to, address) => {
       const socket = attempts.length < unanswered ? new Socket() : connect(port, '127.0.0.1');
       attempts.push(socket);
       addresses.push(address);
@@ -69,7 +69,7 @@ describe('A connection for an urgent dial', () => {
 
   it('is tried once if the name was never reached, or nobody waits for it', () => {
     void open(Infinity, false).catch(() => undefined);
-    reached = new Reached();
+    addressCache = new AddressCache();
     void open(Infinity).catch(() => undefined);
     clock.advance(1_000);
     expect(attempts).toHaveLength(2);
@@ -77,7 +77,7 @@ describe('A connection for an urgent dial', () => {
 });
 
 it('Addresses of the 1,024 names that were reached last are remembered', () => {
-  const reached = new Reached();
-  for (let i = 0; i < 1_025; i += 1) reached.note(`n${i}:1`, `10.0.0.${i % 256}`);
-  expect([reached.get('n0:1'), reached.get('n1:1')]).toEqual([undefined, '10.0.0.1']);
+  const addressCache = new AddressCache();
+  for (let i = 0; i < 1_025; i += 1) addressCache.note(`n${i}:1`, `10.0.0.${i % 256}`);
+  expect([addressCache.get('n0:1'), addressCache.get('n1:1')]).toEqual([undefined, '10.0.0.1']);
 });

@@ -18,7 +18,7 @@ const maxNames = 1_024;
  * The address at which each name was last reached. Urgent dials use it as well, because the resolver may be cut off, and the
  * name may have other addresses that are dead.
  */
-export class Reached {
+export class AddressCache {
   readonly #addresses: Map<string, string> = new Map();
 
   get(authority: string): string | undefined {
@@ -36,7 +36,7 @@ export class Reached {
 
 export interface TcpRun {
   readonly clock: Clock;
-  readonly reached: Reached;
+  readonly addressCache: AddressCache;
   /** Aborted if the dial has failed or was cancelled. Closes everything that was opened for it. */
   readonly lost: AbortSignal;
   /** Whether others wait for the connection. */
@@ -54,7 +54,7 @@ export async function openTcp(
   run: TcpRun,
   connect: typeof connectTcp = connectTcp,
 ): Promise<Socket> {
-  const { reached, lost, urgent, openWaiting } = run;
+  const { addressCache, lost, urgent, openWaiting } = run;
   lost.throwIfAborted();
   if (openWaiting !== undefined && isWaitingName(authority)) return openWaiting(authority, lost, urgent);
   const attempt = (address?: string): Socket => {
@@ -66,9 +66,9 @@ export async function openTcp(
     return socket;
   };
   const first = attempt();
-  const address = urgent ? reached.get(authority) : undefined;
+  const address = urgent ? addressCache.get(authority) : undefined;
   const socket = await (address === undefined ? connected(first) : firstOf(first, () => attempt(address), run));
-  reached.note(authority, socket.remoteAddress);
+  addressCache.note(authority, socket.remoteAddress);
   return socket;
 }
 

@@ -10,7 +10,7 @@ const minWatched = 8_192;
  * Limits how long one link is read per turn of the event loop. Node reads a full socket 32 times before it runs timers.
  * While a coordinator casts thousands of jobs, the node's heartbeats would otherwise wait for megabytes of them.
  */
-export class ReadTurn {
+export class LinkReadBudget {
   readonly #clock: Clock;
   readonly #changed: () => void;
   #began: number | undefined;

@@ -5,7 +5,7 @@ import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts
 import { largeMemory } from '../large-memory.ts';
 import { keepPieces, piecesOf, sizeOf } from './frame-pieces.ts';
 import { FrameReader, frontBytes, writeClose } from './plain-frame.ts';
-import { ReadTurn } from './read-turn.ts';
+import { LinkReadBudget } from './read-turn.ts';
 import type { SocketReads } from './socket-reads.ts';
 import { cutReason } from './ws-codes.ts';
 
@@ -33,7 +33,7 @@ export class UnixLink implements Link {
   readonly #socket: Socket;
   readonly #reads: SocketReads | undefined;
   readonly #clock: Clock;
-  readonly #turn: ReadTurn;
+  readonly #readBudget: LinkReadBudget;
   readonly #closeTimeout: number;
   readonly #largest: number;
   #reader: FrameReader | undefined;
@@ -60,7 +60,7 @@ export class UnixLink implements Link {
     this.#socket = socket;
     this.#reads = reads;
     this.#clock = clock;
-    this.#turn = new ReadTurn(clock, () => this.#flow());
+    this.#readBudget = new LinkReadBudget(clock, () => this.#flow());
     this.#closeTimeout = closing;
     this.#largest = largest;
     this.#head = head;
@@ -158,7 +158,7 @@ export class UnixLink implements Link {
   /** Starts or stops reading. A closing link is always read to its end. */
   #flow(): void {
     if (this.#handler === undefined) return;
-    if (this.#end === undefined && (this.#paused || this.#turn.isOver)) this.#socket.pause();
+    if (this.#end === undefined && (this.#paused || this.#readBudget.isOver)) this.#socket.pause();
     else this.#socket.resume();
   }
 
@@ -206,7 +206,7 @@ export class UnixLink implements Link {
       this.#socket.cork();
       this.#clock.soon(this.#letGo);
     }
-    this.#turn.handle(bytes.length, () => this.#reader?.read(bytes));
+    this.#readBudget.handle(bytes.length, () => this.#reader?.read(bytes));
   }
 
   readonly #letGo = (): void => {

@@ -9,7 +9,7 @@ import type { Clock, Credential, DialOptions, Entropy, Link } from '../seams.ts'
 import { race } from './dial-race.ts';
 import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
 import { dialFailed } from './failure.ts';
-import type { Reached } from './open-tcp.ts';
+import type { AddressCache } from './open-tcp.ts';
 import { openPlain, openTls, type Connection, type DialRun } from './tls-connection.ts';
 import type { TlsSource } from './tls-source.ts';
 import { answerOf, headersOf, maxHeaderSize, socketOptions } from './ws-options.ts';
@@ -25,16 +25,16 @@ export interface WsTools {
   /** The certificates, if any. */
   readonly tls: (() => Promise<TlsSource>) | undefined;
   readonly keyring?: Keyring<Credential> | undefined;
-  readonly reached: Reached;
+  readonly addressCache: AddressCache;
   readonly openWaiting?: OpenWaiting | undefined;
 }
 
 /** Dials. The first request only fetches the challenge. If the listener closes its connection, the second one needs another. */
 export function wsDial(address: string, options: DialOptions, tools: WsTools): Promise<Link> {
-  const { clock, reached, openWaiting } = tools;
+  const { clock, addressCache, openWaiting } = tools;
   const { urgent = false } = options;
   return race(clock, address, options, async (lost, step) => {
-    const open = await connector(address, options, tools, { clock, reached, openWaiting, urgent, lost, step });
+    const open = await connector(address, options, tools, { clock, addressCache, openWaiting, urgent, lost, step });
     const first = await open();
     const { answer, isOpen } = await knock(address, first, tools.entropy);
     step();

@@ -7,7 +7,7 @@ import { largeMemory } from '../large-memory.ts';
 import { Cork } from './cork.ts';
 import { FrameBuffers } from './fast/frame-buffers.ts';
 import { readBeforeWs } from './fast/read-before-ws.ts';
-import { ReadTurn } from './read-turn.ts';
+import { LinkReadBudget } from './read-turn.ts';
 import type { SocketReads } from './socket-reads.ts';
 import type { UnixLinkOptions } from './unix-link.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';
@@ -52,7 +52,7 @@ export class WsLink implements Link {
   readonly #closeTimeout: number;
   readonly #dialled: boolean;
   readonly #buffers: FrameBuffers;
-  readonly #turn: ReadTurn;
+  readonly #readBudget: LinkReadBudget;
   readonly #largest: number;
   readonly #reads: SocketReads | undefined;
   readonly #proofs: LinkProofs | undefined;
@@ -76,7 +76,7 @@ export class WsLink implements Link {
     this.#cork = new Cork(socket);
     this.#tcp = tcp;
     this.#clock = clock;
-    this.#turn = new ReadTurn(clock, () => this.#flow());
+    this.#readBudget = new LinkReadBudget(clock, () => this.#flow());
     this.#closeTimeout = closing;
     this.#dialled = dialled;
     this.#reads = reads;
@@ -169,7 +169,7 @@ export class WsLink implements Link {
   /** Starts or stops reading. A closing link is always read to its end. */
   #flow(): void {
     if (this.#handler === undefined) return;
-    if (this.#end === undefined && (this.#paused || this.#turn.isOver)) this.#ws.pause();
+    if (this.#end === undefined && (this.#paused || this.#readBudget.isOver)) this.#ws.pause();
     else this.#ws.resume();
   }
 
@@ -180,7 +180,7 @@ export class WsLink implements Link {
     const frame = (bytes: Buffer): void => {
       if (this.#end === undefined) this.#handler?.frame(bytes, true);
     };
-    if (!this.#dialled) return readBeforeWs(this.#socket, this.#turn, { largest, frame });
+    if (!this.#dialled) return readBeforeWs(this.#socket, this.#readBudget, { largest, frame });
     if (reads === undefined) return;
     const beside = new WsReader({ largest, frame: () => undefined, other: () => undefined });
     const follow = (chunk: Buffer): void => beside.read(chunk);
@@ -189,13 +189,13 @@ export class WsLink implements Link {
     reads.divert(() => {
       if (!beside.isBetweenFrames) return undefined;
       this.#socket.off('data', follow);
-      return (chunk) => this.#turn.handle(chunk.length, () => reader.read(chunk));
+      return (chunk) => this.#readBudget.handle(chunk.length, () => reader.read(chunk));
     });
   }
 
   #message(data: Buffer, isBinary: boolean): void {
     if (this.#end !== undefined) return;
-    if (isBinary) this.#turn.handle(data.length, () => this.#handler?.frame(data));
+    if (isBinary) this.#readBudget.handle(data.length, () => this.#handler?.frame(data));
     else this.close(CloseCode.badFrame, 'text frames are not supported');
   }
 

@@ -9,7 +9,7 @@ import { authorityOf, authoritySet, schemeOf, unixName } from '../handshake/auth
 import { buildHeader } from '../handshake/build.ts';
 import { plain } from '../handshake/certificate.ts';
 import { followFiles } from '../handshake/follow-files.ts';
-import { Gate } from '../handshake/gate.ts';
+import { HandshakeAcceptor } from '../handshake/gate.ts';
 import { LinkProofs } from '../handshake/link-proofs.ts';
 import { refusedHeader } from '../handshake/refusal.ts';
 import { subprotocol } from '../handshake/transcript.ts';
@@ -25,7 +25,7 @@ import { needsTls, type WsTools } from './ws-dial.ts';
 import { WsLink } from './ws-link.ts';
 import { wsDefaults, type WsLimits } from './ws-limits.ts';
 import { maxHeaderSize, socketOptions } from './ws-options.ts';
-import { Lobby } from './ws-lobby.ts';
+import { UnauthenticatedSockets } from './ws-lobby.ts';
 
 /** Between two looks at the files of certificates. */
 const renewalMs = 60_000;
@@ -48,12 +48,12 @@ export async function wsListen(address: string, options: ListenOptions, tools: W
   const names = new Set([name, ...advertised]);
   if (typeof bound !== 'string')
     for (const host of [wanted.host, bound.address]) for (const one of equivalent(host, bound.port)) names.add(one);
-  const gate = new Gate({ ...tools, ...options, authorities: () => names });
-  const entrance = new Entrance(gate, { ...options, isPlain: unix !== undefined }, tools, front);
-  entrance.serve(server);
+  const handshake = new HandshakeAcceptor({ ...tools, ...options, authorities: () => names });
+  const acceptor = new ConnectionAcceptor(handshake, { ...options, isPlain: unix !== undefined }, tools, front);
+  acceptor.serve(server);
   const renew = async (): Promise<unknown> => (await front?.reload()) && options.renewed?.();
   const unfollow = front && followFiles(tools.clock, renewalMs, renew, options.renewed);
-  const close = (): Promise<void> => (unfollow?.(), entrance.close(held));
+  const close = (): Promise<void> => (unfollow?.(), acceptor.close(held));
   if (unix !== undefined) return { address, close };
   const dial = (to: string, more: ServiceDialOptions): ServiceDial => {
     const { identity, secret } = options;
@@ -75,9 +75,11 @@ export function wsDoor(
   around: Pick<WsTools, 'clock' | 'entropy'>,
 ): (socket: Socket) => void {
   const names = new Set([authority(host, port), ...equivalent(host, port)]);
-  const gate = new Gate({ ...around, ...options, authorities: () => names });
+  const handshake = new HandshakeAcceptor({ ...around, ...options, authorities: () => names });
   const server = untracedServer(createServer(limitsFor(wsDefaults)));
-  new Entrance(gate, { ...options, isPlain: false }, { ...around, limits: wsDefaults }, undefined).serve(server);
+  new ConnectionAcceptor(handshake, { ...options, isPlain: false }, { ...around, limits: wsDefaults }, undefined).serve(
+    server,
+  );
   return (socket) => void (server.emit('connection', socket), socket.resume());
 }
 
@@ -119,28 +121,32 @@ interface DoorOptions extends Pick<ListenOptions, 'accept' | 'refused'> {
   readonly isPlain: boolean;
 }
 
-type EntranceTools = Pick<WsTools, 'clock' | 'limits' | 'keyring'>;
+type AcceptorTools = Pick<WsTools, 'clock' | 'limits' | 'keyring'>;
 
 /** Handles connections until they are links. */
-class Entrance {
-  readonly #gate: Gate;
+class ConnectionAcceptor {
+  readonly #handshake: HandshakeAcceptor;
   readonly #options: DoorOptions;
-  readonly #tools: EntranceTools;
+  readonly #tools: AcceptorTools;
   readonly #front: TlsFront | undefined;
-  readonly #lobby: Lobby;
+  readonly #unauthenticated: UnauthenticatedSockets;
   readonly #upgrader: WebSocketServer;
   /** Connections that have got a challenge. */
   readonly #challenged = new WeakSet<Socket>();
   /** Headers for the 101 answer. `ws` requests them in an event. */
   readonly #proofs = new WeakMap<IncomingMessage, Readonly<Record<string, string>>>();
 
-  constructor(gate: Gate, options: DoorOptions, tools: EntranceTools, front: TlsFront | undefined) {
-    this.#gate = gate;
+  constructor(handshake: HandshakeAcceptor, options: DoorOptions, tools: AcceptorTools, front: TlsFront | undefined) {
+    this.#handshake = handshake;
     this.#front = front;
     this.#options = options;
     this.#tools = tools;
     const { clock, limits } = tools;
-    this.#lobby = new Lobby({ clock, max: limits.unauthenticated, timeout: limits.handshake });
+    this.#unauthenticated = new UnauthenticatedSockets({
+      clock,
+      max: limits.unauthenticated,
+      timeout: limits.handshake,
+    });
     const shared = { noServer: true, clientTracking: false, handleProtocols: () => subprotocol };
     this.#upgrader = new WebSocketServer({ ...socketOptions(limits), ...shared });
     this.#upgrader.on('headers', (headers, request) => {
@@ -149,7 +155,7 @@ class Entrance {
   }
 
   serve(server: Server): void {
-    server.on('connection', (socket) => this.#lobby.enter(socket));
+    server.on('connection', (socket) => this.#unauthenticated.enter(socket));
     server.on('upgrade', (request, socket, head) => this.#upgrade(server, request, socket, head));
     server.on('request', (_request, response) => {
       response.writeHead(426, { Connection: 'close, Upgrade', Upgrade: 'websocket', 'Content-Type': 'text/plain' });
@@ -159,7 +165,7 @@ class Entrance {
 
   // oxlint-disable-next-line require-await -- the seam is asynchronous: another transport may have to wait
   async close(server: HeldName): Promise<void> {
-    this.#lobby.clear();
+    this.#unauthenticated.clear();
     // The callback would wait for existing links. The port is already free.
     server.close();
   }
@@ -168,7 +174,7 @@ class Entrance {
     const { headers } = request;
     const tcp = this.#front === undefined ? request.socket : this.#front.below(request.socket);
     if (tcp === undefined || socket.destroyed) return void socket.destroy();
-    const verdict = this.#gate.judge({
+    const verdict = this.#handshake.judge({
       host: headers.host,
       origin: headers.origin ?? [headers['sec-websocket-origin']].flat()[0],
       protocols: headers['sec-websocket-protocol'],
@@ -188,7 +194,7 @@ class Entrance {
     if (this.#options.isPlain) return this.#plain(request.socket, head, verdict);
     this.#proofs.set(request, verdict.headers);
     this.#upgrader.handleUpgrade(request, socket, head, (ws) => {
-      this.#lobby.leave(tcp);
+      this.#unauthenticated.leave(tcp);
       this.#options.accept(new WsLink({ ws, socket: request.socket, tcp, dialled: false, ...this.#ofLink(verdict) }));
     });
   }
@@ -204,7 +210,7 @@ class Entrance {
   }
 
   #plain(socket: Socket, head: Buffer, verdict: Accepted): void {
-    this.#lobby.leave(socket);
+    this.#unauthenticated.leave(socket);
     socket.write(headOf(101, { ...verdict.headers, Connection: 'Upgrade', Upgrade: 'rexi' }));
     this.#options.accept(new UnixLink({ socket, head, ...this.#ofLink(verdict) }));
   }

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../seams.ts';
 
-export interface LobbyOptions {
+export interface UnauthenticatedSocketsOptions {
   readonly clock: Clock;
   /** Maximum number of sockets. */
   readonly max: number;
@@ -13,11 +13,11 @@ export interface LobbyOptions {
  * Sockets that are not authenticated yet. If there are too many, the oldest one is closed. Honest clients need only
  * milliseconds, so others cannot keep them out by holding sockets open.
  */
-export class Lobby {
-  readonly #options: LobbyOptions;
+export class UnauthenticatedSockets {
+  readonly #options: UnauthenticatedSocketsOptions;
   readonly #waiting = new Map<Socket, Timer>();
 
-  constructor(options: LobbyOptions) {
+  constructor(options: UnauthenticatedSocketsOptions) {
     this.#options = options;
   }
 

@@ -5,7 +5,7 @@ import type { Keyring } from '../handshake/keyring.ts';
 import type { Clock, Credential, Entropy, Role, Transport } from '../seams.ts';
 import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
 import { prepareTcp } from './connect-tcp.ts';
-import { Reached } from './open-tcp.ts';
+import { AddressCache } from './open-tcp.ts';
 import type { TlsOptions, TlsSource } from './tls-source.ts';
 import type { WsTools } from './ws-dial.ts';
 import { wsDefaults, type WsLimits } from './ws-limits.ts';
@@ -29,8 +29,8 @@ export interface WsOptions {
  * proves the connection itself. So a proxy has to forward it unchanged.
  */
 export function wsTransport({ clock, entropy, limits, tls, ...rest }: WsOptions): Transport {
-  const reached = new Reached();
-  const tools = { ...rest, clock, entropy, limits: { ...wsDefaults, ...limits }, tls: lazily(tls), reached };
+  const addressCache = new AddressCache();
+  const tools = { ...rest, clock, entropy, limits: { ...wsDefaults, ...limits }, tls: lazily(tls), addressCache };
   // Loaded with the first link, because executors use this package only for values.
   const dial: Transport['dial'] = async (address, options) => {
     const name = unixName(address);

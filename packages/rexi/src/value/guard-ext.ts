@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer';
-import { KnownTexts } from './fast/known-texts.ts';
+import { StringCache } from './fast/known-texts.ts';
 import { BIG_BYTES, Ext, HEAVY, elementBytes } from './wire.ts';
 
 /** The limit of dates in seconds from 1970. */
 const FARTHEST = 8_640_000_000_000;
 const INVALID_DATE = 0xff;
 
-const keys = new KnownTexts();
+const keys = new StringCache();
 
 /** The text of a key with one character per byte. Undefined: the bytes are no valid key. */
 export function keyText(bytes: Buffer, start: number, end: number): string | undefined {

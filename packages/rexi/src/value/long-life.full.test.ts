@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
 import { Life } from '../testing/life.ts';
 import { BatchWriter } from './batch-writer.ts';
-import { KnownTexts } from './fast/known-texts.ts';
+import { StringCache } from './fast/known-texts.ts';
 import { largeMemory } from '../large-memory.ts';
 import { valueLimits } from './limits.ts';
 import type { Snapshot } from './snapshot.ts';
@@ -104,7 +104,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
 
   it('known texts are the texts of their bytes', () =>
     Life.run((life) => {
-      const texts = new KnownTexts();
+      const texts = new StringCache();
       for (let n = 0; n < 50_000; n++) {
         const text = life.key();
         const bytes = Buffer.from(`<${text}>`);

@@ -12,11 +12,11 @@ export interface Spilled {
  * caller may pack its snapshots again.
  */
 export function spill(tree: unknown, shapes: Shapes): Spilled {
-  const spilling = new Spilling(shapes);
-  return { tree: spilling.of(tree), items: spilling.items };
+  const overflow = new ShapeOverflow(shapes);
+  return { tree: overflow.of(tree), items: overflow.items };
 }
 
-class Spilling {
+class ShapeOverflow {
   items = 0;
   readonly #shapes: Shapes;
   readonly #kept = new Set<Shape>();

@@ -22,8 +22,8 @@ import type {
 import { StoreError, type StoreErrorContext } from '../errors.ts';
 import { IdSource } from '../id-source.ts';
 import { nobodyLeaves, refuseOver, waitFor } from '../single-flight.ts';
-import { SteadyCalls, type BackendCalls } from './steady-calls.ts';
-import { Undoing } from './undoing.ts';
+import { RetryingBackend, type BackendCalls } from './steady-calls.ts';
+import { FailedPutCleaner } from './undoing.ts';
 
 /** Dependencies of a connector that are not part of its config. */
 export interface ConnectorSeams {
@@ -87,13 +87,13 @@ export class BackendConnector implements Connector {
   readonly #backend: Backend;
   /** The functions of the backend, with retries if it supports them. */
   readonly #calls: BackendCalls;
-  readonly #steady: SteadyCalls | undefined;
+  readonly #retrying: RetryingBackend | undefined;
   readonly #outage: Outage;
   readonly #clock: Clock;
   readonly #ids: IdSource;
   readonly #timeout: number | undefined;
   readonly #keys: KeyForm;
-  readonly #undoing: Undoing;
+  readonly #cleaner: FailedPutCleaner;
   #running = 0;
   #idle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
@@ -111,11 +111,11 @@ export class BackendConnector implements Connector {
     this.#timeout = timeout;
     this.#outage = new Outage({ subject: `The store connector "${this.name}"`, clock, report });
     const isSteady = backend.isTemporary ?? backend.isUnprepared ?? backend.reconnect;
-    this.#steady = isSteady && new SteadyCalls({ backend, clock, entropy, timeout });
-    this.#calls = this.#steady ?? backend;
+    this.#retrying = isSteady && new RetryingBackend({ backend, clock, entropy, timeout });
+    this.#calls = this.#retrying ?? backend;
     this.#keys = keys ?? namedKeys(this.name);
     const remove = (id: string, signal: AbortSignal): MaybePromise<unknown> => backend.remove(id, signal);
-    this.#undoing = new Undoing({ clock, remove, isLate: capabilities.reach === 'network' });
+    this.#cleaner = new FailedPutCleaner({ clock, remove, isLate: capabilities.reach === 'network' });
   }
 
   put(bytes: Uint8Array, options: PutOptions = noOptions): Promise<string> {
@@ -131,7 +131,7 @@ export class BackendConnector implements Connector {
     let writing: MaybePromise<unknown>;
     const write = (signal: AbortSignal): MaybePromise<string> =>
       after((writing = this.#write(id, bytes, signal, true)), () => this.#keys.keyOf(id));
-    return this.call(options, { store: this.name, isWrite: true }, write, () => this.#undoing.add([id], writing));
+    return this.call(options, { store: this.name, isWrite: true }, write, () => this.#cleaner.add([id], writing));
   }
 
   get(key: string, options: CallOptions = noOptions): Promise<Uint8Array | undefined> {
@@ -160,10 +160,10 @@ export class BackendConnector implements Connector {
     const write = async (signal: AbortSignal): Promise<PromiseSettledResult<unknown>[]> => {
       const outcomes = await (writing = this.#writeMany(items, signal));
       const failed = items.filter((_, at) => outcomes[at]?.status !== 'fulfilled');
-      if (failed.length > 0) this.#undoing.add(idsOf(failed));
+      if (failed.length > 0) this.#cleaner.add(idsOf(failed));
       return outcomes;
     };
-    const outcomes = await this.call(options, about, write, () => this.#undoing.add(idsOf(items), writing));
+    const outcomes = await this.call(options, about, write, () => this.#cleaner.add(idsOf(items), writing));
     return items.map(({ id }, at) => this.#reply(outcomes[at], about, () => this.#keys.keyOf(id)));
   }
 
@@ -213,8 +213,8 @@ export class BackendConnector implements Connector {
 
   async #end(): Promise<void> {
     if (this.#running > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
-    await this.#undoing.end();
-    this.#steady?.close();
+    await this.#cleaner.end();
+    this.#retrying?.close();
     await this.#backend.close();
   }
 
@@ -246,7 +246,7 @@ export class BackendConnector implements Connector {
     const isFree = signal === undefined && timeout === undefined && deadline === undefined;
     const bounds = isFree ? undefined : { signal, timeout, deadline };
     // A call that is repeated after its caller has left could undo a later one.
-    const controller = isFree || (this.#backend.isUnstoppable && !this.#steady) ? undefined : new AbortController();
+    const controller = isFree || (this.#backend.isUnstoppable && !this.#retrying) ? undefined : new AbortController();
     try {
       if (bounds) refuseOver(bounds, { clock: this.#clock, about });
       const answer = work(controller?.signal ?? nobodyLeaves);
@@ -308,7 +308,7 @@ export class BackendConnector implements Connector {
   }
 
   #timedOut(late: StoreError, about: About, { timeout, deadline }: CallOptions = {}): StoreError {
-    const cause = this.#steady?.timedOut();
+    const cause = this.#retrying?.timedOut();
     const detail = `${late.detail ?? 'its time was up'}; ${reasonOf(cause)}`;
     const failure = cause === undefined ? late : new StoreError('timeout', { ...about, detail, cause });
     // Only the connector's own timeout is long enough to indicate a problem of the backend.

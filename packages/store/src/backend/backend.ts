@@ -1,4 +1,4 @@
-import { Slots } from '@muster/base';
+import { Semaphore } from '@muster/base';
 import type { StoreErrorCode } from '../errors.ts';
 
 /** Synchronous results are returned directly, because a promise would cost more than many a memory access. */
@@ -103,7 +103,7 @@ type Limit = <T>(signal: AbortSignal, work: () => Promise<T>) => Promise<T>;
 
 /** Limits simultaneous calls to `width`, for backends that use scarce resources such as open files. */
 export function limitTo(width: number): Limit {
-  const slots = new Slots(width);
+  const slots = new Semaphore(width);
   return async (signal, work) => {
     if (!slots.tryTake()) await slots.take(signal);
     try {

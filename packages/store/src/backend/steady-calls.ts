@@ -8,7 +8,7 @@ import { retryCall } from './retry.ts';
 /** The functions that read and change objects. */
 export type BackendCalls = Pick<Backend, 'read' | 'remove' | 'size' | 'write'>;
 
-interface SteadyOptions {
+interface RetryingBackendOptions {
   readonly backend: Backend;
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -22,7 +22,7 @@ type Work<T> = () => MaybePromise<T>;
 const reconnecting = { first: 50, max: 2_000 };
 
 /** Measures how long a server has not answered open requests. */
-class Silence {
+class StallTimer {
   readonly #clock: Clock;
   #unanswered = 0;
   #since = 0;
@@ -51,9 +51,9 @@ class Silence {
  * The calls of a backend with recovery, as far as it is supported: temporary errors are retried, missing requirements
  * are created again, and silent connections are replaced.
  */
-export class SteadyCalls implements BackendCalls {
-  readonly #options: SteadyOptions;
-  #silence: Silence | undefined;
+export class RetryingBackend implements BackendCalls {
+  readonly #options: RetryingBackendOptions;
+  #stallTimer: StallTimer | undefined;
   /**
    * Whether the last call has failed after all retries. Then calls are tried only once, so that callers get the error
    * at once, until one succeeds.
@@ -67,9 +67,9 @@ export class SteadyCalls implements BackendCalls {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor(options: SteadyOptions) {
+  constructor(options: RetryingBackendOptions) {
     this.#options = options;
-    this.#silence = options.backend.reconnect && new Silence(options.clock);
+    this.#stallTimer = options.backend.reconnect && new StallTimer(options.clock);
   }
 
   read(id: string, signal: AbortSignal): MaybePromise<Uint8Array | undefined> {
@@ -94,7 +94,7 @@ export class SteadyCalls implements BackendCalls {
    */
   timedOut(): unknown {
     const { timeout = Infinity } = this.#options;
-    const silent = Math.ceil(this.#silence?.length ?? 0);
+    const silent = Math.ceil(this.#stallTimer?.length ?? 0);
     if (this.#cut === undefined && silent >= timeout) {
       this.#cut = new StoreError('lost', { detail: `nothing was heard for ${silent} ms` });
       void this.#reconnect(0);
@@ -111,7 +111,7 @@ export class SteadyCalls implements BackendCalls {
     if (this.#cut) throw this.#cut;
     const answer = work();
     if (!(answer instanceof Promise)) return answer;
-    const silence = this.#silence;
+    const silence = this.#stallTimer;
     silence?.asked();
     return answer.then(
       (value) => {
@@ -171,7 +171,7 @@ export class SteadyCalls implements BackendCalls {
     try {
       await waitFor(Promise.resolve(backend.reconnect?.()), { timeout }, { clock, about: {} });
       // Unanswered requests on the old connection do not count for the new one.
-      this.#silence = new Silence(clock);
+      this.#stallTimer = new StallTimer(clock);
       this.#cut = undefined;
     } catch (cause) {
       if (this.#isClosed) return;

@@ -3,7 +3,7 @@ import { settleEach, type MaybePromise } from './backend.ts';
 import { StoreError } from '../errors.ts';
 import { bounded, waitFor } from '../single-flight.ts';
 
-interface UndoingOptions {
+interface FailedPutCleanerOptions {
   readonly clock: Clock;
   readonly remove: (id: string, signal: AbortSignal) => MaybePromise<unknown>;
   /**
@@ -27,8 +27,8 @@ const maxLeft = 100_000;
  * Removes objects whose put failed or was cancelled, because nobody has their keys. While the backend is unavailable,
  * it tries again later.
  */
-export class Undoing {
-  readonly #options: UndoingOptions;
+export class FailedPutCleaner {
+  readonly #options: FailedPutCleanerOptions;
   readonly #running = new Set<Promise<void>>();
   /** Objects to remove later, with the time when they are given up. */
   readonly #left = new Map<string, number>();
@@ -38,7 +38,7 @@ export class Undoing {
   #failedRounds = 0;
   #isEnding = false;
 
-  constructor(options: UndoingOptions) {
+  constructor(options: FailedPutCleanerOptions) {
     this.#options = options;
   }
 

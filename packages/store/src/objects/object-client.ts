@@ -1,4 +1,4 @@
-import { ClusterError, Slots, type Clock } from '@muster/base';
+import { ClusterError, Semaphore, type Clock } from '@muster/base';
 import { ByteCache } from '../byte-cache.ts';
 import type { CallOptions } from '../connector.ts';
 import { StoreError, type StoreErrorContext } from '../errors.ts';
@@ -38,7 +38,7 @@ export class ObjectClient {
   readonly #ended: () => void;
   readonly #options: Required<TransferOptions>;
   readonly #gets: SingleFlight<Uint8Array>;
-  readonly #slots: Slots;
+  readonly #slots: Semaphore;
   readonly #exchanges = new Map<number, Exchange<unknown>>();
   /** Cancellations that were not sent yet, with the functions that free their slots. */
   readonly #leaving = new Set<() => void>();
@@ -60,7 +60,7 @@ export class ObjectClient {
     this.#ended = ended;
     this.#options = { credit, silence, largest, transfers };
     this.#gets = new SingleFlight(clock);
-    this.#slots = new Slots(transfers);
+    this.#slots = new Semaphore(transfers);
     port.handle({ message: (message) => this.#take(message), ended: (reason) => this.#end('lost', reason) });
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ObjectSender } from './object-sender.ts';
-import { PieceByPiece, piecesOf, whole } from './pieces.ts';
+import { ChunkCollector, piecesOf, whole } from './pieces.ts';
 import { pattern, same } from '../testing/pattern.ts';
 
 function cut(bytes: Uint8Array, sizes: readonly number[]): Uint8Array[] {
@@ -12,7 +12,7 @@ describe('an object that arrived in pieces', () => {
   const sizes = [100_000, 1, 2, 65_535, 10, 65_536, 70_000, 3];
   const bytes = pattern(sizes.reduce((sum, size) => sum + size, 0));
   const came = cut(bytes, sizes);
-  const into = new PieceByPiece();
+  const into = new ChunkCollector();
   for (const piece of came) into.add(piece);
   const object = into.end();
 
@@ -26,7 +26,7 @@ describe('an object that arrived in pieces', () => {
   });
 
   it('needs little more memory than its size, however small the pieces were', () => {
-    const crumbs = new PieceByPiece();
+    const crumbs = new ChunkCollector();
     for (let i = 0; i < 300_000; i += 1) crumbs.add(bytes.subarray(i, i + 1));
     const pieces = piecesOf(crumbs.end());
     expect(pieces.length).toBe(Math.ceil(300_000 / 65_536));

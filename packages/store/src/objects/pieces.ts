@@ -28,7 +28,7 @@ export function ownHeld(held: Held): Held {
 const least = 65_536;
 
 /** Collects the pieces of an object in order. */
-export class PieceByPiece {
+export class ChunkCollector {
   readonly #pieces: Uint8Array[] = [];
   #length = 0;
   /** The buffer for small pieces, and how much of it is used. It was not added to the pieces yet. */

@@ -28,7 +28,7 @@ export function passingSole(refs: RefHook): RefHook {
  * References to objects whose key nobody else knows. Such an object is dropped when its reference is collected. Whatever sends, stores or
  * prints a reference reads its key, and the object then stays.
  */
-export class SoleRefs {
+export class FinalizedRefs {
   /** For codecs of replies. */
   readonly hook: RefHook;
   readonly #resolver: Resolver;

@@ -124,12 +124,12 @@ describe('a message of an open request', () => {
     const { codec, owners, objects, clock } = await setup();
     const [owned, lender] = [await owners.put(1, { ms }), await owners.put(2)];
     const lent = await lender.borrow();
-    const escort = escortOf(handOver(() => codec.pack([owned, lent])));
-    escort?.open();
+    const pin = escortOf(handOver(() => codec.pack([owned, lent])));
+    pin?.open();
     await clock.pass(600_000);
     expect(objects()).toBe(2);
     await expect(lender.drop()).rejects.toMatchObject({ code: 'borrowed' });
-    escort?.close();
+    pin?.close();
     await clock.pass(60_001);
     await lender.drop();
     expect(objects()).toBe(0);

@@ -5,7 +5,7 @@ import { Borrowed } from './borrowed.ts';
 import { parseCarried, type Carried } from './carried.ts';
 import { carry, received } from './handover.ts';
 import { soleHolder } from './holders.ts';
-import { Holding, serverOf, type Ground } from './holding.ts';
+import { HoldToken, serverOf, type Ground } from './holding.ts';
 import { Owned } from './owned.ts';
 
 /**
@@ -18,7 +18,7 @@ export function holdingHook(
 ): RefHook {
   return {
     ...refs,
-    encode: (value) => refs.encode(value) ?? (isHolding(value) ? carry(value) : undefined),
+    encode: (value) => refs.encode(value) ?? (isHoldToken(value) ? carry(value) : undefined),
     decode(text) {
       const carried = text.startsWith('~') ? parseCarried(text) : undefined;
       if (carried === undefined) return refs.decode(text);
@@ -34,17 +34,17 @@ export function holdingHook(
 export function lookingHook(refs: RefHook): RefHook {
   return {
     ...refs,
-    encode: (value) => refs.encode(value) ?? (isHolding(value) ? value.key : undefined),
+    encode: (value) => refs.encode(value) ?? (isHoldToken(value) ? value.key : undefined),
     decode: (text) => refs.decode((text.startsWith('~') ? parseCarried(text)?.key : undefined) ?? text),
   };
 }
 
 /** Whether the value is an `Owned` or `Borrowed`, which such a codec transfers as a whole. */
-export function isHolding(value: unknown): value is Holding<unknown> {
-  return value instanceof Holding;
+export function isHoldToken(value: unknown): value is HoldToken<unknown> {
+  return value instanceof HoldToken;
 }
 
-function arrived({ held, key, token, ms }: Carried): Holding<unknown> {
+function arrived({ held, key, token, ms }: Carried): HoldToken<unknown> {
   const ground = groundOf(key);
   return held === 'owned' ? new Owned(ground, key, token, ms) : new Borrowed(ground, key, token, ms);
 }

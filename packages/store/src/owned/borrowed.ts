@@ -1,9 +1,9 @@
 import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions } from '../connector.ts';
-import { formatTicket, Holding } from './holding.ts';
+import { formatTicket, HoldToken } from './holding.ts';
 
 /** A borrowed object. The borrow ends when it is given back, or some time after the borrower's process has died. */
-export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
+export class Borrowed<T> extends HoldToken<T> implements AsyncDisposable {
   protected readonly held = 'lent';
 
   /** Replaces the value. @throws StoreError `not_owner` unless it was borrowed mutably */

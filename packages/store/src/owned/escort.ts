@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import { valueExpected } from '@muster/rexi';
 import { parseCarried } from './carried.ts';
-import type { Holding } from './holding.ts';
+import type { HoldToken } from './holding.ts';
 
 /*
  * A job releases the owned and borrowed objects that it was given. So they go to one job at a time: they are in one message of
@@ -9,27 +9,27 @@ import type { Holding } from './holding.ts';
  */
 
 /** The escorts of open requests, by the texts of their objects. */
-const open = new Map<string, Escort>();
+const open = new Map<string, TransferPin>();
 
 /** Accompanies the owned and borrowed objects of one message. While its request is open, they do not expire. @internal */
-export class Escort {
+export class TransferPin {
   /** The texts that they were sent as. */
   readonly texts: readonly string[];
   /** Empty: another process renews them. */
-  readonly #held: readonly Holding<unknown>[];
+  readonly #held: readonly HoldToken<unknown>[];
   #stops: (() => void)[] = [];
   /** Whether a job has sent one of them back to this process, or on through it. */
   isPassedOn = false;
 
-  constructor(texts: readonly string[], held: readonly Holding<unknown>[] = []) {
+  constructor(texts: readonly string[], held: readonly HoldToken<unknown>[] = []) {
     this.texts = texts;
     this.#held = held;
   }
 
   /** @throws ClusterError `bad_options` if an object is in two of these messages, or in an open request */
-  static assertSingle(escorts: readonly Escort[], job: string): void {
+  static assertSingle(pins: readonly TransferPin[], job: string): void {
     const seen = new Set<string>();
-    for (const text of escorts.flatMap(({ texts }) => texts)) {
+    for (const text of pins.flatMap(({ texts }) => texts)) {
       if (seen.has(text) || open.has(text))
         throw forOneJob(job, `${parseCarried(text)?.key ?? 'one'} is sent to a second one`);
       seen.add(text);
@@ -43,9 +43,9 @@ export class Escort {
 
   /** The object that was sent as this text has arrived here. */
   static arrived(text: string): void {
-    const escort = open.get(text);
-    if (escort === undefined) return;
-    escort.isPassedOn = true;
+    const pin = open.get(text);
+    if (pin === undefined) return;
+    pin.isPassedOn = true;
     open.delete(text);
   }
 

@@ -1,5 +1,5 @@
-import { Escort } from './escort.ts';
-import { sentToJob, type Holding } from './holding.ts';
+import { TransferPin } from './escort.ts';
+import { sentToJob, type HoldToken } from './holding.ts';
 
 /*
  * Encoding an owned or borrowed object ends its hold here at once, so that the sender cannot drop what is on its way. If
@@ -10,18 +10,18 @@ import { sentToJob, type Holding } from './holding.ts';
 type Fate = 'keep' | 'release';
 
 /** An object, and the text that it was sent as. */
-type Sent = readonly [text: string, held: Holding<unknown>];
+type Sent = readonly [text: string, held: HoldToken<unknown>];
 
 /** What the innermost `handOver` encodes. Undefined: none runs. */
 let encoding: 'request' | 'reply' | undefined;
 /** The objects that the innermost `handOver` has met. Undefined: none, as in nearly all messages. */
 let collected: Sent[] | undefined;
 /** Undefined: no message has had such an object, so none needs to be looked up. */
-let inMessages: WeakMap<object, { readonly all: readonly Sent[]; readonly escort: Escort }> | undefined;
+let inMessages: WeakMap<object, { readonly all: readonly Sent[]; readonly pin: TransferPin }> | undefined;
 
 /** The text for a codec. @throws ClusterError `not_serializable` */
-export function carry(held: Holding<unknown>): string {
-  if (encoding === 'reply' && Escort.accompanies(held.sentAs)) throw sentToJob(held.key);
+export function carry(held: HoldToken<unknown>): string {
+  if (encoding === 'reply' && TransferPin.accompanies(held.sentAs)) throw sentToJob(held.key);
   const text = held.carry();
   if (encoding !== undefined) (collected ??= []).push([text, held]);
   return text;
@@ -29,7 +29,7 @@ export function carry(held: Holding<unknown>): string {
 
 /** A codec has decoded this text. Within `repack`, the object is only passing through. */
 export function received(text: string): void {
-  if (encoding === undefined) Escort.arrived(text);
+  if (encoding === undefined) TransferPin.arrived(text);
 }
 
 /**
@@ -77,14 +77,14 @@ export function repeatable<T extends object>(encode: () => T): T | undefined {
 }
 
 /** The escort of a result of `handOver`. Undefined: it has no owned or borrowed object. @internal */
-export function escortOf(message: object): Escort | undefined {
-  return inMessages?.get(message)?.escort;
+export function escortOf(message: object): TransferPin | undefined {
+  return inMessages?.get(message)?.pin;
 }
 
 /** A job has sent this message, whose owned and borrowed objects have these texts. Its process renews them. @internal */
 export function forwardHolds(message: object, texts: readonly string[]): void {
-  for (const text of texts) Escort.arrived(text);
-  (inMessages ??= new WeakMap()).set(message, { all: [], escort: new Escort(texts) });
+  for (const text of texts) TransferPin.arrived(text);
+  (inMessages ??= new WeakMap()).set(message, { all: [], pin: new TransferPin(texts) });
 }
 
 /** Decodes a message and encodes it anew. The result stands for it in `takeBack` and `escortOf`. @internal */
@@ -100,7 +100,7 @@ function remember(message: unknown, all: readonly Sent[], isReply: boolean): voi
   if (isReply) for (const [, held] of all) held.giveAway('reply');
   if (typeof message !== 'object' || message === null) return;
   const held = new Map(all);
-  (inMessages ??= new WeakMap()).set(message, { all, escort: new Escort([...held.keys()], [...held.values()]) });
+  (inMessages ??= new WeakMap()).set(message, { all, pin: new TransferPin([...held.keys()], [...held.values()]) });
 }
 
 function restore(all: readonly Sent[] | undefined, fate: Fate): void {

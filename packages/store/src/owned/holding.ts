@@ -35,7 +35,7 @@ export const usualOwner = 30_000;
 export const usualMove = 60_000;
 
 /** Holds an object with a secret token, until it is released once. */
-export abstract class Holding<T> implements Disposable {
+export abstract class HoldToken<T> implements Disposable {
   /** Everyone can read the object with this key. */
   readonly key: string;
   readonly #ground: Ground | Promise<Ground>;
@@ -118,7 +118,7 @@ export abstract class Holding<T> implements Disposable {
 
   /**
    * Encodes the hold for a codec. It ends here, and belongs to whoever decodes the text, as long as that process lives.
-   * The receiver has a minute, or as long as an `Escort` is open.
+   * The receiver has a minute, or as long as a `TransferPin` is open.
    * @internal
    * @throws ClusterError `not_serializable` if it was released or has another holder, or the store has no name
    */

@@ -2,7 +2,7 @@ import { ClusterError, isInteger, refuseUnknown } from '@muster/base';
 import { ofCalls, ofHolds, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { Borrowed } from './borrowed.ts';
-import { formatTicket, Holding, usualMove, usualOwner } from './holding.ts';
+import { formatTicket, HoldToken, usualMove, usualOwner } from './holding.ts';
 
 /** How long an object is held after the death of its holder's process. */
 export interface OwnOptions extends CallOptions {
@@ -34,7 +34,7 @@ export const usualBorrow = 10_000;
  * - If a job may have begun, the object is released with that job. Do not send it again.
  * - In a result or row that nobody receives, it is released within a minute.
  */
-export class Owned<T> extends Holding<T> implements AsyncDisposable {
+export class Owned<T> extends HoldToken<T> implements AsyncDisposable {
   protected readonly held = 'owned';
 
   /**

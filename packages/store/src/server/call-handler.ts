@@ -3,7 +3,13 @@ import { onAbort, type Clock, type Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
 import { whole, type Held } from '../objects/pieces.ts';
-import { Keeper, type KeeperOptions, type KeeperStats, type Reserved, type Terms } from './keeper.ts';
+import {
+  ObjectServerCore,
+  type ObjectServerCoreOptions,
+  type ObjectServerCoreStats,
+  type Reserved,
+  type Terms,
+} from './keeper.ts';
 import { perform } from './perform.ts';
 
 /** Where a full server stores the least recently used objects. */
@@ -13,7 +19,7 @@ export interface Spill {
   evict(key: string): Promise<void>;
 }
 
-export interface CallHandlerOptions extends KeeperOptions {
+export interface CallHandlerOptions extends ObjectServerCoreOptions {
   readonly clock: Clock;
   /** Only for `whenFull: 'spill'`. */
   readonly spill?: Spill | undefined;
@@ -30,7 +36,7 @@ type Turn<T> = { readonly done: T } | { readonly arrival: Promise<void> };
 
 /** Handles calls for all connections: connects the keeper to the clock, the disk and other servers. */
 export class CallHandler {
-  readonly #keeper: Keeper;
+  readonly #core: ObjectServerCore;
   readonly #options: CallHandlerOptions;
   #alarm: { readonly at: number; readonly timer: Timer } | undefined;
   #closed = false;
@@ -44,15 +50,15 @@ export class CallHandler {
   /** @throws ClusterError `bad_options` */
   constructor(options: CallHandlerOptions) {
     this.#options = options;
-    this.#keeper = new Keeper({ ...options, unspill: (key) => void options.spill?.evict(key).catch(() => {}) });
+    this.#core = new ObjectServerCore({ ...options, unspill: (key) => void options.spill?.evict(key).catch(() => {}) });
   }
 
   get closed(): boolean {
     return this.#closed;
   }
 
-  stats(): KeeperStats {
-    return this.#keeper.stats();
+  stats(): ObjectServerCoreStats {
+    return this.#core.stats();
   }
 
   /**
@@ -62,8 +68,8 @@ export class CallHandler {
   answer(call: ServerCall, leaving: () => AbortSignal): ServerAnswer | Promise<ServerAnswer> {
     if (this.#closed) throw new StoreError('server_gone');
     const { clock, whenFull } = this.#options;
-    const next = this.#keeper.next;
-    if (next !== undefined && next <= clock.now()) this.#keeper.expire(clock.now());
+    const next = this.#core.next;
+    if (next !== undefined && next <= clock.now()) this.#core.expire(clock.now());
     switch (call.op) {
       case 'get':
         return this.#read(call.id);
@@ -93,9 +99,9 @@ export class CallHandler {
 
   /** Reserves room for an arriving object until it is complete or cancelled. @throws StoreError `full` */
   reserve(size: number, signal: AbortSignal): Promise<Reserved> | Reserved {
-    if (this.#options.whenFull !== 'spill') return this.#keeper.reserve(size);
+    if (this.#options.whenFull !== 'spill') return this.#core.reserve(size);
     return this.#whenRoom(size, signal, () => {
-      const { release } = this.#keeper.reserve(size);
+      const { release } = this.#core.reserve(size);
       this.#coming += size;
       return {
         release: () => {
@@ -112,11 +118,11 @@ export class CallHandler {
     this.#closed = true;
     this.#alarm?.timer.cancel();
     this.#wake();
-    this.#keeper.clear(new StoreError('server_gone'));
+    this.#core.clear(new StoreError('server_gone'));
   }
 
   #perform(call: Parameters<typeof perform>[1]): ServerAnswer {
-    const answer = perform(this.#keeper, call, this.#options.clock.now());
+    const answer = perform(this.#core, call, this.#options.clock.now());
     this.#watch();
     return answer;
   }
@@ -131,9 +137,7 @@ export class CallHandler {
     leaving: () => AbortSignal,
   ): Promise<ServerAnswer> | ServerAnswer {
     const { length } = call.bytes;
-    return this.#keeper.fits(length)
-      ? this.#perform(call)
-      : this.#whenRoom(length, leaving(), () => this.#perform(call));
+    return this.#core.fits(length) ? this.#perform(call) : this.#whenRoom(length, leaving(), () => this.#perform(call));
   }
 
   /** What is on its way cannot go to the disk before it is here: where there is no room beside it, that is waited for. */
@@ -152,10 +156,10 @@ export class CallHandler {
         if (this.#closed) throw new StoreError('server_gone');
         if (signal.aborted) throw new StoreError('cancelled');
         // Asked again after each round, since what fits without making room is kept meanwhile.
-        if (this.#keeper.fits(size)) return { done: work() };
-        const lack = this.#keeper.lack(size);
+        if (this.#core.fits(size)) return { done: work() };
+        const lack = this.#core.lack(size);
         if (lack > 0 && lack <= this.#coming) return { arrival: this.#arrival(signal) };
-        for (const id of this.#keeper.victims(size)) await this.#spill(id);
+        for (const id of this.#core.victims(size)) await this.#spill(id);
       }
     });
     const over = (): void => {};
@@ -193,11 +197,11 @@ export class CallHandler {
     return Promise.resolve(this.answer({ op: 'put', id, bytes, owner, ownerMs, lease }, () => signal));
   }
 
-  /** Waits for a future. @throws StoreError `timeout`, `cancelled`; errors of `Keeper.wait` */
+  /** Waits for a future. @throws StoreError `timeout`, `cancelled`; errors of `ObjectServerCore.wait` */
   #wait({ id, ms }: Extract<ServerCall, { op: 'wait' }>, signal: AbortSignal): Promise<undefined> {
     let leave: (() => void) | undefined;
     const come = new Promise<undefined>((resolve, reject) => {
-      leave = this.#keeper.wait(id, (settled) => (settled.ok ? resolve(undefined) : reject(settled.error)));
+      leave = this.#core.wait(id, (settled) => (settled.ok ? resolve(undefined) : reject(settled.error)));
     });
     return within(come, { ms, clock: this.#options.clock, signal }, (aborted) => {
       leave?.();
@@ -207,7 +211,7 @@ export class CallHandler {
   }
 
   #read(id: string): Held | Promise<Uint8Array> {
-    const content = this.#keeper.read(id);
+    const content = this.#core.read(id);
     return content.is === 'bytes' ? content.bytes : this.#unspilled(content.key);
   }
 
@@ -225,21 +229,21 @@ export class CallHandler {
 
   async #spill(id: string): Promise<void> {
     const { spill } = this.#options;
-    const bytes = this.#keeper.held(id);
+    const bytes = this.#core.held(id);
     if (spill === undefined || bytes === undefined) return;
     const key = await spill.put(whole(bytes));
-    if (!this.#keeper.spilled(id, bytes, key)) await spill.evict(key);
+    if (!this.#core.spilled(id, bytes, key)) await spill.evict(key);
   }
 
   /** One timer, for what falls due first. */
   #watch(): void {
-    const { next } = this.#keeper;
+    const { next } = this.#core;
     if (next === undefined || (this.#alarm && this.#alarm.at <= next)) return;
     this.#alarm?.timer.cancel();
     const { clock } = this.#options;
     const ring = (): void => {
       this.#alarm = undefined;
-      this.#keeper.expire(clock.now());
+      this.#core.expire(clock.now());
       this.#watch();
     };
     this.#alarm = { at: next, timer: clock.after(Math.max(0, next - clock.now()), ring) };

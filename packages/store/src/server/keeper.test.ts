@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import type { StoreErrorCode } from '../errors.ts';
-import { Keeper, type KeeperOptions } from './keeper.ts';
+import { ObjectServerCore, type ObjectServerCoreOptions } from './keeper.ts';
 import { entryCost } from './room.ts';
 
 const bytes = (size: number): Uint8Array => new Uint8Array(size);
-const keeper = (options: Partial<KeeperOptions> = {}): Keeper =>
-  new Keeper({ budget: 2 ** 20, whenFull: 'refuse', ...options });
+const core = (options: Partial<ObjectServerCoreOptions> = {}): ObjectServerCore =>
+  new ObjectServerCore({ budget: 2 ** 20, whenFull: 'refuse', ...options });
 const refused = (code: StoreErrorCode): unknown => expect.objectContaining({ code });
 
-describe('Keeper', () => {
+describe('ObjectServerCore', () => {
   it('keeps an object until it is evicted, and then remembers that it existed', () => {
-    const it = keeper();
+    const it = core();
     it.put('a', bytes(10), {}, 0);
     expect(it.read('a')).toMatchObject({ bytes: { length: 10 } });
     it.evict('a');
@@ -21,7 +21,7 @@ describe('Keeper', () => {
   });
 
   it('keeps one object per id', () => {
-    const it = keeper();
+    const it = core();
     it.put('a', bytes(10), {}, 0);
     expect(() => it.put('a', bytes(20), {}, 0)).toThrow(refused('settled'));
     expect(it.size('a')).toBe(10);
@@ -29,7 +29,7 @@ describe('Keeper', () => {
 
   describe('owners', () => {
     it('are the only ones who can drop, lend, move, change or evict an object', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       for (const call of [
         () => it.drop('a', 'you'),
@@ -47,7 +47,7 @@ describe('Keeper', () => {
     });
 
     it('move an object in one step: the old token ends, and the new one is valid', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       it.move('a', 'me', 'you', undefined, 0);
       expect(() => it.drop('a', 'me')).toThrow(refused('not_owner'));
@@ -55,7 +55,7 @@ describe('Keeper', () => {
     });
 
     it('leave nothing behind if a moved object is not accepted in time', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       it.put('b', bytes(10), { owner: 'me' }, 0);
       it.move('a', 'me', 'you', 100, 0);
@@ -68,7 +68,7 @@ describe('Keeper', () => {
     });
 
     it('can release an object, which anybody may then evict or own', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       it.release('a', 'me');
       it.own('a', 'you', undefined, 0);
@@ -76,7 +76,7 @@ describe('Keeper', () => {
     });
 
     it('can change an object in place, even its size', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       it.update('a', 'me', bytes(1_000));
       expect(it.size('a')).toBe(1_000);
@@ -86,7 +86,7 @@ describe('Keeper', () => {
 
   describe('borrows', () => {
     it('are many readers or one writer, and prevent the owner from dropping the object', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       it.borrow('a', 'me', 'b1', { mutable: false, ms: 100 }, 0);
       it.borrow('a', 'me', 'b2', { mutable: false, ms: 100 }, 0);
@@ -108,7 +108,7 @@ describe('Keeper', () => {
     });
 
     it('end by themselves if nobody renews them', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       it.borrow('a', 'me', 'b1', { mutable: false, ms: 100 }, 0);
       it.borrow('a', 'me', 'b2', { mutable: false, ms: 100 }, 0);
@@ -122,7 +122,7 @@ describe('Keeper', () => {
     });
 
     it('keep their time if they are renewed without one', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me' }, 0);
       it.borrow('a', 'me', 'b', { mutable: false, ms: 100 }, 0);
       it.renew('a', 'b', undefined, 60);
@@ -133,7 +133,7 @@ describe('Keeper', () => {
     });
 
     it('keep an object whose owner is gone from getting another one: it is removed when the last borrower gives it back', () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me', ownerMs: 50 }, 0);
       it.borrow('a', 'me', 'b', { mutable: false, ms: 100 }, 0);
       it.expire(50);
@@ -143,7 +143,7 @@ describe('Keeper', () => {
     });
 
     it("can be read until their end if the owner's time expires", () => {
-      const it = keeper();
+      const it = core();
       it.put('a', bytes(10), { owner: 'me', ownerMs: 50 }, 0);
       it.borrow('a', 'me', 'b', { mutable: false, ms: 100 }, 0);
       it.expire(50);
@@ -156,7 +156,7 @@ describe('Keeper', () => {
 
   describe('leases', () => {
     it('end with their objects, except owned ones', () => {
-      const it = keeper();
+      const it = core();
       it.lease('l', 100, 0);
       it.put('a', bytes(10), { lease: 'l' }, 0);
       it.put('b', bytes(10), { lease: 'l', owner: 'me' }, 0);
@@ -173,7 +173,7 @@ describe('Keeper', () => {
     });
 
     it('can be ended early, and more than once', () => {
-      const it = keeper();
+      const it = core();
       it.lease('l', 100, 0);
       it.put('a', bytes(10), { lease: 'l' }, 0);
       it.extend('l', 10, 0);
@@ -185,7 +185,7 @@ describe('Keeper', () => {
 
   describe('futures', () => {
     it('inform waiting callers when the object exists, and answer later ones at once', () => {
-      const it = keeper();
+      const it = core();
       const told: unknown[] = [];
       it.promise('a', {}, 0);
       it.wait('a', (settled) => told.push(settled));
@@ -201,7 +201,7 @@ describe('Keeper', () => {
     });
 
     it('can be rejected once, with a reason', () => {
-      const it = keeper();
+      const it = core();
       const told: unknown[] = [];
       it.promise('a', {}, 0);
       it.wait('a', (settled) => told.push(settled));
@@ -212,7 +212,7 @@ describe('Keeper', () => {
     });
 
     it('inform waiting callers when they end without an object', () => {
-      const it = keeper();
+      const it = core();
       const told: unknown[] = [];
       it.promise('a', { owner: 'me', ownerMs: 10 }, 0);
       it.wait('a', (settled) => told.push(settled));
@@ -226,7 +226,7 @@ describe('Keeper', () => {
     const three = { budget: 3 * (1_000 + entryCost) };
 
     it('refuses new objects, and keeps the existing ones', () => {
-      const it = keeper(three);
+      const it = core(three);
       for (const id of ['a', 'b', 'c']) it.put(id, bytes(1_000), {}, 0);
       expect(() => it.put('d', bytes(0), {}, 0)).toThrow(refused('full'));
       expect(it.stats().objects).toBe(3);
@@ -235,7 +235,7 @@ describe('Keeper', () => {
     it.each(['owns', 'has borrowed', 'leases'])(
       'evicts the least recently used object, but none that somebody %s',
       (how) => {
-        const it = keeper({ ...three, whenFull: 'evict' });
+        const it = core({ ...three, whenFull: 'evict' });
         it.lease('l', 100, 0);
         it.put('held', bytes(1_000), how === 'leases' ? { lease: 'l' } : { owner: 'me', ownerMs: 50 }, 0);
         if (how === 'has borrowed') {
@@ -254,7 +254,7 @@ describe('Keeper', () => {
 
     it('spills the least recently used object, and removes the copy on disk when the object is dropped', () => {
       const gone: string[] = [];
-      const it = keeper({ ...three, whenFull: 'spill', unspill: (key) => gone.push(key) });
+      const it = core({ ...three, whenFull: 'spill', unspill: (key) => gone.push(key) });
       for (const id of ['a', 'b', 'c']) it.put(id, bytes(1_000), { owner: 'me' }, 0);
       expect(it.victims(1_000)).toEqual(['a', 'b']);
       for (const id of ['a', 'b']) it.spilled(id, it.held(id) ?? bytes(0), `disk-${id}`);
@@ -266,7 +266,7 @@ describe('Keeper', () => {
     });
 
     it('keeps a change that was made while the old bytes were on their way to the disk', () => {
-      const it = keeper({ ...three, whenFull: 'spill' });
+      const it = core({ ...three, whenFull: 'spill' });
       it.put('a', Uint8Array.of(1), { owner: 'me' }, 0);
       const old = it.held('a') ?? bytes(0);
       it.update('a', 'me', Uint8Array.of(2));
@@ -275,7 +275,7 @@ describe('Keeper', () => {
   });
 
   it('does not keep expired or postponed times', () => {
-    const it = keeper();
+    const it = core();
     const day = 86_400_000;
     it.put('held', bytes(10), { owner: 'me', ownerMs: day }, 0);
     it.lease('lease', day, 0);
@@ -293,7 +293,7 @@ describe('Keeper', () => {
   });
 
   it('rejects an unknown policy and an empty budget', () => {
-    expect(() => keeper({ whenFull: 'explode' as 'refuse' })).toThrow(refused('bad_options' as StoreErrorCode));
-    expect(() => keeper({ budget: 0 })).toThrow(refused('bad_options' as StoreErrorCode));
+    expect(() => core({ whenFull: 'explode' as 'refuse' })).toThrow(refused('bad_options' as StoreErrorCode));
+    expect(() => core({ budget: 0 })).toThrow(refused('bad_options' as StoreErrorCode));
   });
 });

@@ -5,9 +5,9 @@ import { Deadlines } from './deadlines.ts';
 import { checkMayChange, checkOwner, checkUnborrowed, lend, unlent } from './entry.ts';
 import type { Content, KeptObject, Settled, Waiter } from './entry.ts';
 import { Leases } from './leases.ts';
-import { entryCost, Room, type RoomOptions } from './room.ts';
+import { entryCost, MemoryEvictor, type MemoryEvictorOptions } from './room.ts';
 
-export interface KeeperOptions extends RoomOptions {
+export interface ObjectServerCoreOptions extends MemoryEvictorOptions {
   /** Ids of objects that went, remembered so that their readers hear `evicted`. Default 16,384. */
   readonly remember?: number;
   /** An object on disk is not wanted any more. */
@@ -30,7 +30,7 @@ export interface Reserved {
   release(): void;
 }
 
-export interface KeeperStats {
+export interface ObjectServerCoreStats {
   readonly objects: number;
   /** Those of them with an owner. */
   readonly owned: number;
@@ -54,17 +54,17 @@ type Due =
  * is told the time, and answers at once. Ids and tokens are made by those who ask, 128 random bits each: what was asked and
  * not answered can be undone, and who knows an id may read it.
  */
-export class Keeper {
+export class ObjectServerCore {
   readonly #entries = new Map<string, KeptObject>();
   readonly #leases = new Leases();
   readonly #due = new Deadlines<Due>((what, at) => this.#isStill(what, at));
-  readonly #room: Room;
+  readonly #evictor: MemoryEvictor;
   readonly #unspill: (key: string) => void;
   readonly #gone: LastIds;
 
   /** @throws ClusterError `bad_options` */
-  constructor({ remember = 16_384, unspill = () => {}, ...room }: KeeperOptions) {
-    this.#room = new Room(room);
+  constructor({ remember = 16_384, unspill = () => {}, ...room }: ObjectServerCoreOptions) {
+    this.#evictor = new MemoryEvictor(room);
     this.#gone = new LastIds(remember);
     this.#unspill = unspill;
   }
@@ -81,12 +81,12 @@ export class Keeper {
 
   /** Whether there is room for so many bytes without anybody having to go. */
   fits(size: number): boolean {
-    return this.#room.used + size + entryCost <= this.#room.budget;
+    return this.#evictor.used + size + entryCost <= this.#evictor.budget;
   }
 
   /** Bytes that are missing for so many, were all to go that may; none where it is 0 or less. */
   lack(size: number): number {
-    return this.#room.lack(size + entryCost);
+    return this.#evictor.lack(size + entryCost);
   }
 
   /**
@@ -94,15 +94,15 @@ export class Keeper {
    * @throws StoreError `full`
    */
   victims(size: number): readonly string[] {
-    return this.#room.victims(size + entryCost);
+    return this.#evictor.victims(size + entryCost);
   }
 
   /** Keeps room free for an object that is on its way. To be released once. @throws StoreError `full` */
   reserve(size: number): Reserved {
     const cost = size + entryCost;
     this.#makeRoom(size);
-    this.#room.take(cost);
-    return { release: () => this.#room.give(cost) };
+    this.#evictor.take(cost);
+    return { release: () => this.#evictor.give(cost) };
   }
 
   /** Keeps an object. @throws StoreError `full`, `settled` for an id that is taken, `evicted` for a lease that is over. */
@@ -148,7 +148,7 @@ export class Keeper {
     const { content } = this.#entry(id);
     if (content.is === 'pending') throw new StoreError('pending');
     if (content.is === 'rejected') throw rejected(content.reason);
-    this.#room.touch(id);
+    this.#evictor.touch(id);
     return content;
   }
 
@@ -287,9 +287,9 @@ export class Keeper {
   spilled(id: string, bytes: Held, key: string): boolean {
     const entry = this.#entries.get(id);
     if (entry?.content.is !== 'bytes' || entry.content.bytes !== bytes) return false;
-    this.#room.give(entry.size);
+    this.#evictor.give(entry.size);
     entry.content = { is: 'spilled', key };
-    this.#room.busy(id);
+    this.#evictor.busy(id);
     return true;
   }
 
@@ -307,7 +307,7 @@ export class Keeper {
     this.#entries.clear();
   }
 
-  stats(): KeeperStats {
+  stats(): ObjectServerCoreStats {
     const entries = [...this.#entries.values()];
     const pending = entries.flatMap(({ content }) => (content.is === 'pending' ? [content.waiters.size] : []));
     return {
@@ -317,8 +317,8 @@ export class Keeper {
       leases: this.#leases.size,
       pending: pending.length,
       waiters: pending.reduce((sum, count) => sum + count, 0),
-      used: this.#room.used,
-      budget: this.#room.budget,
+      used: this.#evictor.used,
+      budget: this.#evictor.budget,
     };
   }
 
@@ -328,7 +328,7 @@ export class Keeper {
     this.#makeRoom(size);
     const entry: KeptObject = { id, content, size, owner: undefined, borrows: unlent, lease, doomed: false };
     this.#entries.set(id, entry);
-    this.#room.take(size + entryCost);
+    this.#evictor.take(size + entryCost);
     if (lease !== undefined) this.#leases.attach(lease, id);
     if (owner === undefined) this.#weigh(entry);
     else this.#setOwner(entry, owner, ownerMs, now);
@@ -336,8 +336,8 @@ export class Keeper {
 
   /** Under `spill` the shell has made room before, or there is none. */
   #makeRoom(size: number): void {
-    const victims = this.#room.victims(size + entryCost);
-    if (victims.length > 0 && this.#room.whenFull === 'spill') throw new StoreError('full');
+    const victims = this.#evictor.victims(size + entryCost);
+    if (victims.length > 0 && this.#evictor.whenFull === 'spill') throw new StoreError('full');
     for (const id of victims) this.#remove(this.#entry(id));
   }
 
@@ -351,17 +351,17 @@ export class Keeper {
     this.#forgetContent(entry);
     entry.content = content;
     entry.size = size;
-    this.#room.take(size);
+    this.#evictor.take(size);
     this.#weigh(entry);
   }
 
   /** Whether it may go when room is wanted. */
   #weigh(entry: KeptObject): void {
     const { id, content, owner, lease, doomed, size } = entry;
-    const isSpillable = this.#room.whenFull === 'spill' && size > 0;
-    const isFree = owner === undefined && lease === undefined && !doomed && this.#room.whenFull === 'evict';
-    if (content.is === 'bytes' && (isSpillable || isFree)) this.#room.idle(id, isFree ? size + entryCost : size);
-    else this.#room.busy(id);
+    const isSpillable = this.#evictor.whenFull === 'spill' && size > 0;
+    const isFree = owner === undefined && lease === undefined && !doomed && this.#evictor.whenFull === 'evict';
+    if (content.is === 'bytes' && (isSpillable || isFree)) this.#evictor.idle(id, isFree ? size + entryCost : size);
+    else this.#evictor.busy(id);
   }
 
   #setOwner(entry: KeptObject, token: string, ms: number | undefined, now: number): void {
@@ -398,8 +398,8 @@ export class Keeper {
   #remove(entry: KeptObject): void {
     const { id, lease } = entry;
     this.#entries.delete(id);
-    this.#room.busy(id);
-    this.#room.give(entryCost);
+    this.#evictor.busy(id);
+    this.#evictor.give(entryCost);
     this.#forgetContent(entry);
     if (lease !== undefined) this.#leases.detach(lease, id);
     if (entry.content.is === 'pending') tellWaiters(entry, { ok: false, error: new StoreError('evicted') });
@@ -408,7 +408,7 @@ export class Keeper {
 
   #forgetContent({ content, size }: KeptObject): void {
     if (content.is === 'spilled') this.#unspill(content.key);
-    else this.#room.give(size);
+    else this.#evictor.give(size);
   }
 
   #pending(id: string): KeptObject {

@@ -4,7 +4,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { pattern } from '../testing/pattern.ts';
 import { Batch } from './line-codec.ts';
-import { Line } from './line.ts';
+import { ServerChannel } from './line.ts';
 import { ringsOf, type SharedMemory } from './ring.ts';
 
 /** A line over a link that only writes down what is done with it. */
@@ -25,7 +25,7 @@ function setup(hear: (message: Message) => void = () => {}) {
   } satisfies Link;
   const ends: LinkEnd[] = [];
   const ended = (end: LinkEnd): void => void ends.push(end);
-  const line = new Line(link, { clock, constants: constants(), message: hear, ended, mostQueued: 2 ** 24 });
+  const line = new ServerChannel(link, { clock, constants: constants(), message: hear, ended, mostQueued: 2 ** 24 });
   const says = (message: Message): void => {
     const batch = new Batch();
     batch.add(message);

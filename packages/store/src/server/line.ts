@@ -4,7 +4,7 @@ import { violation } from '../objects/transfer.ts';
 import { Batch, ChunkReader, readMessages, type ChunkTarget, type SharedTails } from './line-codec.ts';
 import { RingReader, RingWriter, type Rings } from './ring.ts';
 
-export interface LineOptions {
+export interface ServerChannelOptions {
   readonly clock: Clock;
   readonly constants: Constants;
   /** Handles a message. A ProtocolError closes the link with its code. */
@@ -35,9 +35,9 @@ const mostWaiting = 1_024;
  * ends with its link. Messages of one turn are sent together. With shared memory, large data goes there, and chunks of
  * objects wait for room while other messages overtake them.
  */
-export class Line {
+export class ServerChannel {
   readonly #link: Link;
-  readonly #options: LineOptions;
+  readonly #options: ServerChannelOptions;
   readonly #batch = new Batch();
   readonly #parts: ChunkReader;
   readonly #liveness: Liveness;
@@ -53,7 +53,7 @@ export class Line {
   #handedOver = 0;
   #tick: Timer | undefined;
 
-  constructor(link: Link, options: LineOptions) {
+  constructor(link: Link, options: ServerChannelOptions) {
     this.#link = link;
     this.#options = options;
     this.#parts = new ChunkReader(this.#take);

@@ -3,7 +3,7 @@ import type { Clock, Entropy, Identity, Link, Transport } from '@muster/rexi';
 import { ClusterError, newIdentity } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { nobodyLeaves } from '../single-flight.ts';
-import { Line } from './line.ts';
+import { ServerChannel } from './line.ts';
 import { addressOfInstance } from './names.ts';
 import type { ServerPorts } from './server-connector.ts';
 import type { ServerKey } from './server-key.ts';
@@ -148,13 +148,13 @@ function portOver(
     clock,
     chunk: serverChunk,
     send: (message, tail) => {
-      line.send(message, tail);
+      channel.send(message, tail);
       if (message.type === 'request') polling?.asked();
     },
-    hangUp: () => line.close(1000, 'nobody asks any more'),
+    hangUp: () => channel.close(1000, 'nobody asks any more'),
     ...(largest === undefined ? {} : { largest }),
   });
-  const line: Line = new Line(link, {
+  const channel: ServerChannel = new ServerChannel(link, {
     clock,
     constants: table,
     message: (message) => {
@@ -168,7 +168,7 @@ function portOver(
       port.ended(reason === '' ? 'the connection to it has ended' : reason);
     },
   });
-  const memory = sharing && new ClientMemory(sharing, port, (rings) => line.share(rings));
+  const memory = sharing && new ClientMemory(sharing, port, (rings) => channel.share(rings));
   return port;
 }
 

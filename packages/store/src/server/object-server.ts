@@ -3,8 +3,8 @@ import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Role, TlsOptions, Transport } from '@muster/rexi';
 import { CloseCode, ClusterError, newIdentity } from '@muster/rexi';
 import { CallHandler, type Spill } from './call-handler.ts';
-import type { KeeperStats } from './keeper.ts';
-import { Line } from './line.ts';
+import type { ObjectServerCoreStats } from './keeper.ts';
+import { ServerChannel } from './line.ts';
 import { addressOfInstance, addressOfName } from './names.ts';
 import { linkedPorts } from './linked-ports.ts';
 import type { WhenFull } from './room.ts';
@@ -62,7 +62,7 @@ export interface ObjectServer {
   /** The address for other machines, if any. */
   readonly address: string | undefined;
   readonly largest: number;
-  stats(): KeeperStats;
+  stats(): ObjectServerCoreStats;
   /** What it has now, and what the stores of its process have counted, for Prometheus. */
   metrics(): MetricsSnapshot;
   /** Where Prometheus finds that, e.g. `http://127.0.0.1:7181/metrics`. Undefined: nowhere. */
@@ -90,7 +90,7 @@ const peers: readonly Role[] = ['peer'];
 const mostHolders = 1_024;
 
 /** Decides how long a server lives: as long as it has an owner, or until all requested times have expired. */
-export class Life {
+export class ServerLifetime {
   readonly #holders = new Map<string, number>();
   #owned: boolean;
 
@@ -146,10 +146,10 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
     clock,
     spill,
     fetch: (key, signal) => reader.fetch(key, { signal }),
-    hold: (holder, ms) => shell.hold(holder, ms),
+    hold: (holder, ms) => host.hold(holder, ms),
     hello: () => said,
   });
-  const shell: Shell = new Shell({
+  const host: ObjectServerHost = new ObjectServerHost({
     clock,
     identity,
     largest,
@@ -158,21 +158,21 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
     polling: seams.turns && new AnswerPolling(seams.turns),
     ends: [() => reader.close(), () => spill?.close()],
   });
-  const accept = (link: Link): void => shell.accept(link);
+  const accept = (link: Link): void => host.accept(link);
   const listening = { identity, secret, accept, roles: peers };
   try {
     // The name comes first because it is the lock. The server answers there when it is ready.
-    await shell.bind(transport.listen(addressOfName(user, name), listening));
-    await shell.bind(transport.listen(addressOfInstance(identity.incarnation), listening));
+    await host.bind(transport.listen(addressOfName(user, name), listening));
+    await host.bind(transport.listen(addressOfInstance(identity.incarnation), listening));
     const names = advertise === undefined ? {} : { advertise: [advertise] };
     const beyond =
-      listen === undefined ? undefined : await shell.bind(transport.listen(listen, { ...listening, ...names }));
+      listen === undefined ? undefined : await host.bind(transport.listen(listen, { ...listening, ...names }));
     const address = beyond && reached(beyond.address, advertise);
     await spill?.begin?.(name);
     ready({ address, largest });
-    return shell.served(address);
+    return host.served(address);
   } catch (error) {
-    await shell.close();
+    await host.close();
     throw error;
   }
 }
@@ -181,7 +181,7 @@ function reached(address: string, advertise: string | undefined): string {
   return advertise === undefined ? address : `${address.slice(0, address.indexOf('://'))}://${advertise}`;
 }
 
-interface ShellOptions {
+interface ObjectServerHostOptions {
   readonly clock: Clock;
   readonly identity: Identity;
   readonly largest: number;
@@ -193,17 +193,17 @@ interface ShellOptions {
 }
 
 /** The listeners and connections of one server, and its lifetime. */
-class Shell {
-  readonly #options: ShellOptions;
-  readonly #life = new Life(true);
+class ObjectServerHost {
+  readonly #options: ObjectServerHostOptions;
+  readonly #lifetime = new ServerLifetime(true);
   readonly #listeners: Listener[] = [];
-  readonly #lines = new Set<Line>();
+  readonly #channels = new Set<ServerChannel>();
   readonly #ended: Promise<void>;
   #allLeft: () => void = () => {};
   #tell: () => void = () => {};
   #closing: Promise<void> | undefined;
 
-  constructor(options: ShellOptions) {
+  constructor(options: ObjectServerHostOptions) {
     this.#options = options;
     this.#ended = new Promise((resolve) => (this.#tell = resolve));
   }
@@ -216,25 +216,25 @@ class Shell {
 
   hold(holder: string, ms: number): void {
     const now = this.#options.clock.now();
-    this.#life.hold(holder, now + ms, now);
+    this.#lifetime.hold(holder, now + ms, now);
     this.#options.clock.soon(() => this.#look()); // After the current answer was sent.
   }
 
   accept(link: Link): void {
     if (this.#closing) return link.abort('the server ends');
     const { clock, callHandler, largest, polling } = this.#options;
-    const memory = this.#options.memory && new ServerMemory(this.#options.memory, (rings) => line.share(rings));
+    const memory = this.#options.memory && new ServerMemory(this.#options.memory, (rings) => channel.share(rings));
     const served = new ServerLink({
       callHandler,
       send: (message) => {
-        line.send(message);
+        channel.send(message);
         if (message.type === 'response') polling?.asked();
       },
       largest,
       chunk: serverChunk,
       memory,
     });
-    const line: Line = new Line(link, {
+    const channel: ServerChannel = new ServerChannel(link, {
       clock,
       constants: clients,
       message: (message) => {
@@ -243,13 +243,13 @@ class Shell {
       },
       mostQueued,
       ended: () => {
-        this.#lines.delete(line);
+        this.#channels.delete(channel);
         served.closed();
         memory?.close();
-        if (this.#lines.size === 0) this.#allLeft();
+        if (this.#channels.size === 0) this.#allLeft();
       },
     });
-    this.#lines.add(line);
+    this.#channels.add(channel);
   }
 
   served(address: string | undefined): ObjectServer {
@@ -261,7 +261,7 @@ class Shell {
       stats: () => callHandler.stats(),
       metrics: () => serverMetrics(() => callHandler.stats()),
       orphaned: () => {
-        this.#life.orphaned();
+        this.#lifetime.orphaned();
         this.#look();
       },
       close: () => this.close(),
@@ -277,7 +277,7 @@ class Shell {
   /** Checks whether the server should end now or later. */
   #look(): void {
     const { clock } = this.#options;
-    const over = this.#life.over(clock.now());
+    const over = this.#lifetime.over(clock.now());
     if (over === undefined || this.#closing) return;
     if (over <= clock.now()) void this.close();
     else clock.after(over - clock.now(), () => this.#look());
@@ -285,7 +285,7 @@ class Shell {
 
   /** Resolves when all clients were informed, or after a timeout. */
   #left(): Promise<void> {
-    if (this.#lines.size === 0) return Promise.resolve();
+    if (this.#channels.size === 0) return Promise.resolve();
     const allLeft = new Promise<void>((resolve) => (this.#allLeft = resolve));
     return within(allLeft, { ms: patience, clock: this.#options.clock });
   }
@@ -294,7 +294,7 @@ class Shell {
     const { callHandler, ends } = this.#options;
     callHandler.close();
     await Promise.all(this.#listeners.map((listener) => listener.close()));
-    for (const line of this.#lines) line.close(CloseCode.goAway, 'the object server ends');
+    for (const channel of this.#channels) channel.close(CloseCode.goAway, 'the object server ends');
     await this.#left();
     for (const end of ends) await end();
     this.#tell();
@@ -302,7 +302,7 @@ class Shell {
 }
 
 /** What an object server shows: its objects, and the stores of its process. */
-function serverMetrics(stats: () => KeeperStats): MetricsSnapshot {
+function serverMetrics(stats: () => ObjectServerCoreStats): MetricsSnapshot {
   const { objects, pending, borrows, waiters, used, budget } = stats();
   const registry = new Registry();
   registry.observed('muster_object_server_objects', () => objects);

@@ -11,14 +11,14 @@ export const entryCost = 256;
 export const policies = ['refuse', 'evict', 'spill'] as const;
 export type WhenFull = (typeof policies)[number];
 
-export interface RoomOptions {
+export interface MemoryEvictorOptions {
   /** Maximum size of all objects in bytes, each with `entryCost`. */
   readonly budget: number;
   readonly whenFull: WhenFull;
 }
 
 /** Tracks the memory of a server, and selects objects to remove. */
-export class Room {
+export class MemoryEvictor {
   readonly budget: number;
   readonly whenFull: WhenFull;
   #used = 0;
@@ -27,7 +27,7 @@ export class Room {
   #idleBytes = 0;
 
   /** @throws ClusterError `bad_options` */
-  constructor({ budget, whenFull }: RoomOptions) {
+  constructor({ budget, whenFull }: MemoryEvictorOptions) {
     if (!(budget > 0)) throw badOptions(`The budget of a server must be a positive number of bytes; got ${budget}.`);
     if (!policies.includes(whenFull)) {
       throw badOptions(`whenFull must be one of ${policies.join(', ')}; got "${whenFull}".`);

@@ -6,7 +6,7 @@ import type { CallOptions, ConnectorConfig, PutOptions, Reply } from '../connect
 import { StoreError } from '../errors.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import type { ServerAnswer, ServerCall, ServerPort } from './calls.ts';
-import type { KeeperStats, Terms } from './keeper.ts';
+import type { ObjectServerCoreStats, Terms } from './keeper.ts';
 import { keysOf, parseServerKey, type ServerKey } from './server-key.ts';
 
 /** The connections of a connector to servers. */
@@ -285,9 +285,9 @@ export class ServerConnector extends BackendConnector {
   }
 
   /** Statistics of the own server for all clients. */
-  async stats(options: CallOptions = {}): Promise<KeeperStats> {
+  async stats(options: CallOptions = {}): Promise<ObjectServerCoreStats> {
     const answer = await this.call(options, { store: this.name }, (signal) => this.#askHome({ op: 'stats' }, signal));
-    return JSON.parse(Buffer.from(answer as Uint8Array).toString()) as KeeperStats;
+    return JSON.parse(Buffer.from(answer as Uint8Array).toString()) as ObjectServerCoreStats;
   }
 
   /** Calls that create something can use the next server if the own one has ended. */

@@ -3,7 +3,7 @@ import { CloseCode, ProtocolError } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { ObjectReceiver } from '../objects/object-receiver.ts';
 import { ObjectSender } from '../objects/object-sender.ts';
-import { PieceByPiece, type Held } from '../objects/pieces.ts';
+import { ChunkCollector, type Held } from '../objects/pieces.ts';
 import { violation } from '../objects/transfer.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
 import type { CallHandler } from './call-handler.ts';
@@ -41,7 +41,7 @@ interface Upload {
   readonly call: ServerCall;
   readonly size: number;
   readonly receiver: ObjectReceiver;
-  readonly into: PieceByPiece;
+  readonly into: ChunkCollector;
   readonly early: ObjectChunk[];
   /** Size of these chunks in bytes. */
   ahead: number;
@@ -152,7 +152,7 @@ export class ServerLink {
     const { callHandler, largest } = this.#options;
     if (this.#uploads >= mostUploads) throw violation(`sends more than ${mostUploads} objects at a time`);
     if (size <= inline) throw violation(`announced ${size} bytes, which fit the request`);
-    const into = new PieceByPiece();
+    const into = new ChunkCollector();
     const receiver = new ObjectReceiver({ id, object: '', credit: transferCredit, limit: largest, into });
     const upload: Upload = { call, size, receiver, into, early: [], ahead: 0, reserved: undefined };
     const open = this.#opened(id);

@@ -1,4 +1,4 @@
-import { Slots } from '@muster/base';
+import { Semaphore } from '@muster/base';
 import { onAbort, type Clock, type Message, type Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { ObjectReceiver } from '../objects/object-receiver.ts';
@@ -49,10 +49,10 @@ export class WirePort implements ServerPort {
   readonly instance: string;
   readonly #options: Required<WirePortOptions>;
   readonly #asked = new Map<number, Asked>();
-  readonly #places = new Slots(places);
+  readonly #places = new Semaphore(places);
   /** Waits have separate slots, because their result may depend on another call of this client. */
-  readonly #waits = new Slots(waits);
-  readonly #uploads = new Slots(uploads);
+  readonly #waits = new Semaphore(waits);
+  readonly #uploads = new Semaphore(uploads);
   #lastId = 0;
   #alarm: Timer | undefined;
   /** When the next check is due. */
@@ -211,7 +211,7 @@ export class WirePort implements ServerPort {
     this.#placesOf(op).give();
   }
 
-  #placesOf(op: ServerCall['op']): Slots {
+  #placesOf(op: ServerCall['op']): Semaphore {
     return op === 'wait' ? this.#waits : this.#places;
   }
 

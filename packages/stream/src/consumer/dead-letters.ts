@@ -1,4 +1,4 @@
-import { ClusterError, messageOf, Slots, type Clock } from '@muster/base';
+import { ClusterError, messageOf, Semaphore, type Clock } from '@muster/base';
 import { StoreError, type ObjectRef, type Store } from '@muster/store';
 import { checkTopic } from '../arguments.ts';
 import { homeOf } from '../borrowed.ts';
@@ -62,7 +62,7 @@ export class DeadLetters {
   readonly #options: DeadLettersOptions;
   /** By the store that gets the copies. */
   readonly #producers = new Map<Store | undefined, StreamProducer>();
-  readonly #copies = new Slots(maxCopies);
+  readonly #copies = new Semaphore(maxCopies);
   #opening: Promise<void> | undefined;
   #hasGroups = false;
 

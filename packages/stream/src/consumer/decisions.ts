@@ -7,7 +7,7 @@ import { Acknowledgements } from './acknowledgements.ts';
 import { deadLetterTopic, type DeadLetters } from './dead-letters.ts';
 import type { Arrival, StreamEvent } from './stream-event.ts';
 
-export interface DecisionsOptions {
+export interface SettlementsOptions {
   readonly topic: string;
   readonly subscription: Subscription;
   readonly deadLetters: DeadLetters | undefined;
@@ -28,8 +28,8 @@ const letterPatience = 5_000;
 const closePatience = 10_000;
 
 /** Carries out what was decided about events. Each call resolves when the event system knows, and ends with `close` at the latest. */
-export class Decisions {
-  readonly #options: DecisionsOptions;
+export class Settlements {
+  readonly #options: SettlementsOptions;
   readonly #acknowledgements: Acknowledgements;
   readonly #pending = new Pending();
   readonly #stop = new AbortController();
@@ -40,7 +40,7 @@ export class Decisions {
   #isClosed = false;
   #hasDropped = false;
 
-  constructor(options: DecisionsOptions) {
+  constructor(options: SettlementsOptions) {
     const { subscription, over } = options;
     this.#options = options;
     this.#acknowledgements = new Acknowledgements(async (deliveries) => {

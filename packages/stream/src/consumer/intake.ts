@@ -1,15 +1,15 @@
 import { ClusterError, holdProcess, onAbort, systemClock, type Clock, type Timer } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { decodeFrame, type Frame } from '../frame.ts';
-import { tickEvery, type HeardProducers } from '../heard-producers.ts';
+import { tickEvery, type EndOfTopicTracker } from '../heard-producers.ts';
 import { holding } from '../pause.ts';
 import type { ReceivedFigures } from '../topic-figures.ts';
 import { ReadAhead } from './read-ahead.ts';
-import { Standstill } from './standstill.ts';
+import { ConcurrencyDetector } from './standstill.ts';
 import { StreamEvent, type Arrival, type Decision, type EventState, type Handler } from './stream-event.ts';
-import { isSuspect, Suspects } from './suspects.ts';
+import { isSuspect, PoisonIsolation } from './suspects.ts';
 
-export interface IntakeOptions<T> {
+export interface EventFetcherOptions<T> {
   readonly subscription: Subscription;
   readonly handler: Handler<T>;
   readonly figures: ReceivedFigures;
@@ -21,7 +21,7 @@ export interface IntakeOptions<T> {
   window(): number;
   /** Whether the user is to get this event. Otherwise it has been settled. */
   sift(event: StreamEvent<T>): boolean;
-  readonly producers: HeardProducers;
+  readonly producers: EndOfTopicTracker;
   /** The event system knows the producers, and says when the topic has ended. */
   readonly isDurable: boolean;
   /** Takes a message that no producer of ours has sent. It counts as held until `release`. */
@@ -47,12 +47,12 @@ const turn = { events: 16, ms: 20 };
 const handed: EventState = { is: 'handed' };
 
 /** Fetches the events of a consumer, and hands them to the user in order. */
-export class Intake<T> {
+export class EventFetcher<T> {
   /** Calls of `dispatch` that run. They settle each event without waiting for further ones. */
   dispatches = 0;
-  readonly #options: IntakeOptions<T>;
-  readonly #suspects: Suspects;
-  readonly #standstill: Standstill;
+  readonly #options: EventFetcherOptions<T>;
+  readonly #isolation: PoisonIsolation;
+  readonly #concurrency: ConcurrencyDetector;
   readonly #ahead: ReadAhead | undefined;
   /** Events that were fetched, and the first that the user has not got. */
   #ready: StreamEvent<T>[] = [];
@@ -90,16 +90,16 @@ export class Intake<T> {
   /** Calls of `receive` that wait for something to change. */
   readonly #waiting = new Set<() => void>();
 
-  constructor(options: IntakeOptions<T>) {
+  constructor(options: EventFetcherOptions<T>) {
     const { subscription, clock, attempts, shares, tell } = options;
     this.#options = options;
-    this.#standstill = new Standstill(options.handler.topic, subscription, clock);
+    this.#concurrency = new ConcurrencyDetector(options.handler.topic, subscription, clock);
     this.#ahead = shares ? new ReadAhead() : undefined;
     this.#isCareful = subscription.handBack === undefined;
     const begin = (delivery: Delivery): Promise<void> =>
       tell(() => subscription.begin?.(delivery)).catch((error: unknown) => this.fail(error));
     const settlesEach = (): boolean => this.dispatches > 0;
-    this.#suspects = new Suspects({ clock, attempts, settlesEach, begin, changed: () => this.#wake() });
+    this.#isolation = new PoisonIsolation({ clock, attempts, settlesEach, begin, changed: () => this.#wake() });
   }
 
   get held(): number {
@@ -111,12 +111,12 @@ export class Intake<T> {
     const event = this.#ready[this.#at];
     if (event === undefined || this.#stop || this.#rest || this.#turned === undefined) return undefined;
     if (this.#due.size > 0 && this.#restsBefore(event)) return undefined;
-    if (!this.#suspects.admits(event, this.#handed)) return undefined;
+    if (!this.#isolation.admits(event, this.#handed)) return undefined;
     if ((this.#taken += 1) % turn.events === 0) this.#giveTurn(this.#turned);
     this.#at += 1;
     this.#handed += 1;
     event.state = handed;
-    this.#standstill.took();
+    this.#concurrency.took();
     this.#ahead?.took();
     if (this.#ready.length - this.#at < (this.#ahead?.size ?? this.#options.window()) / 2) this.#read();
     return event;
@@ -161,14 +161,14 @@ export class Intake<T> {
     if (isDry && this.#end && this.#options.isBurying()) return this.#change(signal);
     if (isDry && this.#end)
       return isHolding && this.#options.subscription.retry === undefined
-        ? this.#standstill.afterEnd(() => this.#change(signal))
+        ? this.#concurrency.afterEnd(() => this.#change(signal))
         : Promise.resolve(true);
     if (!isDry || !isHolding) return this.#change(signal);
     // The user may finish a batch when the signal says so, and the timer of `AbortSignal.timeout` keeps no process alive.
     const change = signal ? this.#change(signal).finally(holdProcess()) : this.#change(signal);
-    if (this.#standstill.isSideBySide) return change;
+    if (this.#concurrency.isSideBySide) return change;
     const isFull = !this.#reading && this.#handed >= this.#options.window();
-    return this.#standstill.beforeEnd(change, this.#handed, isFull);
+    return this.#concurrency.beforeEnd(change, this.#handed, isFull);
   }
 
   /** The next events, whose values may be fetched before their turn. The value of a suspect may be what kills a process. */
@@ -180,10 +180,10 @@ export class Intake<T> {
   settle(event: StreamEvent<T>, stored: Promise<void>, as: Decision): void {
     if (event.state.is === 'handed') {
       this.#handed -= 1;
-      if (as !== 'handed back') this.#standstill.decided(this.#handed, this.#asking > 0);
+      if (as !== 'handed back') this.#concurrency.decided(this.#handed, this.#asking > 0);
     }
     event.state = { is: 'settled', stored, as };
-    this.#suspects.settled(event, stored);
+    this.#isolation.settled(event, stored);
     this.#wake();
   }
 
@@ -266,7 +266,7 @@ export class Intake<T> {
     const stored = this.#return([...new Set(back.map(({ arrival }) => arrival.delivery))], earlier);
     for (const event of back) this.settle(event, stored, 'handed back');
     this.#held -= back.length;
-    this.#suspects.stopWaiting();
+    this.#isolation.stopWaiting();
     return stored;
   }
 
@@ -281,7 +281,7 @@ export class Intake<T> {
 
   #halt(why: 'closed' | { readonly error: unknown }): void {
     this.#stop ??= why;
-    this.#suspects.stopWaiting();
+    this.#isolation.stopWaiting();
     for (const timer of this.#retries) timer.cancel();
     this.#tick?.cancel();
     this.#rest?.cancel();

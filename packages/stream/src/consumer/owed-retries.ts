@@ -6,7 +6,7 @@ interface Retry<T> {
 }
 
 /** Retries that have not come again, and that no other consumer will make. */
-export class OwedRetries<T> {
+export class PendingRetries<T> {
   readonly #isBroadcast: boolean;
   /** By message and place in it. */
   readonly #all = new Map<Arrival | string, Map<number, Retry<T>>>();

@@ -17,7 +17,7 @@ const patience = {
  * A user who asks for an event while holding others may be handling them side by side. Then the end must wait, since they may be retried.
  * Or the user collects a batch, and decides nothing before the end is told. Only earlier decisions show which it is.
  */
-export class Standstill {
+export class ConcurrencyDetector {
   readonly #topic: string;
   readonly #subscription: Subscription;
   readonly #clock: Clock;

@@ -50,17 +50,17 @@ import {
   type Subscription,
 } from '../events.ts';
 import { keysIn } from '../frame.ts';
-import { HeardProducers } from '../heard-producers.ts';
+import { EndOfTopicTracker } from '../heard-producers.ts';
 import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
-import { Decisions } from './decisions.ts';
-import { Intake } from './intake.ts';
+import { Settlements } from './decisions.ts';
+import { EventFetcher } from './intake.ts';
 import { addConsumer, removeConsumer } from './open-consumers.ts';
-import { OwedRetries } from './owed-retries.ts';
+import { PendingRetries } from './owed-retries.ts';
 import type { Handler, RetryOptions, StreamEvent } from './stream-event.ts';
 
 export interface StreamConsumerOptions {
@@ -212,8 +212,8 @@ export function controlsOf<T>(consumer: StreamConsumer<T>): Controls<T> {
 export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>>, AsyncDisposable {
   readonly #options: StreamConsumerOptions;
   readonly #subscription: Subscription;
-  readonly #intake: Intake<T>;
-  readonly #decisions: Decisions;
+  readonly #fetcher: EventFetcher<T>;
+  readonly #settlements: Settlements;
   readonly #deadLetters: DeadLetters | undefined;
   readonly #removal: Removal;
   readonly #figures: ReceivedFigures;
@@ -229,7 +229,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /** The events that loops are handling. */
   readonly #looping: StreamEvent<T>[] = [];
   /** Without a group: retries of the user and of `dispatch` that have not come again. `close` buries them. */
-  readonly #owed: OwedRetries<T>;
+  readonly #pendingRetries: PendingRetries<T>;
   /** The events whose retries `dispatch` makes itself, with the one that is asked for. */
   readonly #inPlace = new WeakMap<StreamEvent<T>, NotedRetry | undefined>();
   readonly #warn: SpacedWarnings = spacedWarnings(() => this.#clock.now(), warn);
@@ -260,7 +260,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const consumer = new StreamConsumer<T>(options, await subscribed(options));
     const { signal } = options;
     const forget = whenAborted(signal, () => {
-      consumer.#intake.fail(cancelledBy(signal, wasAborted));
+      consumer.#fetcher.fail(cancelledBy(signal, wasAborted));
       consumer.close().catch((error: unknown) => warn(messageOf(error))); // Nobody may call `close` again.
     });
     whenAborted(consumer.#leaving.signal, forget);
@@ -287,14 +287,14 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.window = window;
     const last = closedLast.get(subscriber);
     if (last?.topic === topic && last.group === group) this.#failedInARow = last.failedInARow;
-    this.#owed = new OwedRetries(this.#isBroadcast);
+    this.#pendingRetries = new PendingRetries(this.#isBroadcast);
     this.#removal = new Removal(clock);
     const own = isPublisher(subscriber) && isDurable(subscriber) ? subscriber : undefined;
     // A consumer without a group changes nothing for others. But where it is the only one, its letters are all that is left of an event.
     const yieldsToGroups = group === undefined && options.deadLetters === undefined;
     const publisher = options.deadLetters ?? (yieldsToGroups && from !== 'new' ? undefined : own);
     if (publisher) this.#deadLetters = new DeadLetters({ publisher, topic, group, store, clock, yieldsToGroups });
-    this.#decisions = new Decisions({
+    this.#settlements = new Settlements({
       topic,
       subscription,
       deadLetters: this.#deadLetters,
@@ -302,10 +302,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       clock,
       over: (deliveries) => this.#remove(deliveries),
       warn: this.#warn,
-      buried: () => this.#intake.changed(),
-      fail: (error) => this.#intake.fail(error),
+      buried: () => this.#fetcher.changed(),
+      fail: (error) => this.#fetcher.fail(error),
     });
-    this.#intake = new Intake<T>({
+    this.#fetcher = new EventFetcher<T>({
       subscription,
       handler: this.#handler(own !== undefined),
       figures,
@@ -314,12 +314,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       shares: group !== undefined && options.window === undefined,
       window: () => this.window + this.#beyondWindow,
       sift: (event) => this.#sift(event),
-      producers: new HeardProducers(options.producers ?? 1),
+      producers: new EndOfTopicTracker(options.producers ?? 1),
       isDurable: own !== undefined,
-      foreign: (delivery, error) => this.#watch(this.#releasing(this.#decisions.buryForeign(delivery, error))),
-      empty: (delivery) => this.#watch(this.#decisions.acknowledge({ delivery, left: 1 })),
-      tell: (call) => this.#decisions.tell(call),
-      isBurying: () => this.#decisions.isBurying,
+      foreign: (delivery, error) => this.#watch(this.#releasing(this.#settlements.buryForeign(delivery, error))),
+      empty: (delivery) => this.#watch(this.#settlements.acknowledge({ delivery, left: 1 })),
+      tell: (call) => this.#settlements.tell(call),
+      isBurying: () => this.#settlements.isBurying,
       ended: () => removeConsumer(this),
     });
     const isDefault = (): boolean => options.window === undefined && this.#ownWindow === defaultWindow;
@@ -328,22 +328,22 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       isOrdered: options.ordered === true,
       excuses: (error) => this.#excuses(error),
       enter: (jobs, maxWindow) => {
-        if (this.#intake.dispatches === 0) this.#ownWindow = this.window;
-        this.#intake.dispatches += 1;
+        if (this.#fetcher.dispatches === 0) this.#ownWindow = this.window;
+        this.#fetcher.dispatches += 1;
         this.window = Math.min(Math.max(this.window, isDefault() ? jobs : 0), maxWindow);
         return () => {
-          this.#intake.dispatches -= 1;
-          if (this.#intake.dispatches === 0) this.window = this.#ownWindow;
+          this.#fetcher.dispatches -= 1;
+          if (this.#fetcher.dispatches === 0) this.window = this.#ownWindow;
         };
       },
       widen: (count) => {
         const before = this.#beyondWindow;
         this.#beyondWindow = isDefault() && this.window >= defaultWindow ? count : 0;
-        if (this.#beyondWindow > before) this.#intake.changed();
+        if (this.#beyondWindow > before) this.#fetcher.changed();
       },
-      expect: (work) => this.#decisions.expect(work),
+      expect: (work) => this.#settlements.expect(work),
       owe: (event, error) => this.#owe(event, error),
-      wasOwed: (event) => this.#owed.before(event),
+      wasOwed: (event) => this.#pendingRetries.before(event),
       retryInPlace: (event) => {
         if (options.ordered !== false) this.#inPlace.set(event, undefined);
       },
@@ -353,7 +353,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
         if (noted) this.#inPlace.set(event, undefined);
         return noted;
       },
-      handBack: (events) => this.#intake.handBack(events),
+      handBack: (events) => this.#fetcher.handBack(events),
     } satisfies Controls<T>);
     subscription.onAbandoned?.((over) => this.#remove(over));
     addConsumer(this, subscriber);
@@ -376,7 +376,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
    */
   async receive(signal?: AbortSignal): Promise<StreamEvent<T> | undefined> {
     if (signal) mustBe('The argument of receive()', signal, aSignal);
-    return this.#checked(await this.#intake.receive(signal));
+    return this.#checked(await this.#fetcher.receive(signal));
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<StreamEvent<T>, void, undefined> {
@@ -420,13 +420,13 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
         if (event.isInline) value = event.inlineValue;
         else {
           const fetched = fetch(event);
-          for (const next of this.#intake.upcoming(fetchedAhead)) if (!next.isInline) void fetch(next);
+          for (const next of this.#fetcher.upcoming(fetchedAhead)) if (!next.isInline) void fetch(next);
           value = await fetched;
         }
       } catch (error) {
         // A fetch that `close` has ended is no failure. The next `receive` says how the loop ends.
         if (signal.aborted) continue;
-        if (isOutage(error)) await endsWithin(this.#intake.handBack([event]), leavePatience, this.#clock);
+        if (isOutage(error)) await endsWithin(this.#fetcher.handBack([event]), leavePatience, this.#clock);
         else await this.#leave(event, error);
         throw error;
       }
@@ -446,7 +446,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** How many events this consumer's group has not acknowledged yet. */
   async behind(): Promise<number> {
-    return (await this.#subscription.behind?.()) ?? this.#intake.held + (this.#subscription.unread?.() ?? 0);
+    return (await this.#subscription.behind?.()) ?? this.#fetcher.held + (this.#subscription.unread?.() ?? 0);
   }
 
   /**
@@ -482,12 +482,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       group: this.group,
       failedInARow: this.#failedInARow,
     });
-    this.#intake.close();
+    this.#fetcher.close();
     this.#leaving.abort();
-    for (const { event, error } of this.#owed.takeAll()) this.#giveUp(event, error);
+    for (const { event, error } of this.#pendingRetries.takeAll()) this.#giveUp(event, error);
     if (this.#looping.length > 0)
-      this.#decisions.expect(endsWithin(this.#intake.decided([...this.#looping]), loopPatience, this.#clock));
-    await this.#decisions.close();
+      this.#settlements.expect(endsWithin(this.#fetcher.decided([...this.#looping]), loopPatience, this.#clock));
+    await this.#settlements.close();
     const letters = this.#deadLetters?.close();
     try {
       await this.#unsubscribe(this.#subscription.close(options), options, letters);
@@ -561,7 +561,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #asked(event: StreamEvent<T>, call: 'acknowledge' | 'retry' | 'reject'): StreamEvent<T> {
     const { state } = event;
     const isGone = state.is === 'settled' && state.as === 'acknowledged' && call !== 'acknowledge';
-    const isBack = state.is !== 'settled' && this.#decisions.isClosed && (call !== 'retry' || this.#isBroadcast);
+    const isBack = state.is !== 'settled' && this.#settlements.isClosed && (call !== 'retry' || this.#isBroadcast);
     if (this.#hasWarned || !(isGone || isBack)) return event;
     this.#hasWarned = true;
     const why = isGone
@@ -580,7 +580,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const isOwn = this.group === undefined || this.#isBroadcast;
     if (!isOwn || this.#outcomeOf(event)) return;
     if (this.#leaving.signal.aborted) this.#giveUp(event, error);
-    else this.#owed.add(event, error);
+    else this.#pendingRetries.add(event, error);
   }
 
   /** A retry cannot be made any more, and nobody else has its event. */
@@ -589,7 +589,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.#dropped.set(event, error);
     if (this.#deadLetters === undefined) return;
     const reason = error === undefined ? why : `${messageOf(error)} (${why})`;
-    this.#decisions.bury(event, reason, event.attempt, () => this.#dropped.delete(event)).catch(() => {}); // `close` rejects.
+    this.#settlements.bury(event, reason, event.attempt, () => this.#dropped.delete(event)).catch(() => {}); // `close` rejects.
   }
 
   #ref<V>(key: string): ObjectRef<V> {
@@ -609,17 +609,17 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (event.id === this.#delayed) this.#delayed = undefined;
     if (backoff === 0 || hasWaited || (!isLast && (this.#letsPass || before > 1))) return true;
     this.#warnOfHold(event.attempt - 1);
-    const owed = this.#owed.before(event);
+    const owed = this.#pendingRetries.before(event);
     if (owed) this.#owe(event, owed.error);
     await pause(delayAfter(event.attempt - 1, backoff), { clock: this.#clock, signal, holdsProcess: true });
-    this.#owed.delete(event);
-    this.#intake.waited.add(event);
+    this.#pendingRetries.delete(event);
+    this.#fetcher.waited.add(event);
     return !signal.aborted;
   }
 
   /** Whether later events wait for a failed one. By default, `dispatch` keeps the order within each key itself. */
   get #isOrdered(): boolean {
-    return this.#options.ordered ?? this.#intake.dispatches === 0;
+    return this.#options.ordered ?? this.#fetcher.dispatches === 0;
   }
 
   /** Whether later events pass one that waits for its retry. In an outage, they would only lose their attempts too. */
@@ -644,7 +644,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   #next(): StreamEvent<T> | undefined {
-    return this.#checked(this.#intake.next());
+    return this.#checked(this.#fetcher.next());
   }
 
   /** Settles an event that the user is not to get. @returns whether the user gets it */
@@ -654,7 +654,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       const passes = filter === undefined || filter(event.metadata);
       const refusal = refusalOfPromise(passes, 'a StreamConsumer');
       // No event is to blame, so none loses an attempt.
-      if (refusal) this.#intake.fail(refusal);
+      if (refusal) this.#fetcher.fail(refusal);
       if (!passes) this.#watch(this.#acknowledge(event));
     } catch (error) {
       this.#thrown.set(event, error);
@@ -665,7 +665,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** @throws what the filter has thrown for this event, which has thereby used an attempt */
   #checked(event: StreamEvent<T> | undefined): StreamEvent<T> | undefined {
-    if (event) this.#owed.delete(event);
+    if (event) this.#pendingRetries.delete(event);
     if (this.#options.filter === undefined || event === undefined || !this.#thrown.has(event)) return event;
     const error = this.#thrown.get(event);
     this.#watch(this.#retry(event, { error, after: 0 }, true));
@@ -684,21 +684,21 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const makesWay = !this.#isOrdered && cameWith > 1 && (this.#letsPass || isBeforeLast);
     const after = makesWay ? waited(cameWith) + (cameWith === 2 && this.#letsPass ? waited(1) : 0) : 0;
     if (makesWay) this.#delayed = event.id;
-    const stored = this.#retry(event, { error, after }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
-    await endsWithin(Promise.all([stored, this.#intake.handBack([], stored)]), leavePatience, this.#clock);
+    const stored = this.#retry(event, { error, after }, isOwed).catch((cause: unknown) => this.#fetcher.fail(cause));
+    await endsWithin(Promise.all([stored, this.#fetcher.handBack([], stored)]), leavePatience, this.#clock);
   }
 
   /** For a decision that nobody awaits: its failure stops the consumer. */
   #watch(stored: Promise<void>): void {
     if (stored === this.#watched) return;
     this.#watched = stored;
-    stored.catch((error: unknown) => this.#intake.fail(error));
+    stored.catch((error: unknown) => this.#fetcher.fail(error));
   }
 
   /** The outcome of an event about which it is too late to decide. */
   #outcomeOf({ state }: StreamEvent<T>): Promise<void> | undefined {
     if (state.is === 'settled') return state.stored;
-    return this.#decisions.isClosed ? Promise.resolve() : undefined;
+    return this.#settlements.isClosed ? Promise.resolve() : undefined;
   }
 
   #acknowledge(event: StreamEvent<T>): Promise<void> {
@@ -706,9 +706,9 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (outcome) return outcome;
     this.#figures.acknowledged.add();
     if (event.state.is === 'handed') this.#failedInARow = 0;
-    const stored = this.#decisions.acknowledge(event.arrival);
-    this.#intake.settle(event, stored, 'acknowledged');
-    this.#intake.release();
+    const stored = this.#settlements.acknowledge(event.arrival);
+    this.#fetcher.settle(event, stored, 'acknowledged');
+    this.#fetcher.release();
     return stored;
   }
 
@@ -726,41 +726,41 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const holdsOthers = after === undefined && !this.#letsPass;
     const ordered = this.#isOrdered;
     const staysFirst = holdsOthers && (ordered || this.#isBroadcast || this.window === 1);
-    if (staysFirst) this.#intake.rest(delay);
-    const waitsHere = staysFirst || (holdsOthers && this.#intake.keepPlace(event, delay));
+    if (staysFirst) this.#fetcher.rest(delay);
+    const waitsHere = staysFirst || (holdsOthers && this.#fetcher.keepPlace(event, delay));
     if (waitsHere && delay > 0) this.#warnOfHold(event.cameWith);
     const ms = delay > 0 && !waitsHere ? delay : 0;
     const giveBack = (): Promise<void> | undefined =>
       counts ? subscription.retry?.(delivery, ms) : subscription.handBack?.([delivery], ms);
     const isHeld =
       ordered && staysFirst && delay > 0 && this.group !== undefined && subscription.handBack !== undefined;
-    const stored = isHeld ? this.#giveBackAfter(delay, giveBack) : this.#decisions.tell(giveBack);
-    this.#intake.settle(event, stored, 'retried');
-    if (subscription.retry) this.#intake.release();
-    else this.#intake.retry(event, ms, event.cameWith + Number(counts));
+    const stored = isHeld ? this.#giveBackAfter(delay, giveBack) : this.#settlements.tell(giveBack);
+    this.#fetcher.settle(event, stored, 'retried');
+    if (subscription.retry) this.#fetcher.release();
+    else this.#fetcher.retry(event, ms, event.cameWith + Number(counts));
     // Those that were fetched already would come before it.
-    if (ordered && ms === 0) void this.#intake.handBack([], stored);
+    if (ordered && ms === 0) void this.#fetcher.handBack([], stored);
     return stored;
   }
 
   /** Keeps a retried event during its backoff, or other members of the group would use up its attempts at once. Nobody waits for that. */
   #giveBackAfter(ms: number, giveBack: () => Promise<void> | undefined): Promise<void> {
     const backoff = pause(ms, { clock: this.#clock, signal: this.#leaving.signal, holdsProcess: true });
-    const stored = this.#decisions.tell(() => backoff.then(giveBack));
-    void this.#intake.handBack([], stored);
+    const stored = this.#settlements.tell(() => backoff.then(giveBack));
+    void this.#fetcher.handBack([], stored);
     return Promise.resolve();
   }
 
   #reject(event: StreamEvent<T>, error: unknown, attempts: number): Promise<void> {
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
-    const stored = this.#releasing(this.#decisions.bury(event, error, attempts));
-    this.#intake.settle(event, stored, 'rejected');
+    const stored = this.#releasing(this.#settlements.bury(event, error, attempts));
+    this.#fetcher.settle(event, stored, 'rejected');
     return stored;
   }
 
   #releasing(burial: Promise<void>): Promise<void> {
-    return burial.finally(() => this.#intake.release());
+    return burial.finally(() => this.#fetcher.release());
   }
 
   /** Removes the objects of messages that no reader needs any more. */

@@ -8,7 +8,7 @@ const patience = 5_000;
 /** The same for a suspect that has failed before, or has only one attempt: a neighbour's crash could bury it. */
 const longPatience = 60_000;
 
-export interface SuspectsOptions {
+export interface PoisonIsolationOptions {
   readonly clock: Clock;
   readonly attempts: number;
   /** The user settles each event without waiting for further ones. */
@@ -26,14 +26,14 @@ export interface SuspectsOptions {
  * Afterwards suspects run beside others, and a crash does not count against them. Each restart settles the first of them, so an event
  * that kills its consumer soon comes first. A last attempt stays alone to its end if the user is known to collect no batch.
  */
-export class Suspects {
-  readonly #options: SuspectsOptions;
+export class PoisonIsolation {
+  readonly #options: PoisonIsolationOptions;
   /** The suspect against which a crash counts. */
   #trial: { readonly event: StreamEvent<unknown>; isBegun: boolean } | undefined;
   #waited = 0;
   #wait: { readonly since: number; readonly timer: Timer | undefined } | undefined;
 
-  constructor(options: SuspectsOptions) {
+  constructor(options: PoisonIsolationOptions) {
     this.#options = options;
   }
 

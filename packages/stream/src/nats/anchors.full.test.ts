@@ -7,37 +7,37 @@ import { producerTimes } from '../brokers.ts';
 import { encodeFrame } from '../frame.ts';
 import { Nats } from './connection.ts';
 import { takeAbandoned } from './drafts.ts';
-import { Places } from './places.ts';
+import { TopicLayout } from './places.ts';
 import { Producers } from './producers.ts';
 
 /** One producer has ended the topic. The record of "one" is gone, as after a sign of life that a full account has refused. */
 async function topicWithLostRecord(name?: string, config?: string) {
   const nats = await closing(Nats.open({ servers: [(await natsServer(config)).url], report: () => {} }, true));
   vi.spyOn(nats.connection, 'version', 'get').mockReturnValue('2.9.10');
-  const places = new Places(nats, {});
-  const producers = new Producers(places, 't');
+  const layout = new TopicLayout(nats, {});
+  const producers = new Producers(layout, 't');
   await producers.add('one', name);
   await producers.add('two', name);
   await producers.end('two');
-  await places.forget('t', 'one');
-  return { places, producers };
+  await layout.forget('t', 'one');
+  return { layout, producers };
 }
 
 describe.skipIf(lacks('nats-server'))('On NATS, a producer whose record a refused write has deleted', () => {
   it('keeps its topic open until it ends it', async () => {
-    const { places, producers } = await topicWithLostRecord();
+    const { layout, producers } = await topicWithLostRecord();
     expect([await producers.areOver(), await producers.count()]).toEqual([false, 1]);
     await producers.note('one', undefined);
     expect(await producers.count()).toBe(1);
     await producers.end('one');
-    expect(await places.records('t', '*')).toEqual(['=over']);
+    expect(await layout.records('t', '*')).toEqual(['=over']);
   });
 
   it('keeps its drafts', async () => {
-    const { places } = await topicWithLostRecord();
+    const { layout } = await topicWithLostRecord();
     const event = { body: Buffer.from('key'), isKey: true, metadata: undefined, id: undefined };
-    await places.record('t', 'one.1', encodeFrame({ producer: 'one', first: 1, isEnd: false, events: [event] }));
-    expect(await takeAbandoned(places, 't')).toEqual([]);
+    await layout.record('t', 'one.1', encodeFrame({ producer: 'one', first: 1, isEnd: false, events: [event] }));
+    expect(await takeAbandoned(layout, 't')).toEqual([]);
   });
 
   it('is succeeded by one with its name', async () => {
@@ -46,10 +46,10 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer whose record a refuse
   });
 
   it('is succeeded without a name when a reader has missed it for a whole life, however old it is', async () => {
-    const { places, producers } = await topicWithLostRecord();
-    const begin = (await places.serverTime()) + 10 * producerTimes.life;
+    const { layout, producers } = await topicWithLostRecord();
+    const begin = (await layout.serverTime()) + 10 * producerTimes.life;
     const overAt = (ms: number): Promise<boolean> => {
-      vi.spyOn(places, 'serverTime').mockResolvedValue(begin + ms);
+      vi.spyOn(layout, 'serverTime').mockResolvedValue(begin + ms);
       return producers.areOver();
     };
     const { life, grace } = producerTimes;
@@ -62,24 +62,24 @@ describe.skipIf(lacks('nats-server'))('While a NATS account has room for a small
   // A cluster keeps the old record.
   it.each(['lost', 'kept'])('a producer whose old record is %s is not succeeded', async (state) => {
     const account = 'accounts { A { jetstream { max_file: 9000 }, users: [{ user: a, password: p }] } }';
-    const { places, producers } = await topicWithLostRecord(undefined, `${account}\nno_auth_user: a`);
+    const { layout, producers } = await topicWithLostRecord(undefined, `${account}\nno_auth_user: a`);
     if (state === 'kept') {
       await producers.note('one', undefined);
       await producers.add('three', undefined);
       await producers.end('three');
     }
-    const serverTime = places.serverTime.bind(places);
+    const serverTime = layout.serverTime.bind(layout);
     const overAt = (ms: number): Promise<boolean> => {
-      vi.spyOn(places, 'serverTime').mockImplementation(async (room) => (await serverTime(room)) + ms);
+      vi.spyOn(layout, 'serverTime').mockImplementation(async (room) => (await serverTime(room)) + ms);
       return producers.areOver();
     };
     const found = [await overAt(0)];
     await serverTime();
-    const { storage = 0 } = (await places.asked((manager) => manager.getAccountInfo())) ?? {};
-    await places.record('other', 'large', new Uint8Array(8_900 - storage));
+    const { storage = 0 } = (await layout.asked((manager) => manager.getAccountInfo())) ?? {};
+    await layout.record('other', 'large', new Uint8Array(8_900 - storage));
     const { life, grace } = producerTimes;
     found.push(await overAt(life), await overAt(life + grace));
-    await places.forget('other', 'large');
+    await layout.forget('other', 'large');
     found.push(await overAt(2 * life));
     // It has a whole life to write a lost record again.
     if (state === 'lost') found.push(await overAt(2 * life + grace));
@@ -93,24 +93,24 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer that has been silent 
   /** Its successor has come after the silence. `overAt` looks so many ms after that; without a time, the account is full. */
   async function lateSuccessor() {
     const account = 'accounts { A { jetstream { max_file: 9000 }, users: [{ user: a, password: p }] } }';
-    const { places, producers } = await topicWithLostRecord(undefined, `${account}\nno_auth_user: a`);
+    const { layout, producers } = await topicWithLostRecord(undefined, `${account}\nno_auth_user: a`);
     await producers.note('one', undefined);
     await producers.add('three', undefined);
     await producers.end('three');
-    const [recorded, serverTime] = [places.recorded.bind(places), places.serverTime.bind(places)];
-    vi.spyOn(places, 'recorded').mockImplementation(async (topic, name) => {
+    const [recorded, serverTime] = [layout.recorded.bind(layout), layout.serverTime.bind(layout)];
+    vi.spyOn(layout, 'recorded').mockImplementation(async (topic, name) => {
       const record = await recorded(topic, name);
       if (record === undefined || name !== 'one') return record;
       return Object.create(record, { time: { value: new Date(record.time.getTime() - 2 * life) } }) as typeof record;
     });
     const overAt = (ms?: number): Promise<boolean> => {
-      vi.spyOn(places, 'serverTime').mockImplementation(async (room) => {
+      vi.spyOn(layout, 'serverTime').mockImplementation(async (room) => {
         if (ms === undefined) throw new ClusterError('overloaded', 'It is full.');
         return (await serverTime(room)) + ms;
       });
       return producers.areOver();
     };
-    return { places, overAt };
+    return { layout, overAt };
   }
 
   it('gets its grace from the first look of a reader, since the server may have been away after its successor came', async () => {
@@ -125,25 +125,25 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer that has been silent 
   });
 
   it('is succeeded although the account has little more room than a sign of life takes', async () => {
-    const { places, overAt } = await lateSuccessor();
-    const { storage = 0 } = (await places.asked((manager) => manager.getAccountInfo())) ?? {};
-    await places.record('other', 'large', new Uint8Array(8_500 - storage));
+    const { layout, overAt } = await lateSuccessor();
+    const { storage = 0 } = (await layout.asked((manager) => manager.getAccountInfo())) ?? {};
+    await layout.record('other', 'large', new Uint8Array(8_500 - storage));
     expect([await overAt(0), await overAt(grace)]).toEqual([false, true]);
   });
 });
 
 describe.skipIf(lacks('nats-server'))('On NATS, a named producer that has left', () => {
   it('keeps its topic open while its successor registers', async () => {
-    const { places, producers } = await topicWithLostRecord();
+    const { layout, producers } = await topicWithLostRecord();
     await producers.end('one');
     await producers.add('old', 'orders');
     await producers.note('old', 'orders', true);
     await producers.note('new', 'orders');
-    const recorded = places.recorded.bind(places);
+    const recorded = layout.recorded.bind(layout);
     // The last step of its registration comes right after a reader has looked.
-    vi.spyOn(places, 'recorded').mockImplementation(async (topic, name) => {
+    vi.spyOn(layout, 'recorded').mockImplementation(async (topic, name) => {
       const found = await recorded(topic, name);
-      if (name === '=latest.of._orders') await places.record(topic, name, 'new');
+      if (name === '=latest.of._orders') await layout.record(topic, name, 'new');
       return found;
     });
     expect([await producers.areOver(), await producers.areOver()]).toEqual([false, false]);

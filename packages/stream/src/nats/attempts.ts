@@ -1,5 +1,5 @@
 import type { Nats } from './connection.ts';
-import type { Places } from './places.ts';
+import type { TopicLayout } from './places.ts';
 
 /** One delivery of a message. */
 export interface Sent {
@@ -38,7 +38,7 @@ export function judge(
 /** The notes of a group. JetStream counts every delivery, so attempts are counted here. A first delivery needs no note. */
 export class Attempts {
   readonly #nats: Nats;
-  readonly #places: Places;
+  readonly #layout: TopicLayout;
   readonly #topic: string;
   /** Undefined for a reader without a group, whose notes nobody else needs. */
   readonly #group: string | undefined;
@@ -47,15 +47,15 @@ export class Attempts {
   /** By place: where the server has the note of a message that this reader holds. */
   readonly #stored = new Map<number, number>();
 
-  constructor(nats: Nats, places: Places, topic: string, group: string | undefined) {
+  constructor(nats: Nats, layout: TopicLayout, topic: string, group: string | undefined) {
     this.#nats = nats;
-    this.#places = places;
+    this.#layout = layout;
     this.#topic = topic;
     this.#group = group;
   }
 
   async find(place: number): Promise<Note | undefined> {
-    const record = this.#group === undefined ? undefined : await this.#places.recorded(this.#topic, this.#name(place));
+    const record = this.#group === undefined ? undefined : await this.#layout.recorded(this.#topic, this.#name(place));
     if (record) this.#stored.set(place, record.seq);
     const [own, stored] = [this.#own.get(place), record?.json<Note>()];
     return stored && stored.deliveries > (own?.deliveries ?? 0) ? stored : (own ?? stored);
@@ -64,7 +64,7 @@ export class Attempts {
   /** The notes of messages that went back without a delay. They may have been delivered or acknowledged since. */
   async due(): Promise<Note[]> {
     const names = await this.#names();
-    const records = await Promise.all(names.map((name) => this.#places.recorded(this.#topic, name)));
+    const records = await Promise.all(names.map((name) => this.#layout.recorded(this.#topic, name)));
     const notes = [...records.flatMap((record) => record?.json<Note>() ?? []), ...this.#own.values()];
     return [...new Map(notes.map((note) => [note.place, note])).values()].filter(({ isDue }) => isDue);
   }
@@ -75,7 +75,7 @@ export class Attempts {
     this.#own.set(place, note);
     if (this.#group === undefined) return;
     try {
-      const sequence = await this.#places.record(this.#topic, this.#name(place), JSON.stringify(note));
+      const sequence = await this.#layout.record(this.#topic, this.#name(place), JSON.stringify(note));
       this.#own.delete(place);
       if (step === 'begun') this.#stored.set(place, sequence);
       else this.#stored.delete(place);
@@ -92,7 +92,7 @@ export class Attempts {
     const sequence = this.#stored.get(place);
     if (sequence === undefined) return;
     this.#stored.delete(place);
-    this.#places.dropRecord(sequence).catch(this.#nats.warnOfRefusal);
+    this.#layout.dropRecord(sequence).catch(this.#nats.warnOfRefusal);
   }
 
   /** The server was away, and may have given the same sequences to other records. `sweep` finds these. */
@@ -103,15 +103,15 @@ export class Attempts {
   /** Removes notes whose messages are gone, as after a crash or an acknowledgement by a released consumer. */
   async sweep(): Promise<void> {
     const names = await this.#names();
-    const first = names.length === 0 ? 0 : ((await this.#places.info(this.#topic))?.state.first_seq ?? 0);
-    for (const name of names) if (Number(name.split('.').at(-1)) < first) await this.#places.forget(this.#topic, name);
+    const first = names.length === 0 ? 0 : ((await this.#layout.info(this.#topic))?.state.first_seq ?? 0);
+    for (const name of names) if (Number(name.split('.').at(-1)) < first) await this.#layout.forget(this.#topic, name);
   }
 
   async #names(): Promise<string[]> {
-    return this.#group === undefined ? [] : this.#places.records(this.#topic, this.#name('*'));
+    return this.#group === undefined ? [] : this.#layout.records(this.#topic, this.#name('*'));
   }
 
   #name(place: number | '*'): string {
-    return `=attempts.${this.#places.group(this.#topic, this.#group ?? '')}.${place}`;
+    return `=attempts.${this.#layout.group(this.#topic, this.#group ?? '')}.${place}`;
   }
 }

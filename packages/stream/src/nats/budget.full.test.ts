@@ -3,23 +3,23 @@ import { describe, expect, it } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { Nats } from './connection.ts';
-import { Places } from './places.ts';
+import { TopicLayout } from './places.ts';
 
 describe.skipIf(lacks('nats-server'))('The stream of producers with a budget', { timeout: 60_000 }, () => {
   async function open(url: string, storage: 'file' | 'memory' = 'file') {
     const warnings: string[] = [];
     const nats = await closing(Nats.open({ servers: [url], report: (text) => void warnings.push(text) }, true));
-    const places = new Places(nats, { budget: 3_000, storage });
-    await places.haveProducers();
-    return { nats, places, warnings };
+    const layout = new TopicLayout(nats, { budget: 3_000, storage });
+    await layout.haveProducers();
+    return { nats, layout, warnings };
   }
 
   it.each(['file', 'memory'] as const)('keeps all records that it has taken or replaced (%s)', async (storage) => {
     const { url } = await natsServer();
     const first = await open(url, storage);
     // The second one is as the commands for operators make it.
-    const writers = [first.places, new Places(first.nats, {})];
-    const [{ places }, kept] = [first, new Set<string>()];
+    const writers = [first.layout, new TopicLayout(first.nats, {})];
+    const [{ layout }, kept] = [first, new Set<string>()];
     for (let round = 0; round < 20; round += 1) {
       const writes = Array.from({ length: 12 }, async (_, n) => {
         const [name, data] = ['p'.repeat(1 + 20 * n), 'é'.repeat((round * 37 + n * 53) % 200)];
@@ -29,9 +29,9 @@ describe.skipIf(lacks('nats-server'))('The stream of producers with a budget', {
         );
       });
       await Promise.all(writes);
-      expect(new Set(await places.records('t', '*'))).toEqual(kept);
+      expect(new Set(await layout.records('t', '*'))).toEqual(kept);
       const [gone = ''] = kept;
-      await places.forget('t', gone);
+      await layout.forget('t', gone);
       kept.delete(gone);
     }
     expect((await open(url, storage)).warnings).toEqual([]);
@@ -39,20 +39,20 @@ describe.skipIf(lacks('nats-server'))('The stream of producers with a budget', {
 
   it('warns of a name that is too long to protect, and of streams whose limit has changed', async () => {
     const server = await natsServer();
-    const { places, warnings } = await open(server.url);
-    await places.record('t', 'p'.repeat(300));
+    const { layout, warnings } = await open(server.url);
+    await layout.record('t', 'p'.repeat(300));
     expect(warnings).toEqual([expect.stringContaining('subjects above 256 bytes')]);
-    await places.publish(
+    await layout.publish(
       't',
       [{ bytes: new Uint8Array(9), number: 1, hasObject: false }],
       'p',
-      await places.haveTopic('t'),
+      await layout.haveTopic('t'),
     );
     await manage([server], async ({ streams }) => {
       for (const name of ['muster-producers', 'muster-events-t']) await streams.update(name, { max_bytes: 5_000 });
     });
     const later = await open(server.url);
-    await later.places.haveTopic('t');
+    await later.layout.haveTopic('t');
     expect(later.warnings).toEqual([
       expect.stringContaining('muster-producers has messages from'),
       expect.stringContaining('muster-events-t has messages from'),

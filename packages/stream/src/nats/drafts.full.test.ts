@@ -5,7 +5,7 @@ import { encodeFrame, keysIn } from '../frame.ts';
 import { Nats } from './connection.ts';
 import { draftLife, takeAbandoned } from './drafts.ts';
 import { jetStream } from './index.ts';
-import { Places, spent } from './places.ts';
+import { TopicLayout, spent } from './places.ts';
 
 async function topic(budget?: number) {
   const server = await natsServer();
@@ -16,9 +16,9 @@ async function topic(budget?: number) {
     vi.restoreAllMocks();
     await Promise.all([events.close(), nats.close()]);
   });
-  const [places, opened] = [new Places(nats, {}), new Set<string>()];
+  const [layout, opened] = [new TopicLayout(nats, {}), new Set<string>()];
   return {
-    places,
+    layout,
     nats,
     events,
     /** Records the draft of an object whose key is the producer's name. Returns what publishes its event. */
@@ -33,7 +33,7 @@ async function topic(budget?: number) {
     /** Writes records until the stream of producers refuses one. */
     async fill(): Promise<void> {
       const filling = async (): Promise<never> => {
-        for (let n = 0; ; n += 1) await places.record('other', `${n}`);
+        for (let n = 0; ; n += 1) await layout.record('other', `${n}`);
       };
       await expect(filling()).rejects.toMatchObject({ code: 'overloaded' });
     },
@@ -42,12 +42,12 @@ async function topic(budget?: number) {
       await server.kill();
       server.wipe();
       await server.revive();
-      await vi.waitFor(() => Promise.all([places.haveProducers(), events.open('other', {})]), 30_000);
+      await vi.waitFor(() => Promise.all([layout.haveProducers(), events.open('other', {})]), 30_000);
     },
     leave: (producer: string) => events.leave?.('t', producer),
     /** The keys of the objects that a reader would remove now. */
-    removable: async (): Promise<string[]> => (await takeAbandoned(places, 't')).flatMap(({ bytes }) => keysIn(bytes)),
-    stored: async () => (await places.info('t'))?.state.messages,
+    removable: async (): Promise<string[]> => (await takeAbandoned(layout, 't')).flatMap(({ bytes }) => keysIn(bytes)),
+    stored: async () => (await layout.info('t'))?.state.messages,
   };
 }
 
@@ -55,31 +55,31 @@ const anHourLater = (): void => void vi.useFakeTimers({ toFake: ['Date'], now: D
 
 describe.skipIf(lacks('nats-server'))('On NATS, a producer that a reader takes for dead', () => {
   it.each(['is removing', 'has removed'])('publishes no event whose value that reader %s', async (state) => {
-    const { places, draft, removable, stored } = await topic();
+    const { layout, draft, removable, stored } = await topic();
     const publish = await draft('one');
     anHourLater();
     expect(await removable()).toEqual(['one']);
-    if (state === 'has removed') await places.forget('t', 'one.0');
+    if (state === 'has removed') await layout.forget('t', 'one.0');
     await expect(publish()).rejects.toMatchObject({ code: 'fenced' });
     expect(await stored()).toBe(0);
   });
 
   it('fails if the reader takes its value while the event is on its way', async () => {
-    const { places, draft, removable } = await topic();
+    const { layout, draft, removable } = await topic();
     const publish = await draft('one');
     anHourLater();
-    vi.spyOn(Places.prototype, 'publish').mockImplementationOnce(async (...given) => {
+    vi.spyOn(TopicLayout.prototype, 'publish').mockImplementationOnce(async (...given) => {
       expect(await removable()).toEqual(['one']);
-      return places.publish(...given);
+      return layout.publish(...given);
     });
     await expect(publish()).rejects.toMatchObject({ code: 'fenced' });
   });
 
   it('keeps its value if the event is accepted just after the reader has looked for it', async () => {
-    const { places, draft, removable, stored } = await topic();
+    const { layout, draft, removable, stored } = await topic();
     const publish = await draft('one');
     anHourLater();
-    vi.spyOn(places, 'keysOfEvents').mockImplementationOnce(() => publish().then(() => new Set()));
+    vi.spyOn(layout, 'keysOfEvents').mockImplementationOnce(() => publish().then(() => new Set()));
     expect([await removable(), await stored()]).toEqual([[], 1]);
   });
 
@@ -100,23 +100,23 @@ describe.skipIf(lacks('nats-server'))('On NATS, a producer that a reader takes f
   });
 
   it('keeps its draft while the account is full, and the values of deleted events are still removed', async () => {
-    const { places, nats, draft, removable } = await topic();
+    const { layout, nats, draft, removable } = await topic();
     await Promise.all([draft('one'), draft('two')]);
-    await places.record('t', `${spent}.1`, (await places.recorded('t', 'two.0'))?.data);
+    await layout.record('t', `${spent}.1`, (await layout.recorded('t', 'two.0'))?.data);
     anHourLater();
-    vi.spyOn(places, 'recordOnce').mockRejectedValueOnce(nats.failure('full', 'resource limits exceeded for account'));
+    vi.spyOn(layout, 'recordOnce').mockRejectedValueOnce(nats.failure('full', 'resource limits exceeded for account'));
     expect(await removable()).toEqual(['two']);
-    expect(await places.records('t', 'one.*')).toEqual(['one.0']);
+    expect(await layout.records('t', 'one.*')).toEqual(['one.0']);
   });
 
   it('fails also after a later marking, which does not replace the record that tells of marks', async () => {
-    const { places, draft, removable } = await topic();
+    const { layout, draft, removable } = await topic();
     const publish = await draft('one');
     anHourLater();
     await removable();
-    const first = await places.recorded('t', '=marking.of.drafts');
+    const first = await layout.recorded('t', '=marking.of.drafts');
     expect(await removable()).toEqual(['one']);
-    expect(await places.recorded('t', '=marking.of.drafts')).toMatchObject({ seq: first?.seq });
+    expect(await layout.recorded('t', '=marking.of.drafts')).toMatchObject({ seq: first?.seq });
     await expect(publish()).rejects.toMatchObject({ code: 'fenced' });
   });
 
@@ -150,7 +150,7 @@ describe.skipIf(lacks('nats-server'))('After NATS has lost its data, a producer'
 
 describe.skipIf(lacks('nats-server'))('On NATS, more drafts than the budget takes', () => {
   it('are refused with what to do, and leave the room to others', async () => {
-    const { places, events, draft } = await topic(10_000);
+    const { layout, events, draft } = await topic(10_000);
     await events.open('t', { producer: 'many' });
     const drafts = Array.from({ length: 100 }, (_, number) => ({ number, bytes: Buffer.from('key') }));
     await expect(events.draft?.('t', drafts, { producer: 'many' })).rejects.toMatchObject({
@@ -158,6 +158,6 @@ describe.skipIf(lacks('nats-server'))('On NATS, more drafts than the budget take
       message: expect.stringContaining('100 stored values of "t": send fewer at a time') as string,
     });
     await draft('other');
-    expect(await places.records('t', '*.*')).toEqual(['other.0']);
+    expect(await layout.records('t', '*.*')).toEqual(['other.0']);
   });
 });

@@ -9,7 +9,7 @@ import { ClusterError, wallClock } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import type { Delivery, Draft, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
-import { anchor, spent, type Places } from './places.ts';
+import { anchor, spent, type TopicLayout } from './places.ts';
 
 /** Milliseconds of silence after which the drafts of a producer are abandoned. */
 export const draftLife = 3_600_000;
@@ -21,8 +21,8 @@ export const draftLife = 3_600_000;
 const marking = '=marking.of.drafts';
 
 /** The drafts of one producer in one topic. */
-export class OwnDrafts {
-  readonly #places: Places;
+export class ProducerStagedValues {
+  readonly #layout: TopicLayout;
   readonly #topic: string;
   readonly #producer: string;
   /** The sequence of each record, by the number of its draft. */
@@ -30,19 +30,19 @@ export class OwnDrafts {
   /** Whether the event of each draft is still to come. */
   readonly #isOpen = new Map<number, boolean>();
 
-  constructor(places: Places, topic: string, producer: string) {
-    this.#places = places;
+  constructor(layout: TopicLayout, topic: string, producer: string) {
+    this.#layout = layout;
     this.#topic = topic;
     this.#producer = producer;
   }
 
   async record(drafts: readonly Draft[]): Promise<void> {
     for (const { number } of drafts) this.#isOpen.set(number, true);
-    await this.#places.claim(this.#topic);
+    await this.#layout.claim(this.#topic);
     const written: number[] = [];
     const errors: unknown[] = [];
     const record = async ({ number, bytes }: Draft): Promise<void> => {
-      const sequence = await this.#places.record(this.#topic, this.#name(number), bytes);
+      const sequence = await this.#layout.record(this.#topic, this.#name(number), bytes);
       this.#sequences.set(number, sequence);
       written.push(sequence);
     };
@@ -51,7 +51,7 @@ export class OwnDrafts {
     const cause = errors.find(isFull);
     if (cause === undefined) throw errors[0];
     // None of their objects is stored, and those that have fitted would keep the stream full for all topics.
-    await this.#places.dropRecords(written);
+    await this.#layout.dropRecords(written);
     const text = `NATS has no room in its stream of producers to note ${drafts.length} stored values of "${this.#topic}": send fewer at a time, or raise "budget" or the account's limit. ${reasonOf(cause)}`;
     throw new ClusterError('overloaded', text, { detail: this.#topic, cause });
   }
@@ -59,9 +59,9 @@ export class OwnDrafts {
   /** @throws ClusterError `fenced` if a reader has marked the draft of one of these messages, and so may remove its object */
   async check(messages: readonly Message[]): Promise<void> {
     const numbers = messages.flatMap(({ draft }) => draft ?? []);
-    if (numbers.length === 0 || !(await this.#places.recorded(this.#topic, marking))) return;
+    if (numbers.length === 0 || !(await this.#layout.recorded(this.#topic, marking))) return;
     const isMarked = async (number: number): Promise<boolean> =>
-      (await this.#places.recorded(this.#topic, this.#name(number)))?.seq !== this.#sequences.get(number);
+      (await this.#layout.recorded(this.#topic, this.#name(number)))?.seq !== this.#sequences.get(number);
     if (!(await Promise.all(numbers.map(isMarked))).includes(true)) return;
     const text = `A consumer of "${this.#topic}" has taken this producer for dead, and removes the stored values of its events: send them again. The producer was silent for an hour, the consumer's clock is wrong, or NATS has lost its data.`;
     throw new ClusterError('fenced', text, { detail: this.#topic });
@@ -75,7 +75,7 @@ export class OwnDrafts {
   async forgetPublished(): Promise<void> {
     const published = [...this.#isOpen].filter(([, isOpen]) => !isOpen).map(([number]) => number);
     const names = published.length > 0 && published.length === this.#isOpen.size ? ['*'] : published;
-    await Promise.all(names.map((name) => this.#places.forget(this.#topic, this.#name(name))));
+    await Promise.all(names.map((name) => this.#layout.forget(this.#topic, this.#name(name))));
   }
 
   #name(draft: number | string): string {
@@ -89,57 +89,61 @@ interface Found {
 }
 
 /** Drafts of producers that have ended or died, unless the topic still has an event for the object. Their positions are their names. */
-export async function takeAbandoned(places: Places, topic: string): Promise<readonly Delivery[]> {
-  const left = await withoutEvents(places, topic, await ofSilentProducers(places, topic));
+export async function takeAbandoned(layout: TopicLayout, topic: string): Promise<readonly Delivery[]> {
+  const left = await withoutEvents(layout, topic, await ofSilentProducers(layout, topic));
   const isSpent = ({ name }: Found): boolean => producerOf(name) === spent;
   const drafts = left.filter((one) => !isSpent(one));
-  const marked = await mark(places, topic, drafts);
-  const taken = [...left.filter(isSpent), ...(await withoutEvents(places, topic, marked))];
+  const marked = await mark(layout, topic, drafts);
+  const taken = [...left.filter(isSpent), ...(await withoutEvents(layout, topic, marked))];
   return taken.map(({ name, record }) => ({ position: name, bytes: record.data, attempt: 1 }));
 }
 
 /** Forgets the drafts among what a reader has removed the objects of. The position of an event is a plain number. */
-export async function forgetRemoved(places: Places, topic: string, deliveries: readonly Delivery[]): Promise<void> {
+export async function forgetRemoved(
+  layout: TopicLayout,
+  topic: string,
+  deliveries: readonly Delivery[],
+): Promise<void> {
   const drafts = deliveries.filter(({ position }) => position.includes('.'));
-  await Promise.all(drafts.map(({ position }) => places.forget(topic, position)));
+  await Promise.all(drafts.map(({ position }) => layout.forget(topic, position)));
 }
 
-async function ofSilentProducers(places: Places, topic: string): Promise<readonly Found[]> {
-  const drafts = await places.records(topic, '*.*');
+async function ofSilentProducers(layout: TopicLayout, topic: string): Promise<readonly Found[]> {
+  const drafts = await layout.records(topic, '*.*');
   const left: Found[] = [];
   for (const producer of new Set(drafts.map(producerOf))) {
-    const registration = (await places.recorded(topic, producer)) ?? (await places.recorded(topic, producer + anchor));
+    const registration = (await layout.recorded(topic, producer)) ?? (await layout.recorded(topic, producer + anchor));
     const isRegistered = registration && !registration.string().includes('"hasLeft":true');
     if (isRegistered && isRecent(registration)) continue;
     const names = drafts.filter((draft) => producerOf(draft) === producer);
-    const records = await Promise.all(names.map((name) => places.recorded(topic, name)));
+    const records = await Promise.all(names.map((name) => layout.recorded(topic, name)));
     if (isRegistered && records.some((record) => record && isRecent(record))) continue;
     for (const [at, name] of names.entries()) if (records[at]?.data.length) left.push({ name, record: records[at] });
   }
   return left;
 }
 
-async function withoutEvents(places: Places, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
+async function withoutEvents(layout: TopicLayout, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
   if (drafts.length === 0) return [];
-  const needed = await places.keysOfEvents(topic);
+  const needed = await layout.keysOfEvents(topic);
   return drafts.filter(({ record }) => !keysIn(record.data).some((key) => needed.has(key)));
 }
 
 /** Returns the drafts that it has marked: nobody else has written them meanwhile. */
-async function mark(places: Places, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
+async function mark(layout: TopicLayout, topic: string, drafts: readonly Found[]): Promise<readonly Found[]> {
   if (drafts.length === 0) return [];
   try {
-    await places.recordOnce(topic, marking);
+    await layout.recordOnce(topic, marking);
     // The mark is a new sequence. The record keeps its bytes, in case this reader dies.
-    return await whichOf(drafts, (record) => places.recordAgain(record));
+    return await whichOf(drafts, (record) => layout.recordAgain(record));
   } catch (error) {
     if (!isFull(error)) throw error;
     // A full account or server gets room when readers go on.
     if (!isAnswer(error, 'notStored')) return [];
   }
   // The stream is full, perhaps of these drafts. A missing record is a mark too, and makes room.
-  const dropped = await whichOf(drafts, ({ seq }) => places.dropRecord(seq));
-  await places.recordOnce(topic, marking);
+  const dropped = await whichOf(drafts, ({ seq }) => layout.dropRecord(seq));
+  await layout.recordOnce(topic, marking);
   return dropped;
 }
 

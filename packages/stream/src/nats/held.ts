@@ -2,7 +2,7 @@ import type { Delivery } from '../events.ts';
 import { endsWithin } from '../stopping.ts';
 import type { Note, Sent } from './attempts.ts';
 import type { Nats } from './connection.ts';
-import { timeOf, type Places } from './places.ts';
+import { timeOf, type TopicLayout } from './places.ts';
 
 /** A message of the stream, with the subject that acknowledges it; empty if the server has forgotten to whom it was delivered. */
 export interface Held extends Delivery, Sent {
@@ -15,19 +15,19 @@ export interface Held extends Delivery, Sent {
 
 /** The consumer of a group. */
 interface Consumer {
-  readonly places: Places;
+  readonly layout: TopicLayout;
   readonly topic: string;
   readonly group: string;
 }
 
 /** The subject on which a consumer takes requests. */
-export function requestsTo({ places, topic, group }: Consumer): string {
-  return `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`;
+export function requestsTo({ layout, topic, group }: Consumer): string {
+  return `$JS.API.CONSUMER.MSG.NEXT.${layout.stream(topic)}.${layout.group(topic, group)}`;
 }
 
 /** The subject on which a consumer takes answers about a place. */
-export function replyTo({ places, topic, group }: Consumer, place: number, count: number): string {
-  return `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1.${place}.${count}.0.0`;
+export function replyTo({ layout, topic, group }: Consumer, place: number, count: number): string {
+  return `$JS.ACK.${layout.stream(topic)}.${layout.group(topic, group)}.1.${place}.${count}.0.0`;
 }
 
 export const ack = '+ACK';
@@ -59,12 +59,12 @@ export async function nakInTime(nats: Nats, all: readonly Held[], ms: number, no
 
 /** Leaves out messages that the server has lost. It would count their acknowledgements for those that have their places now. */
 export async function inPlace(
-  places: Places,
+  layout: TopicLayout,
   topic: string,
   all: readonly Held[],
   lossesNow: () => number,
 ): Promise<readonly Held[]> {
-  const stream = await places.info(topic);
+  const stream = await layout.info(topic);
   if (stream === undefined) return [];
   const [created, first] = [timeOf(stream.created), timeOf(stream.state.first_ts)];
   const found: Held[] = [];
@@ -74,7 +74,7 @@ export async function inPlace(
     if (place > stream.state.last_seq) continue;
     // A server that was away may also have lost only the end of the stream.
     const isSure = losses === lossesNow() && time >= Math.max(created, first);
-    const stored = isSure ? time : await places.timeAt(topic, place);
+    const stored = isSure ? time : await layout.timeAt(topic, place);
     if (stored === undefined ? time >= created : stored === time) found.push(held);
   }
   return found;

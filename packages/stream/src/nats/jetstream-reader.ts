@@ -10,15 +10,15 @@ import type { Nats } from './connection.ts';
 import { forgetRemoved, takeAbandoned } from './drafts.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
-import { ackWait, isLog, trusted, type Places } from './places.ts';
+import { ackWait, isLog, trusted, type TopicLayout } from './places.ts';
 import { Producers } from './producers.ts';
-import { Reminders } from './reminders.ts';
-import { Trail } from './trail.ts';
+import { Redelivery } from './reminders.ts';
+import { ReaderCursor } from './trail.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamReaderOptions {
   readonly nats: Nats;
-  readonly places: Places;
+  readonly layout: TopicLayout;
   readonly topic: string;
   readonly stream: StreamInfo;
   readonly group: string;
@@ -50,7 +50,7 @@ export class JetStreamReader implements Subscription {
   #waiting: Held[] = [];
   readonly #attempts: Attempts;
   readonly #gaps = new Gaps();
-  readonly #reminders: Reminders;
+  readonly #redelivery: Redelivery;
   /** Redeliveries in `waiting` whose attempts are not known yet. */
   readonly #unjudged = new Set<Held>();
   /** The places of held messages that are being acknowledged or given back. */
@@ -78,7 +78,7 @@ export class JetStreamReader implements Subscription {
   /** When the stream was made. */
   #created: string;
   /** Undefined in a group. */
-  #trail: Trail | undefined;
+  #cursor: ReaderCursor | undefined;
   /** Since when the group is missing from its stream. */
   #missing: number | undefined;
   /** Why the last request has ended, if it has failed or was refused. */
@@ -97,25 +97,25 @@ export class JetStreamReader implements Subscription {
   #remove: ((deliveries: readonly Delivery[]) => void) | undefined;
 
   constructor(options: JetStreamReaderOptions) {
-    const { nats, places, topic, group, stream, consumer } = options;
+    const { nats, layout, topic, group, stream, consumer } = options;
     this.#options = options;
     this.#inbox = nats.connection.newInbox();
     this.#created = stream.created;
-    this.hasEnded = new Producers(places, topic).areOver;
-    this.#trail = options.isTemporary ? new Trail(consumer.delivered.stream_seq) : undefined;
+    this.hasEnded = new Producers(layout, topic).areOver;
+    this.#cursor = options.isTemporary ? new ReaderCursor(consumer.delivered.stream_seq) : undefined;
     this.#size = consumer.num_ack_pending > 0 ? nats.largest : 0;
-    this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
+    this.#attempts = new Attempts(nats, layout, topic, options.isTemporary ? undefined : group);
     const reminded = (): void => void ([this.#mayGather, this.#isLastFresh] = [true, false]);
     const known = { attempts: this.#attempts, gaps: this.#gaps, held: this.#held };
-    this.#reminders = new Reminders({ nats, places, topic, group, ...known, reminded });
+    this.#redelivery = new Redelivery({ nats, layout, topic, group, ...known, reminded });
     const cameAfter = options.isTemporary ? Math.max(stream.state.last_seq, consumer.delivered.stream_seq) : undefined;
     if (isLog(stream))
       this.#trimmer = new Trimmer({ ...options, cameAfter, remover: () => this.#remove }, stream.created);
   }
 
   async start(): Promise<void> {
-    const { nats, places, topic } = this.#options;
-    const changes = places.changes(topic);
+    const { nats, layout, topic } = this.#options;
+    const changes = layout.changes(topic);
     try {
       const listening = await nats.listen(this.#inbox, (message) => this.#hear(message));
       this.#undo.push(listening);
@@ -131,7 +131,7 @@ export class JetStreamReader implements Subscription {
       this.#trimmer?.forget();
       this.#attempts.doubt();
       this.#gaps.broke();
-      this.#reminders.doubt();
+      this.#redelivery.doubt();
       this.#doubt();
     };
     const denied = ({ detail }: { readonly detail: string }, subject: string): void => {
@@ -144,15 +144,15 @@ export class JetStreamReader implements Subscription {
 
   async read(most: number): Promise<readonly Delivery[] | undefined> {
     while (!this.#closing) {
-      const mayOvertake = this.#mayGather || this.#gaps.isOvertaken || this.#reminders.mustCheck;
+      const mayOvertake = this.#mayGather || this.#gaps.isOvertaken || this.#redelivery.mustCheck;
       if (this.#waiting.length > 0 && this.#unjudged.size === 0 && !mayOvertake) {
         const found = this.#waiting.slice(0, most);
         this.#waiting = this.#waiting.slice(found.length);
         return found;
       }
       try {
-        if (this.#gaps.isOpen) await this.#reminders.closeGap();
-        if (this.#reminders.mustCheck) await this.#reminders.check();
+        if (this.#gaps.isOpen) await this.#redelivery.closeGap();
+        if (this.#redelivery.mustCheck) await this.#redelivery.check();
         if (this.#unjudged.size > 0) await this.#judge();
         if (this.#mayGather) await this.#gather();
         if (this.#waiting.length > 0) continue;
@@ -195,8 +195,8 @@ export class JetStreamReader implements Subscription {
    * rest. So all are fetched before the first is handed out; a new message shows that there are no more.
    */
   async #gather(): Promise<void> {
-    const { nats, places, topic, group } = this.#options;
-    const pending = this.#isLastFresh ? 0 : ((await places.consumer(topic, group))?.num_ack_pending ?? 0);
+    const { nats, layout, topic, group } = this.#options;
+    const pending = this.#isLastFresh ? 0 : ((await layout.consumer(topic, group))?.num_ack_pending ?? 0);
     const bytes = this.#waiting.reduce((sum, held) => sum + held.bytes.length, 0);
     const [size, endings] = [this.#held.size, this.#endings];
     const batch = Math.min(pending - size, Math.max(gathering.batch, this.#waiting.length), this.#maxBatch);
@@ -213,13 +213,13 @@ export class JetStreamReader implements Subscription {
   }
 
   async acknowledge(deliveries: readonly Delivery[]): Promise<readonly Delivery[]> {
-    const { nats, places, topic } = this.#options;
+    const { nats, layout, topic } = this.#options;
     const own = this.#settle(deliveries);
     const held = own.every((one) => this.#isTrusted(one))
       ? own
-      : await this.#retrying(() => inPlace(places, topic, own, () => this.#losses));
+      : await this.#retrying(() => inPlace(layout, topic, own, () => this.#losses));
     const forgotten = held.filter(({ reply }) => reply === '');
-    await Promise.all(forgotten.map((one) => this.#whileInPlace(one, () => places.remove(topic, one.place))));
+    await Promise.all(forgotten.map((one) => this.#whileInPlace(one, () => layout.remove(topic, one.place))));
     const objects = held.filter(({ hasObject, reply }) => hasObject && reply !== '');
     const plain = held.filter(({ hasObject, reply }) => !hasObject && reply !== '');
     // Without an answer they may be lost, and the server delivers their messages again.
@@ -234,10 +234,10 @@ export class JetStreamReader implements Subscription {
       ),
     ]);
     for (const one of own) this.#release(one);
-    for (const { place } of held) this.#trail?.acknowledge(place);
+    for (const { place } of held) this.#cursor?.acknowledge(place);
     for (const { place, deliveries: count } of held) if (count > 1) this.#attempts.drop(place);
     if (this.#trimmer) return this.#trimmer.takeAfter(held, this.#losses);
-    const gone = await this.#retrying(() => deleted(places, topic, objects));
+    const gone = await this.#retrying(() => deleted(layout, topic, objects));
     return [...forgotten.filter(({ hasObject }) => hasObject), ...gone];
   }
 
@@ -265,21 +265,21 @@ export class JetStreamReader implements Subscription {
 
   /** Repeats a call about a message until it succeeds, or the server has lost the message. */
   async #whileInPlace(held: Held, call: () => Promise<unknown>): Promise<void> {
-    const { places, topic } = this.#options;
+    const { layout, topic } = this.#options;
     let attempts = 0;
     await this.#retrying(async () => {
       attempts += 1;
-      if (attempts === 1 || (await inPlace(places, topic, [held], () => this.#losses)).length > 0) await call();
+      if (attempts === 1 || (await inPlace(layout, topic, [held], () => this.#losses)).length > 0) await call();
     });
   }
 
   onAbandoned(remove: (deliveries: readonly Delivery[]) => void): void {
-    const { nats, places, topic } = this.#options;
+    const { nats, layout, topic } = this.#options;
     this.#remove = remove;
     const look = async (): Promise<void> => {
       this.#sweep = nats.clock.after(sweep, () => void look().catch(nats.warnOfRefusal)); // The next look may succeed.
       this.#trimmer?.soon(); // A reader may have died before its pass.
-      const left = await takeAbandoned(places, topic);
+      const left = await takeAbandoned(layout, topic);
       if (left.length > 0 && !this.#isClosed) remove(left);
       await this.#attempts.sweep();
     };
@@ -287,7 +287,7 @@ export class JetStreamReader implements Subscription {
   }
 
   removed(deliveries: readonly Delivery[]): Promise<void> {
-    return forgetRemoved(this.#options.places, this.#options.topic, deliveries);
+    return forgetRemoved(this.#options.layout, this.#options.topic, deliveries);
   }
 
   async retry(delivery: Delivery, ms: number): Promise<void> {
@@ -311,7 +311,7 @@ export class JetStreamReader implements Subscription {
     const { nats } = this.#options;
     const all = some.toSorted((a, b) => a.place - b.place);
     const known = all.filter(({ reply }) => reply !== '');
-    const notes = known.map((held) => ({ ...noteOf(held, step, ms), count: this.#reminders.count }));
+    const notes = known.map((held) => ({ ...noteOf(held, step, ms), count: this.#redelivery.count }));
     const noted = Promise.all(notes.map((note) => this.#retrying(() => this.#attempts.write(note))));
     if (this.#closing) return nakInTime(nats, known, ms, noted);
     await noted;
@@ -320,15 +320,18 @@ export class JetStreamReader implements Subscription {
       if (held.reply === '') nats.clock.after(ms, () => this.#offer({ ...held, attempt: noteOf(held, step).attempt }));
     }
     // Without the answer the server delivers them again later.
-    await this.#reminders.follow(ms === 0 ? known : [], answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal));
+    await this.#redelivery.follow(
+      ms === 0 ? known : [],
+      answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal),
+    );
     // A request that was still open may have brought later messages meanwhile.
     if (ms === 0 && this.#waiting.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
 
   async behind(): Promise<number> {
-    const { places, topic, group } = this.#options;
-    const [stream, info] = [await places.info(topic), await places.consumer(topic, group)];
-    return stream && info ? places.behind(topic, info, stream) : 0;
+    const { layout, topic, group } = this.#options;
+    const [stream, info] = [await layout.info(topic), await layout.consumer(topic, group)];
+    return stream && info ? layout.behind(topic, info, stream) : 0;
   }
 
   async close({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> {
@@ -379,17 +382,17 @@ export class JetStreamReader implements Subscription {
   }
 
   async #handBackAll(): Promise<void> {
-    const { nats, places, topic, group } = this.#options;
+    const { nats, layout, topic, group } = this.#options;
     // Messages that are on their way must go back too, and none may come back to this reader.
     await this.#retrying(() => nats.flush());
-    const isAlone = await this.#reminders.hearOut(() => this.#asked);
+    const isAlone = await this.#redelivery.hearOut(() => this.#asked);
     await this.#drain?.().catch(() => {}); // Nothing is on its way on a broken connection.
     // This question makes the server drop the requests that nobody hears any more. If a server of 2.9 finds only such a request for a
     // redelivery, it puts that off for `ackWait`, and delivers its newest message again as if for the first time.
-    const info = await this.#retrying(() => places.consumer(topic, group));
-    if (info) this.#reminders.count = info.delivered.consumer_seq;
-    if (this.#reminders.mustCheck) await this.#reminders.check().catch(nats.warnOfRefusal);
-    if (info && isAlone) await this.#reminders.recover(info).catch(nats.warnOfRefusal);
+    const info = await this.#retrying(() => layout.consumer(topic, group));
+    if (info) this.#redelivery.count = info.delivered.consumer_seq;
+    if (this.#redelivery.mustCheck) await this.#redelivery.check().catch(nats.warnOfRefusal);
+    if (info && isAlone) await this.#redelivery.recover(info).catch(nats.warnOfRefusal);
     await this.#judge();
     await this.#giveBack(
       [...this.#held.values()].filter(({ place, reply }) => reply !== '' && !this.#settling.has(place)),
@@ -400,8 +403,8 @@ export class JetStreamReader implements Subscription {
 
   /** Reads the rest, forgets the group, and finds what the server has deleted with it. */
   async #leave(): Promise<readonly Delivery[]> {
-    const { places, topic, group } = this.#options;
-    const info = await places.consumer(topic, group);
+    const { layout, topic, group } = this.#options;
+    const info = await layout.consumer(topic, group);
     for (
       let left = info?.num_pending ?? 0;
       left > 0 && this.#held.size < (info?.num_pending ?? 0) + (info?.num_ack_pending ?? 0);
@@ -409,26 +412,26 @@ export class JetStreamReader implements Subscription {
       await this.#prepare();
       this.#ask(left);
       await this.#change();
-      left = (await places.consumer(topic, group))?.num_pending ?? 0;
+      left = (await layout.consumer(topic, group))?.num_pending ?? 0;
     }
-    await places.removeGroup(topic, group);
+    await layout.removeGroup(topic, group);
     const objects = [...this.#held.values()].filter(({ hasObject }) => hasObject);
-    return (await deleted(places, topic, objects)).toSorted((a, b) => a.place - b.place);
+    return (await deleted(layout, topic, objects)).toSorted((a, b) => a.place - b.place);
   }
 
   /** Throws why the last request has failed, or sees that the consumer is there. */
   async #prepare(): Promise<void> {
-    const { places, topic, group } = this.#options;
+    const { layout, topic, group } = this.#options;
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined) throw failure;
     if (this.#config) return;
     // After a loss of data, other names may own the tokens.
-    await places.claim(topic);
-    await places.claim(topic, group);
-    const info = await places.consumer(topic, group);
-    await this.#reminders.remind(info);
-    if (info) await this.#trail?.confirm(places, topic);
+    await layout.claim(topic);
+    await layout.claim(topic, group);
+    const info = await layout.consumer(topic, group);
+    await this.#redelivery.remind(info);
+    if (info) await this.#cursor?.confirm(layout, topic);
     this.#config = info?.config;
     if (this.#config === undefined) return this.#restore();
     this.#missing = undefined;
@@ -436,21 +439,21 @@ export class JetStreamReader implements Subscription {
 
   /** Makes the consumer again if the server has lost the topic, or it has expired. A group that somebody has removed stays so. */
   async #restore(): Promise<never> {
-    const { nats, places, topic, group, isTemporary } = this.#options;
+    const { nats, layout, topic, group, isTemporary } = this.#options;
     const away = nats.failure('unreachable', `the group "${group}" is away`);
     // This reader may just have removed it.
     if (this.#closing) throw away;
-    const { created } = await places.haveTopic(topic);
+    const { created } = await layout.haveTopic(topic);
     if (created !== this.#created) {
       // Their places now belong to other messages.
       this.#held.clear();
       this.#unjudged.clear();
       this.#waiting = [];
-      await places.haveGroup(topic, group, 'oldest', isTemporary);
+      await layout.haveGroup(topic, group, 'oldest', isTemporary);
       this.#created = created;
-      this.#trail &&= new Trail(0);
-    } else if (this.#trail) {
-      await this.#trail.resume(places, topic, group);
+      this.#cursor &&= new ReaderCursor(0);
+    } else if (this.#cursor) {
+      await this.#cursor.resume(layout, topic, group);
     } else if (nats.clock.now() - (this.#missing ??= nats.clock.now()) > ackWait) {
       // Not at once: a server that starts may know the stream before its consumers.
       throw nats.failure(
@@ -501,12 +504,12 @@ export class JetStreamReader implements Subscription {
     this.#size = Math.max(data.length, 0.95 * this.#size);
     const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
     this.#gaps.hear(count, place);
-    this.#reminders.hear(count, deliveries, place);
-    this.#trail?.hear(place);
+    this.#redelivery.hear(count, deliveries, place);
+    this.#cursor?.hear(place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
     if (subject.endsWith('.filler'))
-      return (this.#options.nats.connection.send(reply, ack), this.#trail?.acknowledge(place), this.#wake?.());
+      return (this.#options.nats.connection.send(reply, ack), this.#cursor?.acknowledge(place), this.#wake?.());
     const arrival = { reply, deliveries, losses: this.#losses, came: this.#options.nats.clock.now() };
     const held = { place, position: `${place}`, bytes: data, attempt: 1, hasObject, time, ...arrival };
     this.#isLastFresh = deliveries === 1;
@@ -546,12 +549,12 @@ export class JetStreamReader implements Subscription {
 
   /** Takes over messages that the server has forgotten. They may have been handled already. */
   async #recall(): Promise<void> {
-    const { nats, places, topic } = this.#options;
+    const { nats, layout, topic } = this.#options;
     this.#mayMiss = false;
     if (this.#trimmer) return;
     const arrival = { reply: '', attempt: 1, deliveries: 1, losses: this.#losses, came: nats.clock.now() };
     const failed = (error: unknown): Promise<never> => ((this.#mayMiss = true), Promise.reject(error));
-    for (const message of await places.forgotten(topic).catch(failed))
+    for (const message of await layout.forgotten(topic).catch(failed))
       if (!this.#held.has(`${message.place}`)) this.#offer({ ...message, position: `${message.place}`, ...arrival });
   }
 
@@ -564,18 +567,18 @@ export class JetStreamReader implements Subscription {
 
   /** Nothing is on its way, and the consumer must be looked at. */
   #doubt(failure?: unknown): void {
-    if (this.#asked > 0 || failure !== undefined) this.#reminders.doubt();
+    if (this.#asked > 0 || failure !== undefined) this.#redelivery.doubt();
     this.#config = undefined;
     this.#failure ??= failure;
     this.#look(Infinity);
   }
 
   async #isOver(): Promise<boolean> {
-    const { nats, places, topic, group } = this.#options;
+    const { nats, layout, topic, group } = this.#options;
     this.#mayBeOver = false;
     if (!(await this.hasEnded())) return false;
-    const info = await places.consumer(topic, group);
-    if (info?.num_ack_pending === 0 && hasLeader(info) && (await places.undelivered(topic, info)) === 0) {
+    const info = await layout.consumer(topic, group);
+    if (info?.num_ack_pending === 0 && hasLeader(info) && (await layout.undelivered(topic, info)) === 0) {
       if (this.#losses > 0) await this.#recall();
       return this.#waiting.length === 0;
     }
@@ -613,10 +616,10 @@ export class JetStreamReader implements Subscription {
 }
 
 /** Those of the messages that the server has deleted from a stream that is no log, since no group needs them any more. */
-async function deleted(places: Places, topic: string, all: readonly Held[]): Promise<readonly Held[]> {
-  const isLeft = await Promise.all(all.map(({ place }) => places.has(topic, place)));
+async function deleted(layout: TopicLayout, topic: string, all: readonly Held[]): Promise<readonly Held[]> {
+  const isLeft = await Promise.all(all.map(({ place }) => layout.has(topic, place)));
   const absent = all.filter((_, at) => !isLeft[at]);
   // A move deletes the stream and gives its messages other places, while other groups still need them.
-  const stream = absent.length > 0 ? await places.info(topic) : undefined;
+  const stream = absent.length > 0 ? await layout.info(topic) : undefined;
   return stream && !isLog(stream) ? absent : [];
 }

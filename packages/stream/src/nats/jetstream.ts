@@ -17,11 +17,11 @@ import type {
 import { isRetryable, orUnsent, waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
-import { OwnDrafts } from './drafts.ts';
+import { ProducerStagedValues } from './drafts.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { fillLostEnd } from './lost-end.ts';
 import { Move } from './move.ts';
-import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
+import { isBounded, isLog, nameOf, TopicLayout, timeOf, trusted, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -104,13 +104,13 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
   checkOptions(options, rules, { of: 'a JetStream event system' });
   const nats = await Nats.open(options, true);
   try {
-    const places = new Places(nats, options);
-    const { config } = await places.haveProducers();
+    const layout = new TopicLayout(nats, options);
+    const { config } = await layout.haveProducers();
     // It keeps attempts and the ends of topics. One record for each subject is all that it needs.
     const lossOfAll = lossIn({ ...config, max_msgs_per_subject: -1 }, options.storage);
     const lossOf = (topic: StreamInfo): string | undefined =>
       options.trustServer ? undefined : (lossOfAll ?? lossIn(topic.config, options.storage));
-    return new JetStream(nats, places, lossOf);
+    return new JetStream(nats, layout, lossOf);
   } catch (error) {
     await nats.close();
     throw error;
@@ -121,13 +121,13 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
 export async function jetStreamTopics(options: NatsEventsOptions): Promise<Topics> {
   checkOptions(options, connectionRules, { of: 'a JetStream event system' });
   const nats = await Nats.open(options, true);
-  return new JetStream(nats, new Places(nats, {}), () => undefined);
+  return new JetStream(nats, new TopicLayout(nats, {}), () => undefined);
 }
 
 class JetStream implements Topics {
   readonly name: string;
   readonly #nats: Nats;
-  readonly #places: Places;
+  readonly #layout: TopicLayout;
   /** Why nothing is published to a topic. */
   readonly #lossOf: (topic: StreamInfo) => string | undefined;
   readonly #ids = new IdSource(systemEntropy);
@@ -138,16 +138,16 @@ class JetStream implements Topics {
   readonly #openings = new Openings();
   readonly #opened = new Map<string, Opened>();
   /** By topic and producer. */
-  readonly #drafts = new Map<string, OwnDrafts>();
+  readonly #drafts = new Map<string, ProducerStagedValues>();
   /** By the batches that have failed, which their producers publish again. */
   readonly #interrupted = new WeakMap<readonly Message[], Progress>();
   /** How often the connection was lost. */
   #losses = 0;
 
-  constructor(nats: Nats, places: Places, lossOf: (topic: StreamInfo) => string | undefined) {
+  constructor(nats: Nats, layout: TopicLayout, lossOf: (topic: StreamInfo) => string | undefined) {
     this.name = nats.name;
     this.#nats = nats;
-    this.#places = places;
+    this.#layout = layout;
     this.#lossOf = lossOf;
     nats.connection.observe({ lost: () => void (this.#losses += 1) });
   }
@@ -170,18 +170,18 @@ class JetStream implements Topics {
       producers: new Map(),
     };
     this.#opened.set(topic, opened);
-    if (keep) await this.#places.setKeep(topic, stream, limitsOf(keep));
+    if (keep) await this.#layout.setKeep(topic, stream, limitsOf(keep));
     opened.keep = keep ?? opened.keep;
-    const start = groups.length > 0 ? await this.#places.startOfGroup(topic) : undefined;
+    const start = groups.length > 0 ? await this.#layout.startOfGroup(topic) : undefined;
     for (const group of groups) {
-      await this.#places.haveGroup(topic, group, start);
+      await this.#layout.haveGroup(topic, group, start);
       opened.groups.add(group);
     }
     if (producer === undefined || opened.producers.has(producer)) return;
     if (stream.state.consumer_count > 0)
-      this.#remember(topic, await this.#places.survey(topic).catch(this.#nats.warnOfRefusal));
+      this.#remember(topic, await this.#layout.survey(topic).catch(this.#nats.warnOfRefusal));
     const losses = this.#losses;
-    await new Producers(this.#places, topic).add(producer, name);
+    await new Producers(this.#layout, topic).add(producer, name);
     const beat = signsOfLife(this.#nats.clock, () => this.#note(topic, producer), this.#nats.warnOfRefusal);
     opened.producers.get(producer)?.beat?.cancel();
     opened.producers.set(producer, { name, beat, losses });
@@ -192,7 +192,7 @@ class JetStream implements Topics {
     const living = this.#opened.get(topic)?.producers.get(producer);
     if (!living?.beat) return;
     const losses = this.#losses;
-    await new Producers(this.#places, topic).note(producer, living.name);
+    await new Producers(this.#layout, topic).note(producer, living.name);
     living.losses = losses;
   }
 
@@ -256,22 +256,22 @@ class JetStream implements Topics {
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
-      const places = await this.#places.publish(topic, fitting, producer, known.stream).catch((error: unknown) => {
+      const layout = await this.#layout.publish(topic, fitting, producer, known.stream).catch((error: unknown) => {
         known.room = 0; // The stream may be gone.
         known.hasFailed = true;
         known.isWhole = false;
         throw error;
       });
       known.hasFailed = false;
-      if (places.some((place, at) => place < (places[at - 1] ?? last)))
+      if (layout.some((place, at) => place < (layout[at - 1] ?? last)))
         this.#nats.warn(
           `NATS has stored events of "${topic}" out of order, since it got a new leader or was full. None is lost. To keep the order, give the producer "batch: { count: 1 }".`,
         );
       progress.left = left.slice(fitting.length);
-      progress.last = places.at(-1) ?? last;
+      progress.last = layout.at(-1) ?? last;
       progress.created ||= known.stream.created;
       progress.objects = fitting
-        .map((message, at) => ({ message, place: places[at] ?? 0 }))
+        .map((message, at) => ({ message, place: layout[at] ?? 0 }))
         .filter(({ message }) => message.hasObject);
       drafts.published(fitting);
       onProgress?.();
@@ -287,9 +287,9 @@ class JetStream implements Topics {
 
   async end(topic: string, producer: string): Promise<void> {
     await this.#stop(topic, producer);
-    await new Producers(this.#places, topic).end(producer);
+    await new Producers(this.#layout, topic).end(producer);
     this.#opened.get(topic)?.producers.delete(producer);
-    const changes = this.#places.changes(topic);
+    const changes = this.#layout.changes(topic);
     this.#nats.connection.send(changes);
     await this.#nats.call((connection) => connection.flush(changes)).catch(this.#nats.warnOfRefusal);
   }
@@ -300,41 +300,41 @@ class JetStream implements Topics {
     const living = producers?.get(producer);
     // Before the write: a second one could bring back a record that a successor has just taken.
     producers?.delete(producer);
-    if (living) await new Producers(this.#places, topic).note(producer, living.name, true);
+    if (living) await new Producers(this.#layout, topic).note(producer, living.name, true);
   }
 
   async list(): Promise<readonly TopicReport[]> {
     const reports: TopicReport[] = [];
     // A claim would make a name the owner of a token that an earlier release has used for another one.
-    for (const [token, stream] of await this.#places.topics())
-      reports.push(await this.#report(nameOf(token, stream.config), stream, new Places(this.#nats, {}, token)));
+    for (const [token, stream] of await this.#layout.topics())
+      reports.push(await this.#report(nameOf(token, stream.config), stream, new TopicLayout(this.#nats, {}, token)));
     return reports;
   }
 
   async describe(topic: string): Promise<TopicReport | undefined> {
-    await this.#places.claim(topic);
-    const stream = await this.#places.info(topic);
-    return stream && this.#report(topic, stream, this.#places);
+    await this.#layout.claim(topic);
+    const stream = await this.#layout.info(topic);
+    return stream && this.#report(topic, stream, this.#layout);
   }
 
-  async #report(topic: string, stream: StreamInfo, places: Places): Promise<TopicReport> {
-    const consumers = (await places.consumers(topic)) ?? [];
+  async #report(topic: string, stream: StreamInfo, layout: TopicLayout): Promise<TopicReport> {
+    const consumers = (await layout.consumers(topic)) ?? [];
     // In the lists of a cluster, what is on a server that is away appears as if it were empty.
     if (!(timeOf(stream.created) > 0) || consumers.some(({ name }) => name === ''))
       throw this.#nats.failure('unreachable', `the topic "${topic}" or one of its groups is on a server that is away`);
     const groups: TopicReport['groups'][number][] = [];
     for (const one of consumers.filter(({ config }) => config.durable_name))
-      groups.push({ group: nameOf(one.name, one.config), behind: await places.behind(topic, one, stream) });
-    const producers = await new Producers(places, topic).count();
-    const needsMove = !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun());
-    const plans = stream.config.name === places.stream(topic) ? 0 : 1; // The copy of a move also holds its plan.
+      groups.push({ group: nameOf(one.name, one.config), behind: await layout.behind(topic, one, stream) });
+    const producers = await new Producers(layout, topic).count();
+    const needsMove = !isLog(stream) || (await new Move(this.#nats, layout, topic).isBegun());
+    const plans = stream.config.name === layout.stream(topic) ? 0 : 1; // The copy of a move also holds its plan.
     return { topic, events: stream.state.messages - plans, producers, groups, needsMove };
   }
 
   async removeGroup(topic: string, group: string): ReturnType<Topics['removeGroup']> {
-    await this.#places.claim(topic);
-    await this.#places.claim(topic, group);
-    const consumer = await this.#places.consumer(topic, group);
+    await this.#layout.claim(topic);
+    await this.#layout.claim(topic, group);
+    const consumer = await this.#layout.consumer(topic, group);
     if (consumer === undefined) return 'unknown';
     if (consumer.num_waiting > 0) return 'in use';
     await this.#trimmer(topic).removeConsumer(group);
@@ -343,8 +343,8 @@ class JetStream implements Topics {
   }
 
   async move(topic: string, signal?: AbortSignal): Promise<number | undefined> {
-    await this.#places.claim(topic);
-    return new Move(this.#nats, this.#places, topic, signal).run();
+    await this.#layout.claim(topic);
+    return new Move(this.#nats, this.#layout, topic, signal).run();
   }
 
   /** Ends the signs of life of a producer, and forgets the drafts whose events were accepted. */
@@ -353,7 +353,7 @@ class JetStream implements Topics {
     const living = this.#opened.get(topic)?.producers.get(producer);
     living?.beat?.cancel();
     delete living?.beat;
-    await this.#places.claim(topic);
+    await this.#layout.claim(topic);
     await this.#draftsOf(topic, producer).forgetPublished();
     this.#drafts.delete(`${topic} ${producer}`);
   }
@@ -361,10 +361,10 @@ class JetStream implements Topics {
   async subscribe(topic: string, { group, from }: SubscribeOptions = {}): Promise<Subscription> {
     const stream = await this.#look(topic);
     const consumer = group ?? this.#ids.next();
-    const info = await this.#places.haveGroup(topic, consumer, from, group === undefined);
+    const info = await this.#layout.haveGroup(topic, consumer, from, group === undefined);
     const reader = new JetStreamReader({
       nats: this.#nats,
-      places: this.#places,
+      layout: this.#layout,
       topic,
       stream,
       consumer: info,
@@ -395,7 +395,7 @@ class JetStream implements Topics {
   /** For messages with objects that were just published: false if no reader will get them any more. */
   async #areNeeded(topic: string, { stream }: Known, objects: readonly number[]): Promise<readonly boolean[]> {
     // A message that is gone already has had its readers, who remove its object as well, or none.
-    if (!isLog(stream)) return Promise.all(objects.map((place) => this.#places.has(topic, place)));
+    if (!isLog(stream)) return Promise.all(objects.map((place) => this.#layout.has(topic, place)));
     this.#trimmer(topic).soon();
     return objects.map(() => true);
   }
@@ -414,7 +414,7 @@ class JetStream implements Topics {
       this.#trimmers.get(topic) ??
       new Trimmer({
         nats: this.#nats,
-        places: this.#places,
+        layout: this.#layout,
         topic,
         surveyed: (survey) => this.#remember(topic, survey),
       });
@@ -424,7 +424,7 @@ class JetStream implements Topics {
 
   /** Finds the stream of a topic, or makes it. */
   async #haveTopic(topic: string): Promise<StreamInfo> {
-    const stream = await this.#places.haveTopic(topic);
+    const stream = await this.#layout.haveTopic(topic);
     const { retention } = stream.config;
     const risk = riskOf(stream, this.#nats.connection.version);
     if (risk) this.#nats.warn(risk);
@@ -436,11 +436,11 @@ class JetStream implements Topics {
     const opened = this.#opened.get(topic);
     if (opened === undefined || opened.created === stream.created) return stream;
     // Without their groups, events would be acknowledged and then deleted unread.
-    for (const group of opened.groups) await this.#places.haveGroup(topic, group, 'oldest');
-    for (const group of opened.seen) await this.#places.restoreGroup(topic, group);
-    if (opened.keep) await this.#places.setKeep(topic, stream, limitsOf(opened.keep));
+    for (const group of opened.groups) await this.#layout.haveGroup(topic, group, 'oldest');
+    for (const group of opened.seen) await this.#layout.restoreGroup(topic, group);
+    if (opened.keep) await this.#layout.setKeep(topic, stream, limitsOf(opened.keep));
     for (const [producer, { name, beat }] of opened.producers) {
-      if (beat) await new Producers(this.#places, topic).anchor(producer, name);
+      if (beat) await new Producers(this.#layout, topic).anchor(producer, name);
       await this.#note(topic, producer);
     }
     opened.created = stream.created;
@@ -454,9 +454,9 @@ class JetStream implements Topics {
     return isKnown ? this.#haveTopic(topic) : known.stream;
   }
 
-  #draftsOf(topic: string, producer: string): OwnDrafts {
+  #draftsOf(topic: string, producer: string): ProducerStagedValues {
     const name = `${topic} ${producer}`;
-    const known = this.#drafts.get(name) ?? new OwnDrafts(this.#places, topic, producer);
+    const known = this.#drafts.get(name) ?? new ProducerStagedValues(this.#layout, topic, producer);
     this.#drafts.set(name, known);
     return known;
   }
@@ -479,9 +479,9 @@ class JetStream implements Topics {
 
   #fillLostEnd(topic: string, stream: StreamInfo): Promise<void> {
     const { groups = [], seen = [] } = this.#opened.get(topic) ?? {};
-    const named = [...groups].map((group) => this.#places.group(topic, group));
+    const named = [...groups].map((group) => this.#layout.group(topic, group));
     const known = [...named, ...seen.flatMap(({ durable_name: name }) => name ?? [])];
-    return fillLostEnd({ nats: this.#nats, places: this.#places, topic, known }, stream);
+    return fillLostEnd({ nats: this.#nats, layout: this.#layout, topic, known }, stream);
   }
 
   /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */

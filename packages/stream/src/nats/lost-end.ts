@@ -2,7 +2,7 @@ import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import { isRetryable } from '../pause.ts';
 import { endsWithin } from '../stopping.ts';
 import type { Nats } from './connection.ts';
-import { isBounded, type Places } from './places.ts';
+import { isBounded, type TopicLayout } from './places.ts';
 
 /** Fillers that are stored together. */
 const chunk = 512;
@@ -11,7 +11,7 @@ const listPatience = 1_000;
 
 interface Topic {
   readonly nats: Nats;
-  readonly places: Places;
+  readonly layout: TopicLayout;
   readonly topic: string;
   /** The names of the consumers of which this process knows. */
   readonly known: readonly string[];
@@ -22,7 +22,7 @@ interface Topic {
  * places, so fillers take them first. Any number of producers may do this at once.
  */
 export async function fillLostEnd(at: Topic, stream: StreamInfo): Promise<void> {
-  const { nats, places, topic } = at;
+  const { nats, layout, topic } = at;
   // Questions about consumers with replicas take seconds while a server is away.
   if (stream.state.consumer_count === 0 || stream.config.num_replicas > 1) return;
   const consumers = await consumersAt(at).catch((error: unknown) => {
@@ -32,25 +32,25 @@ export async function fillLostEnd(at: Topic, stream: StreamInfo): Promise<void> 
   const passed = Math.max(0, ...(consumers ?? []).map((one) => lastSeenBy(one, nats.connection.version)));
   if (passed <= stream.state.last_seq) return;
   // Usually, another producer has sent something meanwhile.
-  const now = await places.info(topic);
+  const now = await layout.info(topic);
   if (now?.created !== stream.created || passed <= now.state.last_seq) return;
   nats.warn(
     `NATS has lost the newest events of "${topic}", as in a power cut. Groups that had not got them miss them. To prevent that, use "replicas" or "sync_interval: always".`,
   );
   for (let last = now.state.last_seq; last < passed;) {
-    const filled = await places.fill(topic, isBounded(now) ? 1 : Math.min(chunk, passed - last), now);
-    await places.removeAll(topic, filled);
+    const filled = await layout.fill(topic, isBounded(now) ? 1 : Math.min(chunk, passed - last), now);
+    await layout.removeAll(topic, filled);
     last = Math.max(...filled);
   }
 }
 
 /** A cluster without a majority gives no list, but the server of a stream goes on, and answers about each of its consumers. */
-async function consumersAt({ nats, places, topic, known }: Topic): Promise<readonly ConsumerInfo[] | undefined> {
-  const listing = places.consumers(topic);
+async function consumersAt({ nats, layout, topic, known }: Topic): Promise<readonly ConsumerInfo[] | undefined> {
+  const listing = layout.consumers(topic);
   if (!nats.connection.isInCluster) return listing;
   if (await endsWithin(listing, listPatience, nats.clock).catch(() => false)) return listing;
   const asking = [...new Set(known)].map((name) =>
-    places.asked(({ consumers }) => consumers.info(places.stream(topic), name)),
+    layout.asked(({ consumers }) => consumers.info(layout.stream(topic), name)),
   );
   return (await Promise.all(asking)).filter((one) => one !== undefined);
 }

@@ -3,7 +3,7 @@ import { badOptions, ClusterError, pause } from '@muster/base';
 import type { ConsumerConfig, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 import { labelled, labelOf } from './label.ts';
-import { isLog, positionOf, type Places } from './places.ts';
+import { isLog, positionOf, type TopicLayout } from './places.ts';
 import { Producers } from './producers.ts';
 
 /** The last message of a copy: all that is needed to make the topic again. */
@@ -31,7 +31,7 @@ const longestWait = 2_000;
  */
 export class Move {
   readonly #nats: Nats;
-  readonly #places: Places;
+  readonly #layout: TopicLayout;
   readonly #topic: string;
   readonly #stream: string;
   readonly #copy: string;
@@ -40,12 +40,12 @@ export class Move {
   readonly #moving: string;
   readonly #signal: AbortSignal | undefined;
 
-  constructor(nats: Nats, places: Places, topic: string, signal?: AbortSignal) {
+  constructor(nats: Nats, layout: TopicLayout, topic: string, signal?: AbortSignal) {
     this.#signal = signal;
     this.#nats = nats;
-    this.#places = places;
+    this.#layout = layout;
     this.#topic = topic;
-    this.#stream = places.stream(topic);
+    this.#stream = layout.stream(topic);
     const token = this.#stream.slice(`${nats.prefix}-events-`.length);
     this.#copy = `${nats.prefix}-moving-${token}`;
     this.#events = `${nats.prefix}.events.${token}`;
@@ -54,7 +54,7 @@ export class Move {
 
   /** Returns how many events it has moved; undefined if there was nothing to do. */
   async run(): Promise<number | undefined> {
-    const stream = await this.#places.info(this.#topic);
+    const stream = await this.#layout.info(this.#topic);
     let plan = await this.#plan();
     const isOurs = stream && (labelOf(stream.config).isMoving === true || this.#isClosed(stream.config));
     if (plan && stream && !isOurs && labelOf(stream.config).isMoving === false) return this.#finish();
@@ -91,38 +91,38 @@ export class Move {
 
   async #save(stream: StreamInfo): Promise<Plan> {
     const { config } = stream;
-    const running = (await this.#places.consumers(this.#topic))?.find((one) => one.num_waiting > 0);
+    const running = (await this.#layout.consumers(this.#topic))?.find((one) => one.num_waiting > 0);
     if (running)
       throw badOptions(
         `A consumer of "${running.name}" reads the topic "${this.#topic}": stop its consumers and producers first.`,
       );
     // It would make the deleted stream anew, without the groups that it does not name.
-    if (await new Producers(this.#places, this.#topic).isAnyHeard())
+    if (await new Producers(this.#layout, this.#topic).isAnyHeard())
       throw badOptions(
         `A producer has the topic "${this.#topic}" open: stop its producers and consumers first. If one was killed, wait 30 s.`,
       );
     // What an earlier attempt has copied stays: the server may have dropped it from the stream in a restart since.
     if (!this.#isClosed(config) || !(await this.isBegun())) await this.#makeCopy(stream);
     await this.#update(this.#stream, this.#closed);
-    const consumers = (await this.#places.consumers(this.#topic)) ?? [];
-    const before = await this.#places.info(this.#topic);
-    const places: number[] = [];
-    for await (const { header } of this.#messages(this.#copy, this.#moving)) places.push(Number(header.get(origin)));
+    const consumers = (await this.#layout.consumers(this.#topic)) ?? [];
+    const before = await this.#layout.info(this.#topic);
+    const layout: number[] = [];
+    for await (const { header } of this.#messages(this.#copy, this.#moving)) layout.push(Number(header.get(origin)));
     let found = 0;
     for await (const message of this.#messages(this.#stream, this.#events)) {
       found += 1;
-      if (message.seq <= (places.at(-1) ?? 0)) continue;
+      if (message.seq <= (layout.at(-1) ?? 0)) continue;
       await this.#store(this.#moving, message, message.seq);
-      places.push(message.seq);
+      layout.push(message.seq);
     }
     if (before?.state.consumer_count !== consumers.length || before.state.messages !== found) throw this.#disturbed();
     // What all groups have passed and the server has not deleted, it has forgotten in a crash. Then all get everything.
-    const isSound = consumers.some((one) => positionOf(one) < (places[0] ?? Infinity));
+    const isSound = consumers.some((one) => positionOf(one) < (layout[0] ?? Infinity));
     const groups = consumers
       .filter((one) => one.config.durable_name)
       .map((one) => ({
         config: one.config,
-        passed: isSound ? places.filter((place) => place <= positionOf(one)).length : 0,
+        passed: isSound ? layout.filter((place) => place <= positionOf(one)).length : 0,
       }));
     await this.#nats.call((connection) => connection.store(`${this.#moving}.plan`, JSON.stringify({ config, groups })));
     return { config, groups };
@@ -217,7 +217,7 @@ export class Move {
   }
 
   async #ask<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
-    if (!this.#signal?.aborted) return this.#places.asked(question);
+    if (!this.#signal?.aborted) return this.#layout.asked(question);
     const text = `The move of "${this.#topic}" was interrupted. Run it again before you start the topic's clients.`;
     throw new ClusterError('cancelled', text, { cause: this.#signal.reason });
   }

@@ -98,7 +98,7 @@ interface Forgotten {
  *                                       PREFIX.producers.=owner.TOPIC and .TOPIC.GROUP: see `KeyOwners`. It decides between
  *                                       names that come at once; afterwards the `Label` of the stream or consumer does
  */
-export class Places {
+export class TopicLayout {
   readonly #nats: Nats;
   readonly #kept: Kept;
   readonly #owners = new KeyOwners();

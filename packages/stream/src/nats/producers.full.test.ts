@@ -3,15 +3,15 @@ import { describe, expect, it } from 'vitest';
 import { natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { Nats } from './connection.ts';
-import { Places } from './places.ts';
+import { TopicLayout } from './places.ts';
 import { Producers } from './producers.ts';
 
 const account = (bytes: number): string =>
   `accounts { A { jetstream { max_file: ${bytes} }, users: [{ user: a, password: p }] } }\nno_auth_user: a`;
 
-async function placesAt(url: string): Promise<Places> {
+async function placesAt(url: string): Promise<TopicLayout> {
   const nats = await closing(Nats.open({ servers: [url], report: () => {} }, true));
-  return new Places(nats, {});
+  return new TopicLayout(nats, {});
 }
 
 describe.skipIf(lacks('nats-server'))('On a NATS account that is above its limit, a topic stays open', () => {
@@ -34,19 +34,19 @@ describe.skipIf(lacks('nats-server'))('On a NATS account that is above its limit
 describe.skipIf(lacks('nats-server'))('On NATS, a producer that finds no room for all its records', () => {
   async function topicWithBudget() {
     const nats = await closing(Nats.open({ servers: [(await natsServer()).url], report: () => {} }, true));
-    const places = new Places(nats, { budget: 4_000 });
-    const producers = new Producers(places, 't');
+    const layout = new TopicLayout(nats, { budget: 4_000 });
+    const producers = new Producers(layout, 't');
     await producers.end('earlier');
     const fill = async (): Promise<void> => {
-      for (let n = 0; await places.record('other', `${n}`).catch(() => 0);) n += 1;
+      for (let n = 0; await layout.record('other', `${n}`).catch(() => 0);) n += 1;
     };
-    return { places, producers, fill };
+    return { layout, producers, fill };
   }
 
   it('does not keep the topic open', async () => {
-    const { places, producers, fill } = await topicWithBudget();
+    const { layout, producers, fill } = await topicWithBudget();
     await fill();
-    await places.forget('other', '0');
+    await layout.forget('other', '0');
     await expect(producers.add('one', 'orders')).rejects.toMatchObject({ code: 'overloaded' });
     expect([await producers.areOver(), await producers.count()]).toEqual([true, 0]);
   });

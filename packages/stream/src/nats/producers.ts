@@ -2,7 +2,7 @@ import { encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
 import { draftLife, isFull } from './drafts.ts';
-import { anchor, type Places } from './places.ts';
+import { anchor, type TopicLayout } from './places.ts';
 
 /** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
 interface Registration {
@@ -31,7 +31,7 @@ const over = '=over';
  * as abandoned without it, and it may only be slow.
  */
 export class Producers {
-  readonly #places: Places;
+  readonly #layout: TopicLayout;
   readonly #topic: string;
   /** A time of the server at which it has worked, while a producer had been silent for long. */
   #missed = 0;
@@ -40,8 +40,8 @@ export class Producers {
   /** For each producer that has only its anchor, the time of the server since which it has had room for its record. */
   readonly #lostAt = new Map<string, number>();
 
-  constructor(places: Places, topic: string) {
-    this.#places = places;
+  constructor(layout: TopicLayout, topic: string) {
+    this.#layout = layout;
     this.#topic = topic;
   }
 
@@ -57,18 +57,18 @@ export class Producers {
     const now = others.find((own) => own.producer === producer)?.record.time.getTime() ?? 0;
     for (const { producer: other, record, hasLeft, isLost } of others) {
       const isDead = !hasLeft && !isLost && now - record.time.getTime() > draftLife;
-      if (isDead && (await this.#places.dropRecord(record.seq))) await this.#places.forget(this.#topic, other + anchor);
+      if (isDead && (await this.#layout.dropRecord(record.seq))) await this.#layout.forget(this.#topic, other + anchor);
     }
   }
 
   /** A producer that is refused has not opened the topic, and will never end it. So none of its records may stay. */
   async #register(producer: string, name: string | undefined): Promise<void> {
     // An earlier attempt may have succeeded another producer, and must keep the topic open in its place.
-    const isFirst = !(await this.#places.recorded(this.#topic, producer));
+    const isFirst = !(await this.#layout.recorded(this.#topic, producer));
     try {
       await this.note(producer, name);
       await this.anchor(producer, name);
-      await this.#places.record(this.#topic, `=latest.of.${tokenOf(name)}`, producer);
+      await this.#layout.record(this.#topic, `=latest.of.${tokenOf(name)}`, producer);
     } catch (error) {
       if (isFirst && isFull(error)) await this.#forget(producer);
       throw error;
@@ -80,23 +80,23 @@ export class Producers {
    * another topic takes a full account above its limit for a moment, before it is refused itself.
    */
   async anchor(producer: string, name: string | undefined): Promise<void> {
-    if (this.#places.losesRecords) await this.#places.record(this.#topic, producer + anchor, recordOf(name, false));
+    if (this.#layout.losesRecords) await this.#layout.record(this.#topic, producer + anchor, recordOf(name, false));
   }
 
   /** Says that a producer lives, or has left. */
   async note(producer: string, name: string | undefined, hasLeft: boolean = false): Promise<void> {
-    await this.#places.renew(this.#topic, producer, recordOf(name, hasLeft));
+    await this.#layout.renew(this.#topic, producer, recordOf(name, hasLeft));
   }
 
   async end(producer: string): Promise<void> {
-    await this.#places.renew(this.#topic, over);
+    await this.#layout.renew(this.#topic, over);
     await this.#forget(producer);
   }
 
   /** Returns whether it has found the record. */
   async #forget(producer: string): Promise<boolean> {
-    await this.#places.forget(this.#topic, producer + anchor);
-    return this.#places.forget(this.#topic, producer);
+    await this.#layout.forget(this.#topic, producer + anchor);
+    return this.#layout.forget(this.#topic, producer);
   }
 
   /** All producers, or their successors, have ended the topic. */
@@ -118,7 +118,7 @@ export class Producers {
   /** Whether some producer still sends signs of life. */
   async isAnyHeard(): Promise<boolean> {
     const some = (await this.#registered(await this.#listed())).filter((one) => one.hasLeft === false);
-    const now = some.length > 0 ? await this.#places.serverTime() : 0;
+    const now = some.length > 0 ? await this.#layout.serverTime() : 0;
     return some.some(({ record }) => now - record.time.getTime() < producerTimes.life);
   }
 
@@ -128,7 +128,7 @@ export class Producers {
     const latest = new Map<string | undefined, StoredMsg | undefined>();
     for (const { name } of all)
       if (name !== undefined && !latest.has(name))
-        latest.set(name, await this.#places.recorded(this.#topic, `=latest.of.${name}`));
+        latest.set(name, await this.#layout.recorded(this.#topic, `=latest.of.${name}`));
     return all.map((one) => ({ ...one, latest: latest.get(one.name) }));
   }
 
@@ -139,7 +139,7 @@ export class Producers {
     if (hasLeft || latest.seq < record.seq) return false;
     // A server without room for a sign of life tells no time. Consumers must go on, since they make room.
     const room = Buffer.byteLength(record.subject) + record.data.length;
-    const now = await this.#places.serverTime(room).catch((error: unknown) => {
+    const now = await this.#layout.serverTime(room).catch((error: unknown) => {
       this.#missed = 0; // The producer cannot be heard either, so its grace begins again.
       if (isFull(error)) return 0;
       throw error;
@@ -155,15 +155,15 @@ export class Producers {
   }
 
   async #listed(): Promise<string[]> {
-    const names = await this.#places.records(this.#topic, '*');
+    const names = await this.#layout.records(this.#topic, '*');
     return [...new Set(names.map((name) => (name.endsWith(anchor) ? name.slice(0, -anchor.length) : name)))];
   }
 
   async #registered(listed: readonly string[]): Promise<Registered[]> {
     const producers = listed.filter((producer) => producer !== over);
     const read = async (producer: string): Promise<Registered[]> => {
-      const own = await this.#places.recorded(this.#topic, producer);
-      const record = own ?? (await this.#places.recorded(this.#topic, producer + anchor));
+      const own = await this.#layout.recorded(this.#topic, producer);
+      const record = own ?? (await this.#layout.recorded(this.#topic, producer + anchor));
       if (record === undefined) return [];
       return [{ ...(record.data.length > 0 && record.json<Registration>()), producer, record, isLost: !own }];
     };

@@ -7,8 +7,8 @@ import { manage, natsCluster, natsServer } from '@muster/rigs/nats-servers';
 import { lacks, poll } from '@muster/rigs/servers';
 import { bytesOf, messages, take } from '../testing/messages.ts';
 import { jetStream } from './index.ts';
-import { Places } from './places.ts';
-import { Reminders } from './reminders.ts';
+import { TopicLayout } from './places.ts';
+import { Redelivery } from './reminders.ts';
 
 describe.skipIf(lacks('nats-server'))('Events come before later ones', { timeout: 60_000 }, () => {
   it.each(['has closed', 'goes on'])(
@@ -59,8 +59,8 @@ describe.skipIf(lacks('nats-server'))('Events come before later ones', { timeout
     await poll(async () => (await info()).num_waiting > 0 || undefined);
 
     // Two events leave the server at the last moment, and never arrive.
-    const late = vi.spyOn(Reminders.prototype, 'hearOut').mockImplementationOnce(async function (
-      this: Reminders,
+    const late = vi.spyOn(Redelivery.prototype, 'hearOut').mockImplementationOnce(async function (
+      this: Redelivery,
       asked,
     ) {
       const isAlone = await this.hearOut(asked);
@@ -85,10 +85,10 @@ it.skipIf(lacks('nats-server'))(
     await events.open('t', { groups: ['a'], producer: 'one' });
     const reader = await events.subscribe('t', { group: 'a' });
     // The state of the group from before the events.
-    const real = vi.spyOn(Places.prototype, 'consumer');
+    const real = vi.spyOn(TopicLayout.prototype, 'consumer');
     onTestFinished(() => real.mockRestore());
     expect(await reader.behind?.()).toBe(0);
-    real.mockReturnValue(real.mock.results[0]?.value as ReturnType<Places['consumer']>);
+    real.mockReturnValue(real.mock.results[0]?.value as ReturnType<TopicLayout['consumer']>);
     await events.publish('t', messages(1, 2), { producer: 'one' });
     await events.end('t', 'one');
     expect(await reader.read(1)).toHaveLength(1);

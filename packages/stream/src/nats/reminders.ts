@@ -5,11 +5,11 @@ import type { Attempts } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import type { Gaps } from './gaps.ts';
 import { answerAll, nakAfter, replyTo } from './held.ts';
-import type { Places } from './places.ts';
+import type { TopicLayout } from './places.ts';
 
-export interface RemindersOptions {
+export interface RedeliveryOptions {
   readonly nats: Nats;
-  readonly places: Places;
+  readonly layout: TopicLayout;
   readonly topic: string;
   readonly group: string;
   readonly attempts: Attempts;
@@ -24,8 +24,8 @@ export interface RemindersOptions {
 const lingering = 1_000;
 
 /** Has the server send those messages again that nobody has. By itself it would do so after `ackWait`, behind later ones. */
-export class Reminders {
-  readonly #options: RemindersOptions;
+export class Redelivery {
+  readonly #options: RedeliveryOptions;
   /** The consumer has made at least so many deliveries, to all its readers. */
   count = 0;
   /** The consumer may have another leader than when messages were given back. */
@@ -38,7 +38,7 @@ export class Reminders {
   readonly #awaited = new Set<number>();
   #overtaken: number[] = [];
 
-  constructor(options: RemindersOptions) {
+  constructor(options: RedeliveryOptions) {
     this.#options = options;
   }
 
@@ -131,8 +131,8 @@ export class Reminders {
   }
 
   #info(): Promise<ConsumerInfo | undefined> {
-    const { places, topic, group } = this.#options;
-    return places.consumer(topic, group);
+    const { layout, topic, group } = this.#options;
+    return layout.consumer(topic, group);
   }
 
   async #askAgain(all: readonly number[], count: number): Promise<void> {

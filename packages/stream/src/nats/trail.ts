@@ -1,8 +1,8 @@
 import { ClusterError } from '@muster/base';
-import type { Places } from './places.ts';
+import type { TopicLayout } from './places.ts';
 
 /** How far a reader without a group has come. The server forgets that if it does not hear the reader for a minute. */
-export class Trail {
+export class ReaderCursor {
   /** The last place that was delivered. */
   #last: number;
   /** The places that were delivered and not acknowledged. */
@@ -23,15 +23,15 @@ export class Trail {
   }
 
   /** Makes the consumer again, at its first unacknowledged message. @throws ClusterError `fenced` */
-  async resume(places: Places, topic: string, group: string): Promise<void> {
-    await this.#mustBeWhole(places, topic);
+  async resume(layout: TopicLayout, topic: string, group: string): Promise<void> {
+    await this.#mustBeWhole(layout, topic);
     this.#wasAway = true;
-    await places.haveGroup(topic, group, { position: `${this.#first}` }, true);
+    await layout.haveGroup(topic, group, { position: `${this.#first}` }, true);
   }
 
   /** The consumer is there. Until then, others were free to delete. @throws ClusterError `fenced` */
-  async confirm(places: Places, topic: string): Promise<void> {
-    if (this.#wasAway) await this.#mustBeWhole(places, topic);
+  async confirm(layout: TopicLayout, topic: string): Promise<void> {
+    if (this.#wasAway) await this.#mustBeWhole(layout, topic);
     this.#wasAway = false;
   }
 
@@ -39,8 +39,8 @@ export class Trail {
     return [...this.#open].reduce((a, b) => Math.min(a, b), this.#last + 1);
   }
 
-  async #mustBeWhole(places: Places, topic: string): Promise<void> {
-    const { first_seq: first, deleted = [] } = await places.deletions(topic);
+  async #mustBeWhole(layout: TopicLayout, topic: string): Promise<void> {
+    const { first_seq: first, deleted = [] } = await layout.deletions(topic);
     if (first <= this.#first && !deleted.some((place) => place > this.#last || this.#open.has(place))) return;
     const text =
       'This consumer without a group was away for so long that it has missed events: open a new one, with a group to keep its place.';

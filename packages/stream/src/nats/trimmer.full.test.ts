@@ -12,7 +12,7 @@ import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { jetStream } from './index.ts';
-import { Places } from './places.ts';
+import { TopicLayout } from './places.ts';
 import { Trimmer } from './trimmer.ts';
 
 const producer = 'one';
@@ -149,11 +149,11 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await events.open('start', { groups: ['early'] });
     const nats = await closing(Nats.open({ servers: [server.url] }, true));
     vi.spyOn(nats.connection, 'isInCluster', 'get').mockReturnValue(true);
-    const places = new Places(nats, {});
+    const layout = new TopicLayout(nats, {});
     for (const n of [1, 2]) {
       await events.publish('start', messages(n, n), { producer });
-      vi.spyOn(places, 'consumer').mockResolvedValueOnce(undefined);
-      const { config } = await places.haveGroup('start', 'a', 'new');
+      vi.spyOn(layout, 'consumer').mockResolvedValueOnce(undefined);
+      const { config } = await layout.haveGroup('start', 'a', 'new');
       expect(config).toMatchObject({ deliver_policy: 'by_start_sequence', opt_start_seq: 2 });
     }
   });
@@ -165,7 +165,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     const nats = await closing(Nats.open({ servers: [server.url] }, true));
     const { consumers } = await nats.connection.ask(async (own) => own);
     vi.spyOn(consumers, 'list').mockReturnValue([] as never);
-    const trimmer = new Trimmer({ nats, places: new Places(nats, {}), topic: 'unlisted' });
+    const trimmer = new Trimmer({ nats, layout: new TopicLayout(nats, {}), topic: 'unlisted' });
     await trimmer.leave();
     await trimmer.stop();
     expect(await stored('unlisted')).toBe(3);
@@ -175,11 +175,11 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     const events = await open();
     await events.open('lagging', { groups: ['a'] });
     const before = await manager.consumers.info('muster-events-lagging', 'a');
-    const consumers = vi.spyOn(Places.prototype, 'consumers').mockResolvedValue([before]);
+    const consumers = vi.spyOn(TopicLayout.prototype, 'consumers').mockResolvedValue([before]);
     onTestFinished(() => consumers.mockRestore());
     await events.publish('lagging', messages(1, 3), { producer });
     const nats = await closing(Nats.open({ servers: [server.url] }, true));
-    const trimmer = new Trimmer({ nats, places: new Places(nats, {}), topic: 'lagging' });
+    const trimmer = new Trimmer({ nats, layout: new TopicLayout(nats, {}), topic: 'lagging' });
     expect(await trimmer.leave()).toBe(3);
     await trimmer.stop();
     expect((await (events as Topics).describe('lagging'))?.groups).toEqual([{ group: 'a', behind: 3 }]);
@@ -193,7 +193,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await reader.acknowledge?.((await take(reader, 6)).slice(1));
     await keeps('holes', 1);
     const before = await manager.consumers.info('muster-events-holes', 'a');
-    const consumers = vi.spyOn(Places.prototype, 'consumers').mockResolvedValue([before]);
+    const consumers = vi.spyOn(TopicLayout.prototype, 'consumers').mockResolvedValue([before]);
     onTestFinished(() => consumers.mockRestore());
     await events.publish('holes', messages(7, 9), { producer });
     expect((await (events as Topics).describe('holes'))?.groups).toEqual([{ group: 'a', behind: 4 }]);
@@ -206,7 +206,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     const batch = messages(1, 4);
     await events.publish('overtaken', batch.slice(2), { producer });
     const away = new ClusterError('unavailable', 'No leader.');
-    const publish = vi.spyOn(Places.prototype, 'publish').mockRejectedValueOnce(away);
+    const publish = vi.spyOn(TopicLayout.prototype, 'publish').mockRejectedValueOnce(away);
     onTestFinished(() => publish.mockRestore());
     await expect(events.publish('overtaken', batch, { producer })).rejects.toBe(away);
     expect(report).not.toHaveBeenCalled();
@@ -223,7 +223,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await events.open(topic, { groups: ['a'], behind: 4 });
     const batch = messages(1, 4);
     const away = new ClusterError('unavailable', 'No server.');
-    const publish = vi.spyOn(Places.prototype, 'publish');
+    const publish = vi.spyOn(TopicLayout.prototype, 'publish');
     onTestFinished(() => publish.mockRestore());
     const failing = events.publish(topic, batch, { producer, onProgress: () => publish.mockRejectedValueOnce(away) });
     await expect(failing).rejects.toBe(away);
@@ -238,11 +238,11 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await events.publish('burst', messages(1, 520), { producer });
     await events.close();
     const nats = await closing(Nats.open({ servers: [server.url] }, true));
-    const places = new Places(nats, {});
-    await places.removeGroup('burst', 'a');
-    await places.setKeep('burst', await manager.streams.info('muster-events-burst'), { ms: 1, bytes: 1e9 });
-    const message = vi.spyOn(places, 'message');
-    const trimmer = new Trimmer({ nats, places, topic: 'burst' });
+    const layout = new TopicLayout(nats, {});
+    await layout.removeGroup('burst', 'a');
+    await layout.setKeep('burst', await manager.streams.info('muster-events-burst'), { ms: 1, bytes: 1e9 });
+    const message = vi.spyOn(layout, 'message');
+    const trimmer = new Trimmer({ nats, layout, topic: 'burst' });
     await trimmer.take();
     await keeps('burst', 0);
     await trimmer.stop();
@@ -255,14 +255,14 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await events.publish('kept', messages(1, 6), { producer });
     await events.close();
     const nats = await closing(Nats.open({ servers: [server.url] }, true));
-    const places = new Places(nats, {});
+    const layout = new TopicLayout(nats, {});
     const stream = await manager.streams.info('muster-events-kept');
-    await places.setKeep('kept', stream, { ms: 3_600_000, bytes: stream.state.bytes - 1 });
+    await layout.setKeep('kept', stream, { ms: 3_600_000, bytes: stream.state.bytes - 1 });
     const bare = await jetstream(connection).consumers.get('muster-events-kept', 'a');
     await (await bare.next())?.ackAck();
-    const trimmer = new Trimmer({ nats, places, topic: 'kept', group: 'a' });
-    const message = places.message.bind(places);
-    vi.spyOn(places, 'message').mockImplementationOnce(async (...args) => {
+    const trimmer = new Trimmer({ nats, layout, topic: 'kept', group: 'a' });
+    const message = layout.message.bind(layout);
+    vi.spyOn(layout, 'message').mockImplementationOnce(async (...args) => {
       await (await bare.next())?.ackAck();
       await trimmer.takeAfter([{ place: 2, hasObject: false, losses: 0 } as Held], 0);
       return message(...args);

@@ -5,14 +5,14 @@ import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { labelOf } from './label.ts';
-import { isGroup, positionOf, timeOf, waitingFor, type Places, type Stored, type Survey } from './places.ts';
+import { isGroup, positionOf, timeOf, waitingFor, type TopicLayout, type Stored, type Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */
 type Remove = (objects: readonly Stored[]) => void;
 
 export interface TrimmerOptions {
   readonly nats: Nats;
-  readonly places: Places;
+  readonly layout: TopicLayout;
   readonly topic: string;
   /** The consumer of a reader. Absent for a producer. */
   readonly group?: string;
@@ -70,10 +70,10 @@ export class Trimmer {
 
   /** Removes a consumer. The next pass deletes what only it has needed. */
   async removeConsumer(group: string): Promise<void> {
-    const { places, topic, cameAfter } = this.#options;
-    const stream = await places.info(topic);
-    if (stream && cameAfter === undefined) await places.vacate(topic, stream);
-    await places.removeGroup(topic, group);
+    const { layout, topic, cameAfter } = this.#options;
+    const stream = await layout.info(topic);
+    if (stream && cameAfter === undefined) await layout.vacate(topic, stream);
+    await layout.removeGroup(topic, group);
     this.#created ??= stream?.created;
     this.#removedAt = stream?.state.last_seq ?? 0;
     if (cameAfter === undefined) this.#spared = 0;
@@ -94,10 +94,10 @@ export class Trimmer {
 
   /** The last pass of a reader. It also returns the objects that producers have left to readers. */
   async takeLast(): Promise<readonly Stored[]> {
-    const { places, topic } = this.#options;
+    const { layout, topic } = this.#options;
     await this.stop();
     const taken = await this.take();
-    const spent = await places.spent(topic).catch(() => []);
+    const spent = await layout.spent(topic).catch(() => []);
     // Two passes may have met the same message.
     const recorded = new Set(spent.map(({ place }) => place));
     return [...taken.filter(({ place }) => !recorded.has(place)), ...spent].sort((a, b) => a.place - b.place);
@@ -177,8 +177,8 @@ export class Trimmer {
   }
 
   async #trim(remove: Remove | undefined, upTo: number): Promise<Survey | undefined> {
-    const { places, topic } = this.#options;
-    const survey = await places.survey(topic);
+    const { layout, topic } = this.#options;
+    const survey = await layout.survey(topic);
     if (survey === undefined) return undefined;
     const { stream, consumers } = survey;
     this.#options.surveyed?.(survey);
@@ -208,8 +208,8 @@ export class Trimmer {
 
   /** For a topic without a group. */
   async #deleteUnlessWaiting(survey: Survey, remove: Remove | undefined): Promise<void> {
-    const { places, topic, group } = this.#options;
-    const isReading = group !== undefined && survey.consumers.some(({ name }) => name === places.group(topic, group));
+    const { layout, topic, group } = this.#options;
+    const isReading = group !== undefined && survey.consumers.some(({ name }) => name === layout.group(topic, group));
     const last = Math.min(this.#passed, isReading ? Infinity : this.#removedAt);
     await this.#deleteUpTo(Math.max(this.#first, this.#spared + 1), last, remove);
     this.#spared = Math.max(this.#spared, last);
@@ -219,8 +219,8 @@ export class Trimmer {
 
   /** Deletes what the own consumer has acknowledged ahead of its position, if all others have passed it. */
   async #deleteAhead({ stream, consumers }: Survey, remove: Remove | undefined): Promise<void> {
-    const { places, topic, group } = this.#options;
-    const others = consumers.filter(({ name }) => group === undefined || name !== places.group(topic, group));
+    const { layout, topic, group } = this.#options;
+    const others = consumers.filter(({ name }) => group === undefined || name !== layout.group(topic, group));
     const last = passedBy(others, stream);
     const ahead = [...this.#done.keys()].filter((place) => place <= last);
     for (let at = 0; at < ahead.length; at += chunk) {
@@ -237,7 +237,7 @@ export class Trimmer {
     last: number,
     remove: Remove | undefined,
   ): Promise<void> {
-    const { places, topic } = this.#options;
+    const { layout, topic } = this.#options;
     const isOld = (time: number): boolean => time + keep.ms <= wallClock();
     const isDue = ({ first_seq: first, first_ts: time, bytes }: typeof start): boolean =>
       first > 0 && first <= last && (bytes > keep.bytes || isOld(timeOf(time)));
@@ -245,9 +245,9 @@ export class Trimmer {
       const { first_seq: first } = state;
       const next = (length: number): number[] => Array.from({ length }, (_, at) => first + at);
       const mayBeMany = first + chunk - 1 <= last && isOld(timeOf(state.first_ts));
-      const areMany = mayBeMany && isOld((await places.timeAt(topic, first + chunk - 1)) ?? Infinity);
+      const areMany = mayBeMany && isOld((await layout.timeAt(topic, first + chunk - 1)) ?? Infinity);
       const some = areMany ? [] : next(Math.min(page, last - first + 1));
-      const messages = await Promise.all(some.map((place) => places.message(topic, place)));
+      const messages = await Promise.all(some.map((place) => layout.message(topic, place)));
       let excess = state.bytes - keep.bytes;
       const expired = areMany ? next(chunk) : [];
       for (const message of messages) {
@@ -257,30 +257,30 @@ export class Trimmer {
         expired.push(message.seq);
       }
       await this.#delete(expired, remove);
-      const later = await places.info(topic);
+      const later = await layout.info(topic);
       if (later?.created !== created || later.state.first_seq === first) return;
       state = later.state;
     }
   }
 
   async #deleteUpTo(from: number, last: number, remove: Remove | undefined): Promise<void> {
-    const { places, topic } = this.#options;
+    const { layout, topic } = this.#options;
     for (let first = Math.max(1, from); first <= last;) {
       const all = Array.from({ length: Math.min(chunk, last - first + 1) }, (_, at) => first + at);
       await this.#delete(all, remove);
       first += chunk;
       // Skips what has gone meanwhile, or long ago behind one slow event.
-      if (first <= last) first = Math.max(first, (await places.info(topic))?.state.first_seq ?? Infinity);
+      if (first <= last) first = Math.max(first, (await layout.info(topic))?.state.first_seq ?? Infinity);
     }
   }
 
   /** Objects are noted before their messages go, and removed afterwards. */
   async #delete(all: readonly number[], remove: Remove | undefined): Promise<void> {
-    const { places, topic } = this.#options;
+    const { layout, topic } = this.#options;
     const objects = await this.#objectsAmong(all);
     if (remove) for (const object of objects) this.#doubtful.set(object.place, object);
-    else await places.spend(topic, objects);
-    await places.removeAll(topic, all);
+    else await layout.spend(topic, objects);
+    await layout.removeAll(topic, all);
     for (const place of all) this.#done.delete(place);
     for (const { place } of objects) this.#doubtful.delete(place);
     if (objects.length > 0) remove?.(objects);
@@ -293,7 +293,7 @@ export class Trimmer {
     let unknownFrom = 0;
     for (const place of all) {
       if (!this.#done.has(place) && place >= unknownFrom) {
-        next = await this.#options.places.nextObject(this.#options.topic, place);
+        next = await this.#options.layout.nextObject(this.#options.topic, place);
         unknownFrom = (next?.place ?? Infinity) + 1;
       }
       const object = this.#done.get(place) ?? (next?.place === place ? next : undefined);
@@ -303,11 +303,11 @@ export class Trimmer {
   }
 
   async #settleDoubts(remove: Remove | undefined): Promise<void> {
-    const { places, topic } = this.#options;
+    const { layout, topic } = this.#options;
     for (const [place, object] of this.#doubtful) {
-      const isGone = (await places.nextObject(topic, place))?.place !== place;
+      const isGone = (await layout.nextObject(topic, place))?.place !== place;
       if (isGone && remove) remove([object]);
-      else if (isGone) await places.spend(topic, [object]);
+      else if (isGone) await layout.spend(topic, [object]);
       this.#doubtful.delete(place);
     }
   }

@@ -7,7 +7,7 @@ import { unbound } from '../unbound.ts';
 /** Milliseconds between two signs of life while objects wait for their events. The event system waits for an hour. */
 const beat = 600_000;
 
-export interface DraftsOptions {
+export interface StagedValuesOptions {
   readonly producer: string;
   readonly clock: Clock;
   /** Resolves when the event system remembers the drafts. Without any, it only hears that the producer lives. */
@@ -18,15 +18,15 @@ export interface DraftsOptions {
  * Stores values, and records the key of each one before, until its event is published. If the producer dies in between, consumers remove
  * the object. Numbers of drafts are used again, so the event system has no more of them than objects were under way at a time.
  */
-export class Drafts {
-  readonly #options: DraftsOptions;
+export class StagedValues {
+  readonly #options: StagedValuesOptions;
   readonly #taken = new Set<number>();
   readonly #free: number[] = [];
   /** Those of one turn, which travel together. */
   #next: { readonly drafts: Draft[]; readonly recorded: Promise<void> } | undefined;
   #timer: Timer | undefined;
 
-  constructor(options: DraftsOptions) {
+  constructor(options: StagedValuesOptions) {
     this.#options = options;
   }
 

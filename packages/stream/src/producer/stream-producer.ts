@@ -26,7 +26,7 @@ import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
-import { Drafts, putBody, Verbatim, withKey } from './drafts.ts';
+import { StagedValues, putBody, Verbatim, withKey } from './drafts.ts';
 import { checked, type StreamProducerOptions } from './options.ts';
 import { notSent, Outbox, type Batch } from './outbox.ts';
 
@@ -62,7 +62,7 @@ interface Sending {
   /** Resolves when the event system knows the topic and this producer. */
   readonly opened: Promise<void>;
   /** Only if the event system remembers drafts. */
-  readonly drafts: Drafts | undefined;
+  readonly drafts: StagedValues | undefined;
   readonly figures: SentFigures;
   /** A publish goes on when its sends are cancelled. Neither later events nor the end may overtake it. */
   readonly underWay: Pending;
@@ -346,14 +346,14 @@ export class StreamProducer implements AsyncDisposable {
     return sending;
   }
 
-  #draftsOf(topic: string, opened: Promise<void>, signal: AbortSignal): Drafts | undefined {
+  #draftsOf(topic: string, opened: Promise<void>, signal: AbortSignal): StagedValues | undefined {
     const { publisher } = this.#options;
     if (!isDurable(publisher) || publisher.draft === undefined) return undefined;
     const record = async (drafts: readonly Draft[]): Promise<void> => {
       await opened;
       await this.#retrying(async () => publisher.draft?.(topic, drafts, { producer: this.#id, signal }), signal);
     };
-    return new Drafts({ producer: this.#id, clock: this.#clock, record });
+    return new StagedValues({ producer: this.#id, clock: this.#clock, record });
   }
 
   #end(topic: string, sending: Sending): Promise<void> {
@@ -534,7 +534,7 @@ export class StreamProducer implements AsyncDisposable {
   }
 
   /** Removes the values of events that no reader will get. */
-  #discard(topic: string, drafts: Drafts | undefined, events: readonly PackedEvent[]): void {
+  #discard(topic: string, drafts: StagedValues | undefined, events: readonly PackedEvent[]): void {
     const [store, keys] = [this.#storeOf(topic), keysOf(events)];
     const done = (): void => drafts?.done(events);
     if (store && keys.length > 0) this.#removal.remove((key) => store.ref(key), keys, done);

@@ -15,7 +15,7 @@ import { StoreError, type ServerConnector } from '@muster/store';
 const everybody = 'A'.repeat(22);
 
 /** The numbers of a topic at one instance of the server. Calls throw `server_gone` when another has taken its place. */
-export class Places {
+export class TopicSequences {
   readonly topic: string;
   readonly #connector: ServerConnector;
   readonly #instance: string;

@@ -5,7 +5,7 @@ import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } f
 import { Inbox } from '../inbox.ts';
 import { warn } from '../warning.ts';
 import { joined, split } from './parts.ts';
-import { Places, unless } from './places.ts';
+import { TopicSequences, unless } from './places.ts';
 
 /** Milliseconds for which messages stay: a reader that falls back further misses some. */
 const stay = 60_000;
@@ -72,16 +72,16 @@ class ServerEvents implements Publisher, Subscriber {
       const text = `The object server has neither groups nor old events: use redisStreams or jetStream for "${topic}".`;
       throw new ClusterError('bad_options', text);
     }
-    const places = new Places(this.#connector, topic);
-    const start = await places.free().catch(unless('server_gone'));
+    const sequences = new TopicSequences(this.#connector, topic);
+    const start = await sequences.free().catch(unless('server_gone'));
     const leaving = new AbortController();
     const end = async (): Promise<void> => {
       this.#readers.delete(inbox);
       leaving.abort();
     };
-    const inbox = new Inbox(end, () => new Places(this.#connector, topic).end());
+    const inbox = new Inbox(end, () => new TopicSequences(this.#connector, topic).end());
     this.#readers.add(inbox);
-    void this.#follow(places, start ?? 1, inbox, leaving.signal);
+    void this.#follow(sequences, start ?? 1, inbox, leaving.signal);
     return inbox;
   }
 
@@ -93,20 +93,20 @@ class ServerEvents implements Publisher, Subscriber {
   async #put(topic: string, bytes: Uint8Array): Promise<void> {
     const connector = this.#connector;
     const { lease, instance, began, next } = await this.#currentPeriod();
-    const places = new Places(connector, topic, instance);
+    const sequences = new TopicSequences(connector, topic, instance);
     const isPut = (at: number): Promise<boolean | undefined> =>
-      connector.set(places.keyOf(at), bytes).then(() => true, unless('settled'));
-    let at = next.get(topic) ?? (await places.free());
+      connector.set(sequences.keyOf(at), bytes).then(() => true, unless('settled'));
+    let at = next.get(topic) ?? (await sequences.free());
     while (!(await isPut(at))) at += 1;
     next.set(topic, at + 1);
     if (this.#clock.now() - began >= stay) {
       // This process has stalled. The number may have expired meanwhile, and then no reader waits for it.
-      await connector.attach((await this.#currentPeriod()).lease, places.keyOf(at));
+      await connector.attach((await this.#currentPeriod()).lease, sequences.keyOf(at));
       throw new StoreError('timeout', { store: this.name });
     }
     // The message is out, and a failure would repeat it. Readers also advance the end.
-    const noted = Promise.allSettled([places.advance(at + 1), places.note(at)]);
-    await Promise.all([connector.attach(lease, places.keyOf(at)), noted]);
+    const noted = Promise.allSettled([sequences.advance(at + 1), sequences.note(at)]);
+    await Promise.all([connector.attach(lease, sequences.keyOf(at)), noted]);
   }
 
   async #currentPeriod(): Promise<Period> {
@@ -118,24 +118,24 @@ class ServerEvents implements Publisher, Subscriber {
   }
 
   /** Reads until the consumer leaves, however often the server ends meanwhile. */
-  async #follow(first: Places, start: number, inbox: Inbox, signal: AbortSignal): Promise<void> {
-    let [places, at] = [first, start];
-    let ended: Places | undefined;
+  async #follow(first: TopicSequences, start: number, inbox: Inbox, signal: AbortSignal): Promise<void> {
+    let [sequences, at] = [first, start];
+    let ended: TopicSequences | undefined;
     const warnOfEnd = (): void => {
-      if (ended !== places && !signal.aborted)
+      if (ended !== sequences && !signal.aborted)
         warn(
-          `A consumer of "${places.topic}" may have missed events, and the end of the topic: the object server has ended, as it does with the process that has started it. Start it in one that outlives the producers.`,
+          `A consumer of "${sequences.topic}" may have missed events, and the end of the topic: the object server has ended, as it does with the process that has started it. Start it in one that outlives the producers.`,
         );
-      ended = places;
+      ended = sequences;
     };
     for (let failures = 0; !signal.aborted;) {
       try {
-        if (!places.isCurrent) {
+        if (!sequences.isCurrent) {
           warnOfEnd();
           // The next server begins anew.
-          [places, at] = [new Places(this.#connector, places.topic), 1];
+          [sequences, at] = [new TopicSequences(this.#connector, sequences.topic), 1];
         }
-        at = await this.#read(places, at, inbox, signal);
+        at = await this.#read(sequences, at, inbox, signal);
         failures = 0;
       } catch (error) {
         if (error instanceof StoreError && error.code === 'closed') {
@@ -150,10 +150,10 @@ class ServerEvents implements Publisher, Subscriber {
   }
 
   /** Waits a while for the messages at a number. @returns the number to read next */
-  async #read(places: Places, at: number, inbox: Inbox, signal: AbortSignal): Promise<number> {
+  async #read(sequences: TopicSequences, at: number, inbox: Inbox, signal: AbortSignal): Promise<number> {
     const connector = this.#connector;
-    const [key, end] = await Promise.all([connector.promiseFor(places.nameOf(at), { signal }), places.end()]);
-    if (!places.isCurrent) return at;
+    const [key, end] = await Promise.all([connector.promiseFor(sequences.nameOf(at), { signal }), sequences.end()]);
+    if (!sequences.isCurrent) return at;
     const bytes = await (at < end
       ? connector.fetch(key, { signal }).catch(unless('pending', 'evicted'))
       : connector.wait(key, { signal, timeout: longestWait }).catch(unless('timeout', 'evicted')));
@@ -163,11 +163,11 @@ class ServerEvents implements Publisher, Subscriber {
     }
     if (at < end) {
       await connector.evict(key); // Nobody will fulfil this future.
-      warn(`A consumer of "${places.topic}" has missed events: it was more than a minute behind the object server.`);
-      return places.stored(at + 1, end);
+      warn(`A consumer of "${sequences.topic}" has missed events: it was more than a minute behind the object server.`);
+      return sequences.stored(at + 1, end);
     }
     // Publishers of earlier builds do not advance the end, and others may die before they do.
-    if ((await places.end()) < at) await places.advance(at);
+    if ((await sequences.end()) < at) await sequences.advance(at);
     return at;
   }
 }

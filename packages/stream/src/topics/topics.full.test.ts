@@ -8,7 +8,7 @@ import { RedisLab, userFor } from '@muster/rigs/redis-servers';
 import { lacks, poll, startBroker, type TestServer } from '@muster/rigs/servers';
 import { deadLetterGroup, deadLetterTopic } from '../consumer/dead-letters.ts';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
-import { Places } from '../nats/places.ts';
+import { TopicLayout } from '../nats/places.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { jetStreamTopics, redisTopics, resend, type Resent, type Topics } from './index.ts';
@@ -247,7 +247,7 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
   it('the list fails rather than show a group on a server that is away as one without lag', async () => {
     const events = await oldTopic();
     const placeholder = { name: '', config: { durable_name: 'a' }, num_pending: 0, num_ack_pending: 0 };
-    const consumers = vi.spyOn(Places.prototype, 'consumers').mockResolvedValue([placeholder as never]);
+    const consumers = vi.spyOn(TopicLayout.prototype, 'consumers').mockResolvedValue([placeholder as never]);
     onTestFinished(() => consumers.mockRestore());
     await expect(events.list()).rejects.toThrow(/"t" or one of its groups is on a server that is away/);
   });
@@ -357,10 +357,10 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     const late = { name: `p${tests}-late`, subjects: [`p${tests}.moving.t.closed.*`] };
     await manage([server], ({ streams }) => streams.add(late));
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
-    const { asked } = Places.prototype;
-    const spy = vi.spyOn(Places.prototype, 'asked');
+    const { asked } = TopicLayout.prototype;
+    const spy = vi.spyOn(TopicLayout.prototype, 'asked');
     onTestFinished(() => spy.mockRestore());
-    spy.mockImplementation(function (this: Places, question) {
+    spy.mockImplementation(function (this: TopicLayout, question) {
       return asked.call(this, question).catch(async (error: unknown) => {
         await manage([server], ({ streams }) => streams.delete(late.name));
         throw error;
@@ -371,14 +371,14 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
 
   it('a move that is cut off at any step loses nothing when it is run again', async () => {
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
-    const { asked } = Places.prototype;
-    const spy = vi.spyOn(Places.prototype, 'asked');
+    const { asked } = TopicLayout.prototype;
+    const spy = vi.spyOn(TopicLayout.prototype, 'asked');
     onTestFinished(() => spy.mockRestore());
     for (let step = 1, isCut = true; isCut; step += 1) {
       await (await oldTopic()).close();
       const events = await connect();
       let calls = 0;
-      spy.mockImplementation(function (this: Places, question) {
+      spy.mockImplementation(function (this: TopicLayout, question) {
         return (calls += 1) === step ? Promise.reject(new Error('cut')) : asked.call(this, question);
       });
       await events.move?.('t').catch(() => {});

@@ -1,7 +1,7 @@
 // What users import as `muster/testkit/chaos`. The workspace imports `index.ts`, which has more.
 
 // A cluster of real processes with faults.
-export { chaosLab, Begun, ChaosLab } from './lab/chaos-lab.ts';
+export { chaosLab, StartedRequest, ChaosLab } from './lab/chaos-lab.ts';
 export type { ChaosLabOptions, Within } from './lab/chaos-lab.ts';
 export { ChaosError } from './chaos-error.ts';
 export type { Orphan } from './lab/orphans.ts';

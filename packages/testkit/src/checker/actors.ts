@@ -1,6 +1,6 @@
 import { echo } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -13,9 +13,9 @@ function actorOf(event: HistoryEvent): string {
 const settles = 100;
 
 /** A node runs at most one instance of each actor. The next one starts only after the previous one has ended. */
-export function oneActorPerName(chronicle: Chronicle): Finding[] {
+export function oneActorPerName(historyIndex: HistoryIndex): Finding[] {
   const alive = new Map<string, unknown>();
-  return chronicle.among('actor-begun', 'actor-gone').flatMap((event) => {
+  return historyIndex.among('actor-begun', 'actor-gone').flatMap((event) => {
     const actor = actorOf(event);
     const other = alive.get(actor);
     if (event.event === 'actor-begun') alive.set(actor, event['task']);
@@ -28,26 +28,26 @@ export function oneActorPerName(chronicle: Chronicle): Finding[] {
 }
 
 /** Without faults, the cluster runs one instance of each actor. It starts on a node only after it has left the old one. */
-export function oneActorInTheCluster(chronicle: Chronicle): Finding[] {
+export function oneActorInTheCluster(historyIndex: HistoryIndex): Finding[] {
   const homes = new Map<string, HistoryEvent>();
-  return chronicle.among('actor-begun', 'actor-gone').flatMap((event) => {
+  return historyIndex.among('actor-begun', 'actor-gone').flatMap((event) => {
     const { ref = '' } = event;
     const home = homes.get(ref);
     if (event.event === 'actor-gone' && home?.['life'] === event['life']) homes.delete(ref);
     if (event.event !== 'actor-begun') return [];
     homes.set(ref, event);
     const at = msOf(event);
-    const isCalm = chronicle.faults.every((fault) => fault.at > at || fault.until + echo < at);
+    const isCalm = historyIndex.faults.every((fault) => fault.at > at || fault.until + echo < at);
     if (home === undefined || home['life'] === event['life'] || !isCalm) return [];
     return [{ at, what: `${ref} started at ${event.on} while it was at ${home.on}.` }];
   });
 }
 
 /** An actor handles one message at a time, except for jobs that are declared as concurrent. */
-export function oneMessageAtATime(chronicle: Chronicle): Finding[] {
+export function oneMessageAtATime(historyIndex: HistoryIndex): Finding[] {
   const handled = new Map<string, string>();
   const actors = new Map<string, string>();
-  return chronicle.among('job-begun', 'job-over').flatMap((event) => {
+  return historyIndex.among('job-begun', 'job-over').flatMap((event) => {
     const { ref = '' } = event;
     if (event.event === 'job-over') handled.delete(actors.get(ref) ?? '');
     if (event.event !== 'job-begun' || event['alone'] !== true) return [];
@@ -62,8 +62,8 @@ export function oneMessageAtATime(chronicle: Chronicle): Finding[] {
 }
 
 /** The number of waiting messages never exceeds the size of a mailbox. */
-export function mailboxLimited(chronicle: Chronicle): Finding[] {
-  return chronicle
+export function mailboxLimited(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex
     .named('job-begun')
     .filter((event) => Number(event['waiting'] ?? 0) > Number(event['size'] ?? Infinity))
     .map((event) => ({
@@ -73,12 +73,14 @@ export function mailboxLimited(chronicle: Chronicle): Finding[] {
 }
 
 /** A monitor reports the end of its actor exactly once, unless its coordinator has closed. */
-export function monitorsReportOnce(chronicle: Chronicle): Finding[] {
+export function monitorsReportOnce(historyIndex: HistoryIndex): Finding[] {
   const told = new Map<unknown, number>();
-  for (const event of chronicle.named('monitor-told'))
+  for (const event of historyIndex.named('monitor-told'))
     told.set(event['monitor'], (told.get(event['monitor']) ?? 0) + 1);
-  const closed = new Set(chronicle.named('closed').flatMap((event) => (event['done'] === true ? [event['life']] : [])));
-  return chronicle.named('monitored').flatMap((event) => {
+  const closed = new Set(
+    historyIndex.named('closed').flatMap((event) => (event['done'] === true ? [event['life']] : [])),
+  );
+  return historyIndex.named('monitored').flatMap((event) => {
     const count = told.get(event['monitor']) ?? 0;
     if (count === 1 || (count === 0 && !closed.has(event['life']))) return [];
     return [{ at: msOf(event), what: `Monitor ${String(event['monitor'])} has reported ${count} ends.` }];
@@ -91,12 +93,12 @@ const noEnds: ReadonlySet<unknown> = new Set(['unlinked', 'none', 'unreachable']
 const together = 5_000;
 
 /** Two linked actors end together. Without faults, the instance of the other actor ends soon. */
-export function linkedActorsEndTogether(chronicle: Chronicle): Finding[] {
-  const lives = chronicle.among('actor-begun', 'actor-gone');
-  return chronicle.named('link-told').flatMap((event) => {
+export function linkedActorsEndTogether(historyIndex: HistoryIndex): Finding[] {
+  const lives = historyIndex.among('actor-begun', 'actor-gone');
+  return historyIndex.named('link-told').flatMap((event) => {
     const at = msOf(event);
-    const isCalm = chronicle.faults.every((fault) => fault.at > at + together || fault.until + together < at);
-    if (noEnds.has(event['reason']) || at + together > chronicle.end || !isCalm) return [];
+    const isCalm = historyIndex.faults.every((fault) => fault.at > at + together || fault.until + together < at);
+    if (noEnds.has(event['reason']) || at + together > historyIndex.end || !isCalm) return [];
     const own = lives.filter(({ ref }) => ref === event['left']);
     // An instance that has just started may already be the next one.
     const before = own.findLast((one) => one.event === 'actor-begun' && msOf(one) < at - settles);
@@ -118,10 +120,10 @@ export function linkedActorsEndTogether(chronicle: Chronicle): Finding[] {
 }
 
 /** An actor that keeps crashing restarts at most as often as its kind allows. Then it does not start for a while. */
-export function actorRestartsLimited(chronicle: Chronicle): Finding[] {
+export function actorRestartsLimited(historyIndex: HistoryIndex): Finding[] {
   const lives = new Map<string, { readonly withinMs: number; readonly begun: readonly number[] }>();
   const leftAlone = new Map<string, number>();
-  return chronicle.among('actor-begun', 'actor-over').flatMap((event) => {
+  return historyIndex.among('actor-begun', 'actor-over').flatMap((event) => {
     const actor = actorOf(event);
     const at = msOf(event);
     const life = lives.get(actor);
@@ -136,7 +138,7 @@ export function actorRestartsLimited(chronicle: Chronicle): Finding[] {
     const isEarly = at < (leftAlone.get(actor) ?? 0);
     const recent = begun.slice(1).filter((then) => then > at - withinMs + settles).length;
     if (!isEarly && (begun.length === 0 || recent < Number(event['maxRestarts']))) return [];
-    if (!chronicle.calm([event.on, `x ${event.on}`], at - 2 * withinMs, at)) return [];
+    if (!historyIndex.calm([event.on, `x ${event.on}`], at - 2 * withinMs, at)) return [];
     const why = isEarly ? 'although its restarts were used up' : `after ${recent} other restarts`;
     return [{ at, what: `${event.ref} was restarted at ${event.on} ${why}.` }];
   });

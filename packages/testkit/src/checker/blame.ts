@@ -1,10 +1,10 @@
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** An uncaught error is reported to the job that started the work, or to none. */
-export function errorsReachTheirOwnJob(chronicle: Chronicle): Finding[] {
-  return chronicle
+export function errorsReachTheirOwnJob(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex
     .among('job-blamed')
     .filter((event) => event['ref'] !== event['by'])
     .map((event) => ({

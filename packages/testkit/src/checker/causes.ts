@@ -2,7 +2,7 @@ import type { ErrorCode } from '@muster/rexi';
 import { codes } from '@muster/rexi';
 import { echo } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle, JobStory } from './chronicle.ts';
+import type { HistoryIndex, JobStory } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -28,9 +28,9 @@ const placed: ReadonlySet<string> = new Set<ErrorCode>([
 ]);
 
 /** Every error that a caller gets has a declared code that is possible here, and says where it happened. */
-export function declaredErrors(chronicle: Chronicle): Finding[] {
-  const asked = new Map(chronicle.named('asked').map((event) => [event['request'], event]));
-  return chronicle.named('answered').flatMap((event) => {
+export function declaredErrors(historyIndex: HistoryIndex): Finding[] {
+  const asked = new Map(historyIndex.named('asked').map((event) => [event['request'], event]));
+  return historyIndex.named('answered').flatMap((event) => {
     if (event['how'] !== 'error') return [];
     const code = String(event['code']);
     const name = `Request ${String(event['request'])}`;
@@ -49,48 +49,48 @@ export function declaredErrors(chronicle: Chronicle): Finding[] {
 }
 
 /** There are no uncaught exceptions and no unhandled rejections. */
-export function nothingUncaught(chronicle: Chronicle): Finding[] {
-  return chronicle.named('uncaught').map((event) => ({ at: msOf(event), what: String(event['what']) }));
+export function nothingUncaught(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.named('uncaught').map((event) => ({ at: msOf(event), what: String(event['what']) }));
 }
 
 /** A job dies only for a reason: it was killed, its session has ended, or its executor or node has died. */
-export function noNeedlessKill(chronicle: Chronicle): Finding[] {
+export function noNeedlessKill(historyIndex: HistoryIndex): Finding[] {
   const given = new Map<string, number>();
-  for (const event of ['kill', 'cancel', 'operator'].flatMap((name) => chronicle.named(name))) {
+  for (const event of ['kill', 'cancel', 'operator'].flatMap((name) => historyIndex.named(name))) {
     for (const ref of event.refs ?? [event.ref ?? '']) given.set(ref, msOf(event));
   }
   const timed = new Set(
-    chronicle.named('cast').flatMap((event) => (event['timed'] === true ? (event.refs ?? []) : [])),
+    historyIndex.named('cast').flatMap((event) => (event['timed'] === true ? (event.refs ?? []) : [])),
   );
   // If a durable actor runs twice, the older instance stops and names the node of the other one.
   const moved = new Set(
-    chronicle.named('exit').flatMap(({ ref, detail }) => (String(detail).startsWith('home ') ? [ref] : [])),
+    historyIndex.named('exit').flatMap(({ ref, detail }) => (String(detail).startsWith('home ') ? [ref] : [])),
   );
-  return [...chronicle.jobs.values()].flatMap((job) => {
+  return [...historyIndex.jobs.values()].flatMap((job) => {
     const { ref, over, how } = job;
     if (over === undefined || (how !== 'stopped' && how !== 'exited')) return [];
-    if (moved.has(ref) || given.has(ref) || timed.has(ref) || job.died || hasReason(chronicle, job, over)) return [];
+    if (moved.has(ref) || given.has(ref) || timed.has(ref) || job.died || hasReason(historyIndex, job, over)) return [];
     return [{ at: over, what: `${ref} (${job.job}) at ${job.node} ${how} without a reason.` }];
   });
 }
 
-function hasReason(chronicle: Chronicle, { incarnation, node }: JobStory, over: number): boolean {
+function hasReason(historyIndex: HistoryIndex, { incarnation, node }: JobStory, over: number): boolean {
   const near = (event: HistoryEvent): boolean => event.on === node && msOf(event) <= over && msOf(event) > over - 3_000;
-  const ended = chronicle.named('session-ended').some((event) => near(event) && event.incarnation === incarnation);
-  const failed = ['reap', 'lane-down', 'actor-crashed'].some((name) => chronicle.named(name).some(near));
-  return ended || failed || !chronicle.calm([node, `x ${node}`], over - 2_000, over);
+  const ended = historyIndex.named('session-ended').some((event) => near(event) && event.incarnation === incarnation);
+  const failed = ['reap', 'lane-down', 'actor-crashed'].some((name) => historyIndex.named(name).some(near));
+  return ended || failed || !historyIndex.calm([node, `x ${node}`], over - 2_000, over);
 }
 
 /** A session ends only for a reason. A short stall of its coordinator is none, because the guardian renews the lease. */
-export function noNeedlessEnd(chronicle: Chronicle): Finding[] {
-  const closing = msOf(chronicle.named('ending')[0]) || Infinity;
-  const sides = [...chronicle.named('session-down'), ...chronicle.named('session-ended')];
+export function noNeedlessEnd(historyIndex: HistoryIndex): Finding[] {
+  const closing = msOf(historyIndex.named('ending')[0]) || Infinity;
+  const sides = [...historyIndex.named('session-down'), ...historyIndex.named('session-ended')];
   return sides.flatMap((event) => {
     const at = msOf(event);
     const node = event.event === 'session-down' ? (event.node ?? '') : event.on;
-    const silent = chronicle.silent.get(event.incarnation ?? '') ?? Infinity;
-    if (at >= Math.min(closing, silent) || chronicle.rested(event, node)) return [];
-    if (mayEnd(chronicle, event.incarnation, node, at)) return [];
+    const silent = historyIndex.silent.get(event.incarnation ?? '') ?? Infinity;
+    if (at >= Math.min(closing, silent) || historyIndex.rested(event, node)) return [];
+    if (mayEnd(historyIndex, event.incarnation, node, at)) return [];
     const why = String(event['why'] ?? event['by']);
     return [
       {
@@ -101,19 +101,19 @@ export function noNeedlessEnd(chronicle: Chronicle): Finding[] {
   });
 }
 
-function mayEnd(chronicle: Chronicle, incarnation: string | undefined, node: string, at: number): boolean {
+function mayEnd(historyIndex: HistoryIndex, incarnation: string | undefined, node: string, at: number): boolean {
   const from = at - echo;
   // Reset links are no reason, because sessions outlive them.
-  if (chronicle.hitting([node, `net ${node}`], from, at).some(({ kind }) => kind !== 'reset')) return true;
-  const [whose, guarding] = chronicle.coordinatorOf(incarnation);
-  const coordinator = chronicle.hitting([whose], from, at);
-  const guardian = chronicle.hitting([guarding], from, at);
+  if (historyIndex.hitting([node, `net ${node}`], from, at).some(({ kind }) => kind !== 'reset')) return true;
+  const [whose, guarding] = historyIndex.coordinatorOf(incarnation);
+  const coordinator = historyIndex.hitting([whose], from, at);
+  const guardian = historyIndex.hitting([guarding], from, at);
   const short = ({ kind, ms }: { kind: string; ms: number }): boolean =>
-    kind.startsWith('stall') && ms < chronicle.constants.vouch - 2_000;
+    kind.startsWith('stall') && ms < historyIndex.constants.vouch - 2_000;
   if (coordinator.some((fault) => !short(fault)) || (coordinator.length > 0 && guardian.length > 0)) return true;
   if (overlapping(coordinator.map(({ at, until }) => [at, until]))) return true;
   const here = whose === 'c' ? 'c1' : whose;
-  return chronicle.named('fenced').some((event) => event.on === here && Math.abs(msOf(event) - at) < 1_000);
+  return historyIndex.named('fenced').some((event) => event.on === here && Math.abs(msOf(event) - at) < 1_000);
 }
 
 /** Whether several stalls look like one long stall to a guardian, because it gets no sign of life in between. */
@@ -122,15 +122,15 @@ function overlapping(spans: readonly (readonly [number, number])[]): boolean {
 }
 
 /** Without faults, a request ends as expected for its kind. */
-export function expectedOutcome(chronicle: Chronicle): Finding[] {
-  const asked = new Map(chronicle.named('asked').map((event) => [event['request'], event]));
-  const closing = msOf(chronicle.named('ending')[0]) || Infinity;
-  return chronicle.named('answered').flatMap((event) => {
+export function expectedOutcome(historyIndex: HistoryIndex): Finding[] {
+  const asked = new Map(historyIndex.named('asked').map((event) => [event['request'], event]));
+  const closing = msOf(historyIndex.named('ending')[0]) || Infinity;
+  return historyIndex.named('answered').flatMap((event) => {
     const request = asked.get(event['request']);
     if (request === undefined || msOf(event) >= closing) return [];
     const how = event['how'] === 'error' ? String(event['code']) : String(event['how']);
     if ((request['expected'] as string[]).includes(how) || how === 'overloaded') return [];
-    const troubled = chronicle.faults.some(({ at, until }) => at <= msOf(event) && until + echo >= msOf(request));
+    const troubled = historyIndex.faults.some(({ at, until }) => at <= msOf(event) && until + echo >= msOf(request));
     if (troubled) return [];
     return [
       {
@@ -142,31 +142,33 @@ export function expectedOutcome(chronicle: Chronicle): Finding[] {
 }
 
 /** Every request ends, if its process was closed properly. */
-export function everyRequestEnds(chronicle: Chronicle): Finding[] {
-  const closed = new Set(chronicle.named('closed').flatMap((event) => (event['done'] === true ? [event['life']] : [])));
-  const answered = new Set(chronicle.named('answered').map((event) => event['request']));
-  return chronicle
+export function everyRequestEnds(historyIndex: HistoryIndex): Finding[] {
+  const closed = new Set(
+    historyIndex.named('closed').flatMap((event) => (event['done'] === true ? [event['life']] : [])),
+  );
+  const answered = new Set(historyIndex.named('answered').map((event) => event['request']));
+  return historyIndex
     .named('asked')
     .filter((event) => closed.has(event['life']) && !answered.has(event['request']))
     .map((event) => ({
-      at: chronicle.end,
+      at: historyIndex.end,
       what: `Request ${String(event['request'])} (${String(event['kind'])}) was never answered.`,
     }));
 }
 
 /** The cluster handle closes in time, whatever the nodes do. */
-export function closes(chronicle: Chronicle): Finding[] {
-  return chronicle
+export function closes(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex
     .named('closed')
     .filter((event) => event['done'] !== true)
     .map((event) => ({ at: msOf(event), what: 'The cluster handle did not close in time.' }));
 }
 
 /** The number of bytes that wait for one connection stays below the sum of its limits. */
-export function queuesBounded(chronicle: Chronicle): Finding[] {
-  const { controlQueue, inFlightMax, frame } = chronicle.constants;
+export function queuesBounded(historyIndex: HistoryIndex): Finding[] {
+  const { controlQueue, inFlightMax, frame } = historyIndex.constants;
   const bound = controlQueue + inFlightMax + frame;
-  return chronicle.named('over').flatMap((event) => {
+  return historyIndex.named('over').flatMap((event) => {
     const peak = Number(event['peak'] ?? 0);
     return peak <= bound
       ? []
@@ -178,13 +180,13 @@ export function queuesBounded(chronicle: Chronicle): Finding[] {
 const patience = 40_000;
 
 /** Without faults, every request ends in time. */
-export function answeredInTime(chronicle: Chronicle): Finding[] {
-  const answers = new Map(chronicle.named('answered').map((event) => [event['request'], msOf(event)]));
-  return chronicle.named('asked').flatMap((event) => {
+export function answeredInTime(historyIndex: HistoryIndex): Finding[] {
+  const answers = new Map(historyIndex.named('answered').map((event) => [event['request'], msOf(event)]));
+  return historyIndex.named('asked').flatMap((event) => {
     const from = msOf(event);
     const limit = from + patience;
-    if (limit > chronicle.end || (answers.get(event['request']) ?? Infinity) <= limit) return [];
-    if (chronicle.faults.some(({ at, until, hits }) => hits.length > 0 && at <= limit && until + echo >= from))
+    if (limit > historyIndex.end || (answers.get(event['request']) ?? Infinity) <= limit) return [];
+    if (historyIndex.faults.some(({ at, until, hits }) => hits.length > 0 && at <= limit && until + echo >= from))
       return [];
     return [
       {
@@ -196,8 +198,8 @@ export function answeredInTime(chronicle: Chronicle): Finding[] {
 }
 
 /** Two leases after a core of the cluster has healed, requests to it succeed, whatever the other nodes do. */
-export function coreLives(chronicle: Chronicle): Finding[] {
-  return chronicle
+export function coreLives(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex
     .named('canary')
     .filter((event) => event['how'] !== 'complete')
     .map((event) => ({

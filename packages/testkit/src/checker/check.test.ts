@@ -7,7 +7,7 @@ import type { Case, Line } from '../../test/history.ts';
 import { history } from '../../test/history.ts';
 import { invariants } from './check.ts';
 import { sameSeedSameHistory } from './same-history.ts';
-import { Chronicle } from './chronicle.ts';
+import { HistoryIndex } from './chronicle.ts';
 
 const ref = 'c-1';
 const cast: Line = [
@@ -389,8 +389,8 @@ describe('The checker', () => {
   it.each(Object.keys(cases))('finds nothing where %s holds, and what breaks it', (name) => {
     const invariant = invariants[name];
     const { holds, breaks } = cases[name] ?? { holds: [], breaks: [] };
-    expect(invariant?.(new Chronicle(holds, defaults))).toEqual([]);
-    expect(invariant?.(new Chronicle(breaks, defaults))).toHaveLength(name === 'rowsArePrefix' ? 2 : 1);
+    expect(invariant?.(new HistoryIndex(holds, defaults))).toEqual([]);
+    expect(invariant?.(new HistoryIndex(breaks, defaults))).toHaveLength(name === 'rowsArePrefix' ? 2 : 1);
   });
 });
 
@@ -403,7 +403,7 @@ describe('Two runs of one seed', () => {
 
 describe('Bounds', () => {
   const breaks = (name: string, ...lines: readonly Line[]): number =>
-    invariants[name]?.(new Chronicle(history(...lines), defaults)).length ?? -1;
+    invariants[name]?.(new HistoryIndex(history(...lines), defaults)).length ?? -1;
 
   it('wait for a guardian that lives as long as it may vouch', () => {
     expect(breaks('noOrphans', guardian, cast, begun, died(5_000), guardianGone(30_000), over(35_000), end)).toBe(0);
@@ -444,7 +444,7 @@ describe('Bounds', () => {
 
 describe('Stores', () => {
   const count = (...lines: readonly Line[]): number =>
-    invariants['storedIsAsPut']?.(new Chronicle(history(...lines), defaults)).length ?? -1;
+    invariants['storedIsAsPut']?.(new HistoryIndex(history(...lines), defaults)).length ?? -1;
   const put = storeTold(1_000, { what: 'put', key: 'k', size: 3 });
 
   it('give nothing else than what was put', () => {
@@ -472,7 +472,7 @@ describe('Stores', () => {
     const gone = told(4_000, { refused: 'evicted' });
     const lost = (ms: number): Line => fault(ms, 'store-lost', ['s w1', 's']);
     const found = (lines: readonly Line[]): unknown =>
-      invariants['objectsStay']?.(new Chronicle(history(...lines), defaults));
+      invariants['objectsStay']?.(new HistoryIndex(history(...lines), defaults));
     expect(found([begun, over(1_200), objectMade(), lost(3_000), gone, end])).toEqual([]);
     // Between the end of the job and the moment at which its caller hears of it.
     expect(found([begun, over(1_200), lost(1_250), objectMade(), gone, end])).toEqual([]);
@@ -485,20 +485,20 @@ describe('A coordinator that dies before its first session is accepted', () => {
     const other: Line = [500, 'c2', 'guardian-up', { incarnation: 'r', number: 1 }];
     const fenced: Line = [2_500, 'w1', 'session-ended', { incarnation: 'r', session: 1, by: 'fence' }];
     const lines = [other, fault(2_000, 'kill-rival', ['c2'], 100), fenced];
-    expect(invariants['noNeedlessEnd']?.(new Chronicle(history(...lines), defaults))).toEqual([]);
+    expect(invariants['noNeedlessEnd']?.(new HistoryIndex(history(...lines), defaults))).toEqual([]);
   });
 });
 
 it('A place that comes twice is found, wherever it comes from', () => {
   const again: Line = [1_500, 'caller', 'row', { request: 1, ref: 'c-2', place: 3 }];
-  expect(invariants['hashesAnsweredOnce']?.(new Chronicle(history(...covered(16, [again])), defaults))).toMatchObject([
-    { what: 'Request 1 got hash 3 twice, the second time from c-2.' },
-  ]);
+  expect(
+    invariants['hashesAnsweredOnce']?.(new HistoryIndex(history(...covered(16, [again])), defaults)),
+  ).toMatchObject([{ what: 'Request 1 got hash 3 twice, the second time from c-2.' }]);
 });
 
 describe('Rows', () => {
   const count = (...lines: readonly Line[]): number =>
-    invariants['rowsArePrefix']?.(new Chronicle(history(...lines), defaults)).length ?? -1;
+    invariants['rowsArePrefix']?.(new HistoryIndex(history(...lines), defaults)).length ?? -1;
 
   it('must all be there when the request is complete', () => {
     expect(count(asked(), row(1_100, 0), row(1_101, 1), answered(1_102))).toBe(1);

@@ -4,7 +4,7 @@ import * as actors from './actors.ts';
 import * as bank from './bank.ts';
 import * as blame from './blame.ts';
 import * as causes from './causes.ts';
-import { Chronicle } from './chronicle.ts';
+import { HistoryIndex } from './chronicle.ts';
 import * as cleanup from './cleanup.ts';
 import * as durable from './durable.ts';
 import * as isolation from './isolation.ts';
@@ -51,8 +51,8 @@ export const invariants: Readonly<Record<string, Invariant>> = {
 
 /** Returns all violations in a history. */
 export function check(events: readonly HistoryEvent[], constants: Constants): Violation[] {
-  const chronicle = new Chronicle(events, constants);
+  const historyIndex = new HistoryIndex(events, constants);
   return Object.entries(invariants).flatMap(([rule, invariant]) =>
-    invariant(chronicle).map((finding) => ({ rule, ...finding })),
+    invariant(historyIndex).map((finding) => ({ rule, ...finding })),
   );
 }

@@ -43,7 +43,7 @@ export interface GuardianStory {
 const fuse = 6_000;
 
 /** The history of a run, indexed for the invariants. */
-export class Chronicle {
+export class HistoryIndex {
   readonly events: readonly HistoryEvent[];
   readonly constants: Constants;
   readonly jobs: Map<string, JobStory> = new Map();

@@ -2,7 +2,7 @@ import { surelyDeadAfter } from '@muster/rexi';
 import { calmBefore, slack } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
 import { drift } from '../simulation/drift.ts';
-import type { Chronicle, JobStory } from './chronicle.ts';
+import type { HistoryIndex, JobStory } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -13,44 +13,44 @@ const leaves = 2_000;
 const seen = 100;
 
 /** No job outlives its coordinator and its guardian by more than one lease and K. This is Muster's main promise. */
-export function noOrphans(chronicle: Chronicle): Finding[] {
-  const { lease, kill } = chronicle.constants;
-  return [...chronicle.jobs.values()].flatMap((job) => {
-    const orphaned = chronicle.orphaned(job.incarnation);
+export function noOrphans(historyIndex: HistoryIndex): Finding[] {
+  const { lease, kill } = historyIndex.constants;
+  return [...historyIndex.jobs.values()].flatMap((job) => {
+    const orphaned = historyIndex.orphaned(job.incarnation);
     if (orphaned === undefined) return [];
     return late(
-      chronicle,
+      historyIndex,
       job,
-      chronicle.withStops(job.node, orphaned, lease * (1 + drift) + kill + slack),
+      historyIndex.withStops(job.node, orphaned, lease * (1 + drift) + kill + slack),
       'was orphaned',
     );
   });
 }
 
 /** If only a coordinator's process is killed, its guardian ends its jobs within a second. */
-export function orphansEndAtOnce(chronicle: Chronicle): Finding[] {
-  return [...chronicle.jobs.values()].flatMap((job) => {
-    const died = chronicle.silent.get(job.incarnation);
+export function orphansEndAtOnce(historyIndex: HistoryIndex): Finding[] {
+  return [...historyIndex.jobs.values()].flatMap((job) => {
+    const died = historyIndex.silent.get(job.incarnation);
     if (died === undefined || (job.over ?? Infinity) < died) return [];
-    const around = [...chronicle.coordinatorOf(job.incarnation), job.node, `net ${job.node}`, `x ${job.node}`];
-    const others = chronicle.hitting(around, died - calmBefore, died + 1_000);
+    const around = [...historyIndex.coordinatorOf(job.incarnation), job.node, `net ${job.node}`, `x ${job.node}`];
+    const others = historyIndex.hitting(around, died - calmBefore, died + 1_000);
     const killed =
       others.every(({ kind, hits }) => /^kill-(coordinator|rival)$/.test(kind) && hits.length === 1) &&
       others.length === 1;
-    return killed ? late(chronicle, job, died + 1_000, 'lost its coordinator') : [];
+    return killed ? late(historyIndex, job, died + 1_000, 'lost its coordinator') : [];
   });
 }
 
 /** If only a coordinator and its guardian are killed together, their kernel closes the links, and the nodes end the jobs soon. */
-export function containersEndSoon(chronicle: Chronicle): Finding[] {
-  const { closedGrace, kill } = chronicle.constants;
-  return [...chronicle.jobs.values()].flatMap((job) => {
-    const died = chronicle.silent.get(job.incarnation);
+export function containersEndSoon(historyIndex: HistoryIndex): Finding[] {
+  const { closedGrace, kill } = historyIndex.constants;
+  return [...historyIndex.jobs.values()].flatMap((job) => {
+    const died = historyIndex.silent.get(job.incarnation);
     if (died === undefined || (job.over ?? Infinity) < died) return [];
     const limit = died + closedGrace * (1 + drift) + kill + slack;
-    const around = [...chronicle.coordinatorOf(job.incarnation), job.node, `net ${job.node}`, `x ${job.node}`];
-    const kinds = chronicle.hitting(around, died - calmBefore, limit).map(({ kind }) => kind);
-    return kinds.join() === 'kill-container' ? late(chronicle, job, limit, 'lost its container') : [];
+    const around = [...historyIndex.coordinatorOf(job.incarnation), job.node, `net ${job.node}`, `x ${job.node}`];
+    const kinds = historyIndex.hitting(around, died - calmBefore, limit).map(({ kind }) => kind);
+    return kinds.join() === 'kill-container' ? late(historyIndex, job, limit, 'lost its container') : [];
   });
 }
 
@@ -58,89 +58,93 @@ export function containersEndSoon(chronicle: Chronicle): Finding[] {
  * If a living coordinator has given up a session, no job of it is left after its bound, even if the node has never read a
  * kill.
  */
-export function downEnds(chronicle: Chronicle): Finding[] {
-  const bound = surelyDeadAfter(chronicle.constants);
-  return downs(chronicle).flatMap(([ref, event]) => {
-    const job = chronicle.jobs.get(ref);
+export function downEnds(historyIndex: HistoryIndex): Finding[] {
+  const bound = surelyDeadAfter(historyIndex.constants);
+  return downs(historyIndex).flatMap(([ref, event]) => {
+    const job = historyIndex.jobs.get(ref);
     if (job === undefined) return [];
-    const at = Math.max(msOf(event), givenUp(chronicle, event.incarnation, event.node, msOf(event)));
-    return late(chronicle, job, chronicle.withStops(job.node, at, bound * (1 + drift) + slack), 'was down');
+    const at = Math.max(msOf(event), givenUp(historyIndex, event.incarnation, event.node, msOf(event)));
+    return late(historyIndex, job, historyIndex.withStops(job.node, at, bound * (1 + drift) + slack), 'was down');
   });
 }
 
 /** All references that got `down`, or were cast in a session that was given up. */
-function downs(chronicle: Chronicle): (readonly [ref: string, event: HistoryEvent])[] {
+function downs(historyIndex: HistoryIndex): (readonly [ref: string, event: HistoryEvent])[] {
   const key = ({ incarnation, node, session }: HistoryEvent): string => `${incarnation} ${node} ${session}`;
-  const lost = chronicle.named('session-down');
-  const cast = chronicle.named('cast').flatMap((event) => {
+  const lost = historyIndex.named('session-down');
+  const cast = historyIndex.named('cast').flatMap((event) => {
     // Session numbers start again after a restart of the node.
     const down = lost.find((one) => key(one) === key(event) && msOf(one) >= msOf(event));
     return down === undefined ? [] : (event.refs ?? []).map((ref) => [ref, down] as const);
   });
-  const told = chronicle.named('ended').filter((event) => event['how'] === 'down');
+  const told = historyIndex.named('ended').filter((event) => event['how'] === 'down');
   return [...new Map([...cast, ...told.map((event) => [event.ref ?? '', event] as const)])];
 }
 
 /** When the guardian has stopped to renew the node's session, or the last guardian has ended. */
 function givenUp(
-  chronicle: Chronicle,
+  historyIndex: HistoryIndex,
   incarnation: string | undefined,
   node: string | undefined,
   from: number,
 ): number {
-  const said = chronicle
+  const said = historyIndex
     .named('guardian-ended')
     .find(
       (event) =>
         event.incarnation === incarnation && String(event['address']).includes(`//${node}:`) && msOf(event) >= from,
     );
-  const gone = chronicle.guardians.filter((one) => one.incarnation === incarnation).map((one) => one.gone ?? Infinity);
+  const gone = historyIndex.guardians
+    .filter((one) => one.incarnation === incarnation)
+    .map((one) => one.gone ?? Infinity);
   return Math.min(msOf(said ?? undefined) || Infinity, Math.max(from, ...gone));
 }
 
 /** Without faults, a killed or cancelled job ends within its grace period and K. */
-export function killedEnds(chronicle: Chronicle): Finding[] {
-  const { kill, killGrace } = chronicle.constants;
-  const kills = [...chronicle.named('kill'), ...chronicle.named('cancel'), ...chronicle.named('operator')];
+export function killedEnds(historyIndex: HistoryIndex): Finding[] {
+  const { kill, killGrace } = historyIndex.constants;
+  const kills = [...historyIndex.named('kill'), ...historyIndex.named('cancel'), ...historyIndex.named('operator')];
   return kills.flatMap((event) => {
     const at = msOf(event);
     return (event.refs ?? [event.ref ?? '']).flatMap((ref) => {
-      const job = chronicle.jobs.get(ref);
+      const job = historyIndex.jobs.get(ref);
       if (job === undefined) return [];
       const limit = at + Number(event['grace'] ?? killGrace) + kill + slack;
-      const around = [...chronicle.coordinatorOf(job.incarnation), job.node, `net ${job.node}`];
-      if (!chronicle.calm(around, at - calmBefore, limit)) return [];
-      return late(chronicle, job, limit, 'was killed');
+      const around = [...historyIndex.coordinatorOf(job.incarnation), job.node, `net ${job.node}`];
+      if (!historyIndex.calm(around, at - calmBefore, limit)) return [];
+      return late(historyIndex, job, limit, 'was killed');
     });
   });
 }
 
 /** A hung coordinator loses its jobs when its guardian stops to renew its leases. */
-export function hungCoordinatorLosesJobs(chronicle: Chronicle): Finding[] {
-  const { vouch, heartbeat, kill, lease } = chronicle.constants;
-  const hung = chronicle.faults.filter(
+export function hungCoordinatorLosesJobs(historyIndex: HistoryIndex): Finding[] {
+  const { vouch, heartbeat, kill, lease } = historyIndex.constants;
+  const hung = historyIndex.faults.filter(
     ({ kind, at, until }) => kind.startsWith('stall') && until - at > vouch + 3 * heartbeat,
   );
   return hung.flatMap(({ at }) => {
-    if (!chronicle.calm(['g'], at - calmBefore, at + vouch)) return [];
+    if (!historyIndex.calm(['g'], at - calmBefore, at + vouch)) return [];
     const limit = at + vouch + 3 * heartbeat + lease + kill + slack;
-    return [...chronicle.jobs.values()]
-      .filter(({ begun, incarnation }) => (begun[0] ?? 0) < at && chronicle.coordinatorOf(incarnation)[0] === 'c')
-      .flatMap((job) => late(chronicle, job, chronicle.withStops(job.node, at, limit - at), 'had a hung coordinator'));
+    return [...historyIndex.jobs.values()]
+      .filter(({ begun, incarnation }) => (begun[0] ?? 0) < at && historyIndex.coordinatorOf(incarnation)[0] === 'c')
+      .flatMap((job) =>
+        late(historyIndex, job, historyIndex.withStops(job.node, at, limit - at), 'had a hung coordinator'),
+      );
   });
 }
 
 /** After the end of its coordinator, a guardian exits when every node has answered or all leases have expired. */
-export function guardiansLeave(chronicle: Chronicle): Finding[] {
-  const { constants } = chronicle;
-  return chronicle.guardians.flatMap(({ incarnation, number, gone }) => {
-    const silent = chronicle.silent.get(incarnation);
+export function guardiansLeave(historyIndex: HistoryIndex): Finding[] {
+  const { constants } = historyIndex;
+  return historyIndex.guardians.flatMap(({ incarnation, number, gone }) => {
+    const silent = historyIndex.silent.get(incarnation);
     if (silent === undefined) return [];
-    const stops = chronicle
-      .hitting([chronicle.coordinatorOf(incarnation)[1]], silent, silent + 60_000)
+    const stops = historyIndex
+      .hitting([historyIndex.coordinatorOf(incarnation)[1]], silent, silent + 60_000)
       .map(({ until }) => until);
     const limit = Math.max(silent, ...stops) + surelyDeadAfter(constants) * (1 + drift) + 5_000;
-    if ((gone ?? Infinity) <= limit || limit > chronicle.end) return [];
+    if ((gone ?? Infinity) <= limit || limit > historyIndex.end) return [];
     return [
       {
         at: limit,
@@ -151,16 +155,16 @@ export function guardiansLeave(chronicle: Chronicle): Finding[] {
 }
 
 /** Without other faults, a guardian exits within two seconds after the end of its coordinator, because every node answers. */
-export function guardiansLeaveAtOnce(chronicle: Chronicle): Finding[] {
-  return chronicle.guardians.flatMap(({ incarnation, number, gone }) => {
-    const silent = chronicle.silent.get(incarnation);
+export function guardiansLeaveAtOnce(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.guardians.flatMap(({ incarnation, number, gone }) => {
+    const silent = historyIndex.silent.get(incarnation);
     if (silent === undefined) return [];
     const limit = silent + leaves;
-    const around = chronicle.faults.filter(
+    const around = historyIndex.faults.filter(
       ({ at, until, hits }) => hits.length > 0 && at <= limit && until >= silent - calmBefore,
     );
     const isAlone = around.length <= 1 && around.every(({ kind }) => /^kill-(coordinator|rival)$/.test(kind));
-    if (!isAlone || (gone ?? Infinity) <= limit || limit > chronicle.end) return [];
+    if (!isAlone || (gone ?? Infinity) <= limit || limit > historyIndex.end) return [];
     return [
       {
         at: limit,
@@ -171,9 +175,9 @@ export function guardiansLeaveAtOnce(chronicle: Chronicle): Finding[] {
 }
 
 /** A coordinator has one guardian at a time. The next one starts only after the previous one has ended. */
-export function oneGuardian(chronicle: Chronicle): Finding[] {
-  return chronicle.guardians.flatMap(({ incarnation, number, up }) => {
-    const other = chronicle.guardians.find(
+export function oneGuardian(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.guardians.flatMap(({ incarnation, number, up }) => {
+    const other = historyIndex.guardians.find(
       (one) => one.incarnation === incarnation && one.number < number && (one.gone ?? Infinity) > up + seen,
     );
     return other === undefined
@@ -188,8 +192,8 @@ export function oneGuardian(chronicle: Chronicle): Finding[] {
 }
 
 /** At the end of a run, there are no jobs, table entries, tombstones and guardians. */
-export function nothingLeft(chronicle: Chronicle): Finding[] {
-  const left = chronicle.named('left').flatMap((event) => {
+export function nothingLeft(historyIndex: HistoryIndex): Finding[] {
+  const left = historyIndex.named('left').flatMap((event) => {
     const { alive, jobs, tombstones } = event as unknown as { alive: string[]; jobs: string[]; tombstones: number };
     const objects = ['kept', 'bytes', 'owners', 'sessions'].filter((name) => Number(event[name] ?? 0) > 0);
     const what = [
@@ -201,18 +205,18 @@ export function nothingLeft(chronicle: Chronicle): Finding[] {
     ].filter((one) => one !== false);
     return what.length === 0 ? [] : [{ at: msOf(event), what: `${event.node} has ${what.join('; ')}.` }];
   });
-  const guardians = chronicle.guardians.filter(({ gone }) => gone === undefined);
-  const isComplete = chronicle.named('left').length > 0;
+  const guardians = historyIndex.guardians.filter(({ gone }) => gone === undefined);
+  const isComplete = historyIndex.named('left').length > 0;
   const still = guardians.map(({ incarnation, number }) => ({
-    at: chronicle.end,
+    at: historyIndex.end,
     what: `Guardian ${number} of ${incarnation} is still there.`,
   }));
   return isComplete ? [...left, ...still] : left;
 }
 
 /** The finding if a job ran longer than `limit`. Runs that ended before that are not judged. */
-function late(chronicle: Chronicle, job: JobStory, limit: number, why: string): Finding[] {
-  if ((job.over ?? Infinity) <= limit || limit > chronicle.end) return [];
+function late(historyIndex: HistoryIndex, job: JobStory, limit: number, why: string): Finding[] {
+  if ((job.over ?? Infinity) <= limit || limit > historyIndex.end) return [];
   const until = job.over === undefined ? 'to the end' : `until ${job.over.toFixed(1)} ms`;
   return [
     {

@@ -1,5 +1,5 @@
 import { echo } from './bounds.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -18,12 +18,12 @@ interface Stream {
 }
 
 /** If a reader has read everything and the job has another row, the reader gets it. */
-export function awaitedRowsArrive(chronicle: Chronicle): Finding[] {
+export function awaitedRowsArrive(historyIndex: HistoryIndex): Finding[] {
   const findings: Finding[] = [];
   const streams = new Map<string, Stream>();
   const judge = (ref: string, { starved }: Stream, until: number): void => {
     if (starved === undefined || until - starved <= patience) return;
-    const isHit = chronicle.faults.some(
+    const isHit = historyIndex.faults.some(
       ({ at, until: over, hits }) => hits.length > 0 && at <= until && over + echo >= starved,
     );
     if (isHit) return;
@@ -32,7 +32,7 @@ export function awaitedRowsArrive(chronicle: Chronicle): Finding[] {
       what: `${ref} got no credit for ${Math.round(until - starved)} ms, although its reader waited for the next row.`,
     });
   };
-  for (const event of chronicle.among('job-rows', 'row', 'job-parked', 'job-credit', 'job-over')) {
+  for (const event of historyIndex.among('job-rows', 'row', 'job-parked', 'job-credit', 'job-over')) {
     const { ref = '' } = event;
     const stream = streams.get(ref) ?? { sent: 0, taken: 0, parked: undefined, starved: undefined };
     streams.set(ref, stream);
@@ -47,6 +47,6 @@ export function awaitedRowsArrive(chronicle: Chronicle): Finding[] {
     }
     if (stream.parked !== undefined && stream.taken >= stream.sent) stream.starved ??= now;
   }
-  for (const [ref, stream] of streams) judge(ref, stream, chronicle.end);
+  for (const [ref, stream] of streams) judge(ref, stream, historyIndex.end);
   return findings;
 }

@@ -1,15 +1,15 @@
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** A durable actor replies only after its log contains what it has recorded. */
-export function acknowledgedIsRecorded(chronicle: Chronicle): Finding[] {
+export function acknowledgedIsRecorded(historyIndex: HistoryIndex): Finding[] {
   const requests = new Set(
-    chronicle.named('asked').flatMap((event) => (event['job'] === 'ledger.add' ? [event['request']] : [])),
+    historyIndex.named('asked').flatMap((event) => (event['job'] === 'ledger.add' ? [event['request']] : [])),
   );
   const recorded = new Set<unknown>();
-  return chronicle.among('log-entry', 'row').flatMap((event) => {
+  return historyIndex.among('log-entry', 'row').flatMap((event) => {
     if (event.event === 'log-entry') recorded.add(event.ref);
     if (event.event === 'log-entry' || !requests.has(event['request']) || recorded.has(event.ref)) return [];
     return [{ at: msOf(event), what: `${event.ref} was acknowledged, but is not in the log.` }];
@@ -17,8 +17,8 @@ export function acknowledgedIsRecorded(chronicle: Chronicle): Finding[] {
 }
 
 /** The log of an actor contains each message once, even if its answer was lost several times. */
-export function recordedOnce(chronicle: Chronicle): Finding[] {
-  const events = chronicle.named('log-entry').filter((event) => event['kind'] === 'event');
+export function recordedOnce(historyIndex: HistoryIndex): Finding[] {
+  const events = historyIndex.named('log-entry').filter((event) => event['kind'] === 'event');
   const first = new Map<unknown, HistoryEvent>();
   for (const event of events) if (!first.has(event.ref)) first.set(event.ref, event);
   return events
@@ -27,9 +27,9 @@ export function recordedOnce(chronicle: Chronicle): Finding[] {
 }
 
 /** If there are several instances of a durable actor, only the one that started last can write. */
-export function newestLifeWrites(chronicle: Chronicle): Finding[] {
+export function newestLifeWrites(historyIndex: HistoryIndex): Finding[] {
   const owners = new Map<unknown, string>();
-  return chronicle.named('log-entry').flatMap((event) => {
+  return historyIndex.named('log-entry').flatMap((event) => {
     const owner = owners.get(event['log']);
     if (event['kind'] === 'life') owners.set(event['log'], event.on);
     if (event['kind'] === 'life' || owner === event.on) return [];

@@ -1,10 +1,10 @@
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** Cancelling a job that only waits harms no other job. Simulated jobs never block the event loop of their executor. */
-export function cancelHarmsNoOtherJob(chronicle: Chronicle): Finding[] {
-  return chronicle.named('job-over').flatMap((event) => {
+export function cancelHarmsNoOtherJob(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.named('job-over').flatMap((event) => {
     const cause = String(event['cause'] ?? '');
     if (!cause.startsWith('blocked event loop of ') || cause.endsWith(` ${event.ref}`)) return [];
     return [{ at: msOf(event), what: `${event.ref} at ${event.on} died with its executor: ${cause}.` }];
@@ -15,18 +15,18 @@ export function cancelHarmsNoOtherJob(chronicle: Chronicle): Finding[] {
 const calmBefore = 3_000;
 
 /** No job is refused for lack of an executor while an idle actor with snapshots occupies one. */
-export function idleActorsMakeRoom(chronicle: Chronicle): Finding[] {
-  return chronicle.named('no-executor').flatMap((event) => {
+export function idleActorsMakeRoom(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.named('no-executor').flatMap((event) => {
     const at = msOf(event);
     const left = Number(event['idle']) - Number(event['asked']);
-    if (left <= 0 || !chronicle.calm([event.on, `x ${event.on}`], at - calmBefore, at)) return [];
+    if (left <= 0 || !historyIndex.calm([event.on, `x ${event.on}`], at - calmBefore, at)) return [];
     return [{ at, what: `${event.on} had no executor for a job, although ${left} idle actors kept theirs.` }];
   });
 }
 
 /** The callbacks of a request run in the async context of its caller. */
-export function callbacksKeepTheirContext(chronicle: Chronicle): Finding[] {
-  return chronicle.named('heard').flatMap((event) => {
+export function callbacksKeepTheirContext(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.named('heard').flatMap((event) => {
     const { request, within, what } = event;
     if (within === request) return [];
     const of = within === undefined ? 'no request' : `request ${String(within)}`;
@@ -42,9 +42,9 @@ interface WaitingClient {
 }
 
 /** Clients with the same priority take turns in a lane. None gets two slots while another one waits. */
-export function clientsTakeTurns(chronicle: Chronicle): Finding[] {
+export function clientsTakeTurns(historyIndex: HistoryIndex): Finding[] {
   const lanes = new Map<string, Map<unknown, WaitingClient>>();
-  return chronicle.among('slot-wanted', 'slot-given', 'slot-left').flatMap((event) => {
+  return historyIndex.among('slot-wanted', 'slot-given', 'slot-left').flatMap((event) => {
     const lane = [event['life'], event['lane'], event['priority']].join(' ');
     const waiting = lanes.get(lane) ?? new Map<unknown, WaitingClient>();
     lanes.set(lane, waiting);

@@ -1,6 +1,6 @@
 import { laneIntensity, laneRules } from '@muster/worker/testing';
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -20,15 +20,15 @@ function laneOf(event: HistoryEvent): string {
 }
 
 /** Whether the node's agent was not stopped recently, so that it has noticed each death at once. */
-function hears(chronicle: Chronicle, event: HistoryEvent): boolean {
-  return chronicle.calm([event.on, `x ${event.on}`], msOf(event) - withinMs, msOf(event) + settles);
+function hears(historyIndex: HistoryIndex, event: HistoryEvent): boolean {
+  return historyIndex.calm([event.on, `x ${event.on}`], msOf(event) - withinMs, msOf(event) + settles);
 }
 
 /** A lane goes down with exactly the first death above its limit. So a crash loop costs a known number of processes. */
-export function laneRespectsItsLimit(chronicle: Chronicle): Finding[] {
+export function laneRespectsItsLimit(historyIndex: HistoryIndex): Finding[] {
   /** For each lane, the executors that died under its jobs since it came up, with the time of their death. */
   const deaths = new Map<string, Map<unknown, number>>();
-  return chronicle.among('job-over', 'lane-down').flatMap((event) => {
+  return historyIndex.among('job-over', 'lane-down').flatMap((event) => {
     const isDeath = event.event === 'job-over' && event['died'] !== undefined;
     if (!isDeath && event.event !== 'lane-down') return [];
     const lane = laneOf(event);
@@ -39,16 +39,16 @@ export function laneRespectsItsLimit(chronicle: Chronicle): Finding[] {
     // The agent may not have noticed the latest deaths yet.
     const heard = recent.filter((then) => then < at - settles);
     const isWrong = isDeath ? heard.length > maxRestarts : recent.length <= maxRestarts;
-    if (!isWrong || !hears(chronicle, event)) return [];
+    if (!isWrong || !hears(historyIndex, event)) return [];
     const what = isDeath ? 'is still up' : 'went down';
     return [{ at, what: `The lane "${nameOf(event)}" of ${event.on} ${what} after ${recent.length} deaths.` }];
   });
 }
 
 /** No job starts in a lane that is down. */
-export function downLaneStartsNothing(chronicle: Chronicle): Finding[] {
+export function downLaneStartsNothing(historyIndex: HistoryIndex): Finding[] {
   const down = new Set<string>();
-  return chronicle.among('job-begun', 'lane-down', 'lane-up').flatMap((event) => {
+  return historyIndex.among('job-begun', 'lane-down', 'lane-up').flatMap((event) => {
     if (event.event === 'lane-down') down.add(laneOf(event));
     else if (event.event === 'lane-up') down.delete(laneOf(event));
     if (event.event !== 'job-begun' || !down.has(laneOf(event))) return [];
@@ -62,10 +62,10 @@ export function downLaneStartsNothing(chronicle: Chronicle): Finding[] {
 }
 
 /** A lane that is down comes up again after a second, and after twice as long each further time. */
-export function downLaneReturns(chronicle: Chronicle): Finding[] {
+export function downLaneReturns(historyIndex: HistoryIndex): Finding[] {
   const falls = new Map<string, number>();
-  const ups = [...chronicle.named('lane-up'), ...chronicle.named('node-down')];
-  return chronicle.named('lane-down').flatMap((event) => {
+  const ups = [...historyIndex.named('lane-up'), ...historyIndex.named('node-down')];
+  return historyIndex.named('lane-down').flatMap((event) => {
     const lane = laneOf(event);
     const fell = falls.get(lane) ?? 0;
     falls.set(lane, fell + 1);
@@ -75,7 +75,7 @@ export function downLaneReturns(chronicle: Chronicle): Finding[] {
       const isIt = up.event === 'node-down' ? up['life'] === event['life'] : laneOf(up) === lane;
       return isIt && msOf(up) >= from && msOf(up) <= limit;
     });
-    if (isBack || limit > chronicle.end || !chronicle.calm([event.on], from, limit)) return [];
+    if (isBack || limit > historyIndex.end || !historyIndex.calm([event.on], from, limit)) return [];
     return [
       {
         at: limit,

@@ -1,12 +1,12 @@
 import { drift } from '../simulation/drift.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** A session with an expired lease is over. It cannot be renewed. */
-export function noRenewalAfterExpiry(chronicle: Chronicle): Finding[] {
+export function noRenewalAfterExpiry(historyIndex: HistoryIndex): Finding[] {
   const ends = new Map<string, number>();
-  return chronicle.named('renewed').flatMap((event) => {
+  return historyIndex.named('renewed').flatMap((event) => {
     const session = `${String(event['life'])} ${event.incarnation} ${event.session}`;
     const at = msOf(event);
     const end = ends.get(session) ?? Infinity;

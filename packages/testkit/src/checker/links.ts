@@ -1,10 +1,10 @@
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** A session has one link. The old link is destroyed before the session is resumed over another one. */
-export function oneLinkPerSession(chronicle: Chronicle): Finding[] {
-  return chronicle.named('session-resumed').flatMap((event) => {
+export function oneLinkPerSession(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.named('session-resumed').flatMap((event) => {
     const links = Number(event['links'] ?? 1);
     const what = `Session ${event.session} of ${event.incarnation} with ${event.node} was resumed with ${links} open links.`;
     return links > 1 ? [{ at: msOf(event), what }] : [];

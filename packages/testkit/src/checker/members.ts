@@ -1,5 +1,5 @@
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -10,9 +10,9 @@ const absence = 59_000;
 const comesUp = 20_000;
 
 /** A node that answers is retired only after it was missing in all lists for a minute. */
-export function answeringNodesStay(chronicle: Chronicle): Finding[] {
-  const lists = chronicle.named('listed');
-  return chronicle.among('node-retired', 'node-forgotten').flatMap((event) => {
+export function answeringNodesStay(historyIndex: HistoryIndex): Finding[] {
+  const lists = historyIndex.named('listed');
+  return historyIndex.among('node-retired', 'node-forgotten').flatMap((event) => {
     const at = msOf(event);
     const has = lists.find(
       (list) =>
@@ -21,31 +21,33 @@ export function answeringNodesStay(chronicle: Chronicle): Finding[] {
         msOf(list) <= at &&
         (list['nodes'] as string[]).includes(String(event.node)),
     );
-    if (has === undefined || (event.event === 'node-forgotten' && hasLeft(chronicle, event))) return [];
+    if (has === undefined || (event.event === 'node-forgotten' && hasLeft(historyIndex, event))) return [];
     const what = `${event.node} was ${event.event.slice(5)} ${(at - msOf(has)).toFixed(0)} ms after a list that contained it.`;
     return [{ at, what }];
   });
 }
 
 /** A node that runs, can be reached and is in all lists gets work. */
-export function listedNodesWork(chronicle: Chronicle): Finding[] {
-  const lists = chronicle.named('listed');
-  const works = chronicle.among('session-up', 'node-restored', 'session-down', 'node-retired', 'node-forgotten');
-  return chronicle.named('coordinator-up').flatMap((up) => {
+export function listedNodesWork(historyIndex: HistoryIndex): Finding[] {
+  const lists = historyIndex.named('listed');
+  const works = historyIndex.among('session-up', 'node-restored', 'session-down', 'node-retired', 'node-forgotten');
+  return historyIndex.named('coordinator-up').flatMap((up) => {
     const life = up['life'];
     const own = lists.filter((list) => list['life'] === life);
-    const over = chronicle.among('coordinator-gone', 'closed', 'fenced', 'ending').find((event) => event.seq > up.seq);
-    const end = over === undefined ? chronicle.end : msOf(over);
-    return (own.length === 0 ? [] : chronicle.nodes).flatMap((node) => {
+    const over = historyIndex
+      .among('coordinator-gone', 'closed', 'fenced', 'ending')
+      .find((event) => event.seq > up.seq);
+    const end = over === undefined ? historyIndex.end : msOf(over);
+    return (own.length === 0 ? [] : historyIndex.nodes).flatMap((node) => {
       const isAbout = (event: HistoryEvent): boolean => event['life'] === life && event.node === node;
-      const events = works.filter((event) => isAbout(event) && !chronicle.rested(event, node));
+      const events = works.filter((event) => isAbout(event) && !historyIndex.rested(event, node));
       return idleFrom(events, msOf(up)).flatMap(([idle, until]) => {
         const has = (list: HistoryEvent): boolean => (list['nodes'] as string[]).includes(node);
         const from = msOf(own.find((list) => msOf(list) >= idle && has(list))) || Infinity;
         const limit = from + comesUp;
         const isListed = own.every((list) => msOf(list) < from || msOf(list) > limit || has(list));
         const targets = ['c', 'c2', 'g', 'g2', node, `net ${node}`];
-        const isCalm = chronicle.calm(targets, from - comesUp, limit);
+        const isCalm = historyIndex.calm(targets, from - comesUp, limit);
         if (Math.min(until, end) <= limit || !isListed || !isCalm) return [];
         return [{ at: limit, what: `${node} is in every list, but got no work for ${comesUp} ms.` }];
       });
@@ -54,20 +56,20 @@ export function listedNodesWork(chronicle: Chronicle): Finding[] {
 }
 
 /** A guardian keeps a node that its coordinator has forgotten until no lease can exist there. */
-export function guardiansKeepForgottenNodes(chronicle: Chronicle): Finding[] {
-  return chronicle.named('guardian-forgotten').flatMap((event) => {
+export function guardiansKeepForgottenNodes(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.named('guardian-forgotten').flatMap((event) => {
     const at = msOf(event);
     const nodeOf = (one: HistoryEvent): string => /\/\/(\w+):/.exec(String(one['address']))?.[1] ?? '';
     const node = nodeOf(event);
-    const forgotten = chronicle
+    const forgotten = historyIndex
       .named('node-forgotten')
       .findLast((one) => one.node === node && one.incarnation === event.incarnation && one.seq < event.seq);
-    const { lease } = chronicle.constants;
+    const { lease } = historyIndex.constants;
     const kept = at - msOf(forgotten);
-    const isAlone = chronicle.hitting([node], at - 60_000, at).every(({ kind }) => kind === 'unlisted');
+    const isAlone = historyIndex.hitting([node], at - 60_000, at).every(({ kind }) => kind === 'unlisted');
     if (forgotten === undefined || kept >= lease || !isAlone) return [];
     // The node is listed again, and the guardian's new link to it has replaced the old one.
-    const isLinkedAnew = chronicle
+    const isLinkedAnew = historyIndex
       .named('guardian-linked')
       .some(
         (one) =>
@@ -82,8 +84,8 @@ export function guardiansKeepForgottenNodes(chronicle: Chronicle): Finding[] {
 }
 
 /** Whether the node's process has ended. Then the node may be forgotten as soon as it is missing in a list. */
-function hasLeft(chronicle: Chronicle, { node, seq }: HistoryEvent): boolean {
-  return chronicle.named('node-down').some((event) => event.on === node && event.seq < seq);
+function hasLeft(historyIndex: HistoryIndex, { node, seq }: HistoryEvent): boolean {
+  return historyIndex.named('node-down').some((event) => event.on === node && event.seq < seq);
 }
 
 /** The periods in which a node got no work, according to its events. */

@@ -1,4 +1,4 @@
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -16,15 +16,15 @@ interface Made {
   readonly at: number;
 }
 
-function madeIn(chronicle: Chronicle): ReadonlyMap<string, Made> {
-  const all = chronicle.named('object-made').map((event) => ({ ...(event as unknown as Made), at: msOf(event) }));
+function madeIn(historyIndex: HistoryIndex): ReadonlyMap<string, Made> {
+  const all = historyIndex.named('object-made').map((event) => ({ ...(event as unknown as Made), at: msOf(event) }));
   return new Map(all.map((made) => [made.key, made]));
 }
 
 /** A read returns the bytes that were put, or reports that the object is missing. */
-export function objectsAreAsPut(chronicle: Chronicle): Finding[] {
-  const made = madeIn(chronicle);
-  return chronicle.named('object-told').flatMap((event) => {
+export function objectsAreAsPut(historyIndex: HistoryIndex): Finding[] {
+  const made = madeIn(historyIndex);
+  return historyIndex.named('object-told').flatMap((event) => {
     const key = String(event['key']);
     const object = made.get(key);
     const refused = event['refused'];
@@ -45,16 +45,16 @@ export function objectsAreAsPut(chronicle: Chronicle): Finding[] {
 }
 
 /** When the object's owner has ended: its job, or the session of that job. Undefined: never. */
-function ownerEnded(chronicle: Chronicle, { ref, kept, at }: Made): number | undefined {
-  const job = chronicle.jobs.get(ref);
+function ownerEnded(historyIndex: HistoryIndex, { ref, kept, at }: Made): number | undefined {
+  const job = historyIndex.jobs.get(ref);
   if (job === undefined) return undefined;
   if (!kept) return job.over;
   const over = job.over ?? at;
   // If the link has broken, the caller may get the key only after the object was lost.
-  const lost = chronicle
-    .hitting([`s ${job.node}`], Math.min(over, at), chronicle.end)
+  const lost = historyIndex
+    .hitting([`s ${job.node}`], Math.min(over, at), historyIndex.end)
     .filter(({ kind }) => kind === 'store-lost');
-  const ended = [...chronicle.named('session-ended'), ...chronicle.named('node-down')].filter(
+  const ended = [...historyIndex.named('session-ended'), ...historyIndex.named('node-down')].filter(
     (event) =>
       event.on === job.node && (event.incarnation ?? job.incarnation) === job.incarnation && msOf(event) >= over,
   );
@@ -63,11 +63,11 @@ function ownerEnded(chronicle: Chronicle, { ref, kept, at }: Made): number | und
 }
 
 /** An object is released when its owner ends, and cannot be found afterwards. */
-export function objectsEndWithOwners(chronicle: Chronicle): Finding[] {
-  const made = madeIn(chronicle);
-  return chronicle.named('object-told').flatMap((event) => {
+export function objectsEndWithOwners(historyIndex: HistoryIndex): Finding[] {
+  const made = madeIn(historyIndex);
+  return historyIndex.named('object-told').flatMap((event) => {
     const object = made.get(String(event['key']));
-    const ended = object && ownerEnded(chronicle, object);
+    const ended = object && ownerEnded(historyIndex, object);
     if (event['there'] !== true || ended === undefined || Number(event['began']) <= ended + settles) return [];
     return [
       { at: msOf(event), what: `${object?.key} still exists, although its owner ended at ${ended.toFixed(1)} ms.` },
@@ -79,15 +79,15 @@ export function objectsEndWithOwners(chronicle: Chronicle): Finding[] {
 const settles = 1_000;
 
 /** An object exists as long as its owner, unless a fault prevents the read. */
-export function objectsStay(chronicle: Chronicle): Finding[] {
-  const made = madeIn(chronicle);
-  const dropped = new Set(chronicle.named('object-dropped').map((event) => event['key']));
-  return chronicle.named('object-told').flatMap((event) => {
+export function objectsStay(historyIndex: HistoryIndex): Finding[] {
+  const made = madeIn(historyIndex);
+  const dropped = new Set(historyIndex.named('object-dropped').map((event) => event['key']));
+  return historyIndex.named('object-told').flatMap((event) => {
     const object = made.get(String(event['key']));
     const at = msOf(event);
     const isMiss = event['there'] === false || event['refused'] === 'evicted' || event['refused'] === 'missing';
     if (!isMiss || object?.kept !== true || dropped.has(object.key)) return [];
-    if ((ownerEnded(chronicle, object) ?? Infinity) <= at) return [];
+    if ((ownerEnded(historyIndex, object) ?? Infinity) <= at) return [];
     return [{ at, what: `${object.key} is gone, although its session still exists.` }];
   });
 }

@@ -1,10 +1,10 @@
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** Observers cannot change anything: no node carries out their orders. */
-export function observersChangeNothing(chronicle: Chronicle): Finding[] {
-  return [...chronicle.named('operator'), ...chronicle.named('operator-told')].flatMap((event) => {
+export function observersChangeNothing(historyIndex: HistoryIndex): Finding[] {
+  return [...historyIndex.named('operator'), ...historyIndex.named('operator-told')].flatMap((event) => {
     const did =
       event.event === 'operator'
         ? event['by'] === 'observer'

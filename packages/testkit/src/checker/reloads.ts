@@ -1,5 +1,5 @@
 import { echo } from './bounds.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -10,9 +10,9 @@ const settles = 5_000;
 const job = 'seasonal';
 
 /** A job that was removed from the jobs module does not start after the reload. */
-export function removedJobsDoNotStart(chronicle: Chronicle): Finding[] {
+export function removedJobsDoNotStart(historyIndex: HistoryIndex): Finding[] {
   const has = new Map<unknown, unknown>();
-  return chronicle.among('reloaded', 'job-begun').flatMap((event) => {
+  return historyIndex.among('reloaded', 'job-begun').flatMap((event) => {
     if (event.event === 'reloaded') has.set(event['life'], event['has']);
     if (event.event !== 'job-begun' || event['job'] !== job || has.get(event['life']) !== false) return [];
     return [{ at: msOf(event), what: `${event.ref} started at ${event.on}, which no longer has this job.` }];
@@ -20,13 +20,13 @@ export function removedJobsDoNotStart(chronicle: Chronicle): Finding[] {
 }
 
 /** Coordinators learn which jobs a node has loaded. */
-export function reloadsAreAnnounced(chronicle: Chronicle): Finding[] {
-  return chronicle.named('jobs-known').flatMap((event) => {
+export function reloadsAreAnnounced(historyIndex: HistoryIndex): Finding[] {
+  return historyIndex.named('jobs-known').flatMap((event) => {
     const { node = '', known, has } = event;
     const at = msOf(event);
     // The message about another reload may still be on its way.
-    const isNews = chronicle.named('reloaded').some((one) => one.on === node && msOf(one) > at - settles + 1);
-    const isCalm = chronicle.calm(['c', 'g', node, `net ${node}`], at - 2 * settles, at);
+    const isNews = historyIndex.named('reloaded').some((one) => one.on === node && msOf(one) > at - settles + 1);
+    const isCalm = historyIndex.calm(['c', 'g', node, `net ${node}`], at - 2 * settles, at);
     if (known === undefined || known === has || isNews || !isCalm) return [];
     return [
       { at, what: `${node} has ${has === true ? 'added' : 'removed'} a job, and its coordinator does not know it.` },
@@ -35,25 +35,25 @@ export function reloadsAreAnnounced(chronicle: Chronicle): Finding[] {
 }
 
 /** A request for a loaded job does not fail with `unknown_job`. */
-export function loadedJobsAreFound(chronicle: Chronicle): Finding[] {
-  const asked = new Map(chronicle.named('asked').map((event) => [event['request'], msOf(event)]));
-  return chronicle.named('answered').flatMap((event) => {
+export function loadedJobsAreFound(historyIndex: HistoryIndex): Finding[] {
+  const asked = new Map(historyIndex.named('asked').map((event) => [event['request'], msOf(event)]));
+  return historyIndex.named('answered').flatMap((event) => {
     if (event['code'] !== 'unknown_job') return [];
     const at = msOf(event);
     const from = (asked.get(event['request']) ?? at) - settles;
-    const isTroubled = chronicle.faults.some(
+    const isTroubled = historyIndex.faults.some(
       ({ kind, at: began, until }) => kind !== 'reload' && began <= at && until + echo >= from,
     );
-    const host = chronicle.nodes.find((node) => hasAllTheTime(chronicle, node, from, at));
+    const host = historyIndex.nodes.find((node) => hasAllTheTime(historyIndex, node, from, at));
     if (isTroubled || host === undefined) return [];
     return [{ at, what: `Request ${String(event['request'])} failed with unknown_job, although ${host} has the job.` }];
   });
 }
 
-function hasAllTheTime(chronicle: Chronicle, node: string, from: number, to: number): boolean {
-  const reloads = chronicle.named('reloaded').filter(({ on }) => on === node);
+function hasAllTheTime(historyIndex: HistoryIndex, node: string, from: number, to: number): boolean {
+  const reloads = historyIndex.named('reloaded').filter(({ on }) => on === node);
   const before = reloads.findLast((event) => msOf(event) <= from);
-  const up = chronicle.named('node-up').findLast((event) => event.on === node && msOf(event) <= from);
+  const up = historyIndex.named('node-up').findLast((event) => event.on === node && msOf(event) <= from);
   const isLoaded = before === undefined || before['has'] === true || before['life'] !== up?.['life'];
   return up !== undefined && isLoaded && !reloads.some((event) => msOf(event) > from && msOf(event) <= to);
 }

@@ -1,6 +1,6 @@
 import { defaults } from '@muster/rexi';
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -14,10 +14,13 @@ interface Request {
   answered: HistoryEvent | undefined;
 }
 
-function follow(chronicle: Chronicle, look: (request: Request, event: HistoryEvent) => string | undefined): Finding[] {
+function follow(
+  historyIndex: HistoryIndex,
+  look: (request: Request, event: HistoryEvent) => string | undefined,
+): Finding[] {
   const requests = new Map<unknown, Request>();
   const findings: Finding[] = [];
-  for (const event of chronicle.among('asked', 'row', 'answered')) {
+  for (const event of historyIndex.among('asked', 'row', 'answered')) {
     if (event.on !== 'caller') continue;
     if (event.event === 'asked') {
       requests.set(event['request'], { asked: event, next: new Map(), rows: 0, highest: -1, answered: undefined });
@@ -37,8 +40,8 @@ function follow(chronicle: Chronicle, look: (request: Request, event: HistoryEve
  * The rows of each part are a prefix of the rows of one of its jobs: in order, without gaps and repetitions. If the request is
  * complete, they are all of them.
  */
-export function rowsArePrefix(chronicle: Chronicle): Finding[] {
-  return follow(chronicle, (request, event) => {
+export function rowsArePrefix(historyIndex: HistoryIndex): Finding[] {
+  return follow(historyIndex, (request, event) => {
     const { next, asked } = request;
     if (event.event === 'answered') return incomplete(request, event);
     const ref = event.ref ?? '';
@@ -67,13 +70,13 @@ function incomplete({ asked, next, rows }: Request, event: HistoryEvent): string
 }
 
 /** Nothing follows the end: an answered request gets no row and no second answer, and an ended job makes no row. */
-export function nothingAfterTheEnd(chronicle: Chronicle): Finding[] {
-  const callers = follow(chronicle, ({ answered }, event) =>
+export function nothingAfterTheEnd(historyIndex: HistoryIndex): Finding[] {
+  const callers = follow(historyIndex, ({ answered }, event) =>
     answered === undefined ? undefined : `got another ${event.event} after its answer.`,
   );
   const over = new Set<string>();
   const jobs: Finding[] = [];
-  for (const event of chronicle.among('job-over', 'job-rows')) {
+  for (const event of historyIndex.among('job-over', 'job-rows')) {
     if (event.event === 'job-over') over.add(event.ref ?? '');
     else if (event.event === 'job-rows' && over.has(event.ref ?? '')) {
       jobs.push({ at: msOf(event), what: `${event.ref} made rows after its end.` });
@@ -90,11 +93,11 @@ interface Ledger {
 }
 
 /** Unacknowledged rows and bytes never exceed the window. A single row may have more bytes. */
-export function windowRespected(chronicle: Chronicle): Finding[] {
+export function windowRespected(historyIndex: HistoryIndex): Finding[] {
   const findings: Finding[] = [];
   const none = { rows: 0, bytes: 0 };
   const streams = new Map<string, Ledger>();
-  for (const event of chronicle.among('job-start', 'job-window', 'job-credit', 'job-rows')) {
+  for (const event of historyIndex.among('job-start', 'job-window', 'job-credit', 'job-rows')) {
     const { ref = '' } = event;
     const rows = Number(event['rows']);
     const bytes = Number(event['bytes']);
@@ -119,11 +122,11 @@ export function windowRespected(chronicle: Chronicle): Finding[] {
 }
 
 /** A coordinator never grants more than the configured window. The default window may grow. */
-export function windowGranted(chronicle: Chronicle): Finding[] {
-  const { windowRows, windowBytes, windowBudget } = chronicle.constants;
+export function windowGranted(historyIndex: HistoryIndex): Finding[] {
+  const { windowRows, windowBytes, windowBudget } = historyIndex.constants;
   const follows = windowRows === defaults.windowRows && windowBytes === defaults.windowBytes;
   const [rows, bytes] = follows ? [Infinity, windowBudget / 8] : [windowRows, windowBytes];
-  return [...chronicle.named('job-start'), ...chronicle.named('job-window')]
+  return [...historyIndex.named('job-start'), ...historyIndex.named('job-window')]
     .filter((event) => Number(event['rows']) > rows || Number(event['bytes']) > bytes)
     .map((event) => ({
       at: msOf(event),
@@ -132,18 +135,18 @@ export function windowGranted(chronicle: Chronicle): Finding[] {
 }
 
 /** All windows of a coordinator together stay within its budget. */
-export function windowsWithinBudget(chronicle: Chronicle): Finding[] {
+export function windowsWithinBudget(historyIndex: HistoryIndex): Finding[] {
   const findings: Finding[] = [];
   const windows = new Map<string, number>();
   const granted = new Map<string, number>();
-  for (const event of chronicle.among('job-start', 'job-window', 'job-over')) {
+  for (const event of historyIndex.among('job-start', 'job-window', 'job-over')) {
     const { ref = '' } = event;
     const [incarnation = ''] = ref.split('-');
     const bytes = event.event === 'job-over' ? 0 : Number(event['bytes']);
     const sum = (granted.get(incarnation) ?? 0) + bytes - (windows.get(ref) ?? 0);
     windows.set(ref, bytes);
     granted.set(incarnation, sum);
-    if (sum <= chronicle.constants.windowBudget) continue;
+    if (sum <= historyIndex.constants.windowBudget) continue;
     findings.push({
       at: msOf(event),
       what: `${incarnation} has granted ${sum} bytes to its streams, more than its budget.`,
@@ -153,10 +156,10 @@ export function windowsWithinBudget(chronicle: Chronicle): Finding[] {
 }
 
 /** A row is acknowledged only after the consumer has taken it. */
-export function ackedWasDelivered(chronicle: Chronicle): Finding[] {
+export function ackedWasDelivered(historyIndex: HistoryIndex): Finding[] {
   const findings: Finding[] = [];
   const delivered = new Map<string, number>();
-  for (const event of chronicle.among('row', 'job-credit')) {
+  for (const event of historyIndex.among('row', 'job-credit')) {
     const { ref = '' } = event;
     if (event.event === 'row') delivered.set(ref, (delivered.get(ref) ?? 0) + 1);
     else if (event.event === 'job-credit' && Number(event['rows']) > (delivered.get(ref) ?? 0)) {

@@ -1,13 +1,13 @@
 import { answerOf, argsOf, sixteenths } from '../scenario/shard-jobs.ts';
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** No hash of a ring is answered for twice. If the request is complete, each one was answered for. */
-export function hashesAnsweredOnce(chronicle: Chronicle): Finding[] {
+export function hashesAnsweredOnce(historyIndex: HistoryIndex): Finding[] {
   const covers = new Map<unknown, Set<number>>();
-  return chronicle.events.flatMap((event) => {
+  return historyIndex.events.flatMap((event) => {
     if (event.on !== 'caller') return [];
     const request = event['request'];
     if (event.event === 'asked' && event['kind'] === 'cover') covers.set(request, new Set());
@@ -24,15 +24,15 @@ export function hashesAnsweredOnce(chronicle: Chronicle): Finding[] {
 }
 
 /** The result of a quorum was the answer of enough replicas. */
-export function quorumsAgree(chronicle: Chronicle): Finding[] {
-  const asked = new Map(chronicle.named('asked').map((event) => [event['request'], event]));
-  const opinions = jobsByArgs(chronicle, 'opinion');
-  return chronicle.named('row').flatMap((event) => {
+export function quorumsAgree(historyIndex: HistoryIndex): Finding[] {
+  const asked = new Map(historyIndex.named('asked').map((event) => [event['request'], event]));
+  const opinions = jobsByArgs(historyIndex, 'opinion');
+  return historyIndex.named('row').flatMap((event) => {
     const request = asked.get(event['request']);
     if (request?.['kind'] !== 'quorum') return [];
     const says = answerOf(event.ref ?? '');
     const all = opinions.get(argsOf(request['request'])) ?? [];
-    const same = all.filter(({ ref = '' }) => chronicle.jobs.get(ref)?.how === 'reply' && answerOf(ref) === says);
+    const same = all.filter(({ ref = '' }) => historyIndex.jobs.get(ref)?.how === 'reply' && answerOf(ref) === says);
     if (same.length >= Number(request['read'])) return [];
     const what = `Request ${String(request['request'])} got "${says}", which was the answer of ${same.length} replicas instead of ${String(request['read'])}.`;
     return [{ at: msOf(event), what }];
@@ -40,12 +40,12 @@ export function quorumsAgree(chronicle: Chronicle): Finding[] {
 }
 
 /** An exclusive job never runs twice at the same time. */
-export function exclusiveRunsAlone(chronicle: Chronicle): Finding[] {
-  return [...jobsByArgs(chronicle, 'alone').values()].flatMap((all) =>
+export function exclusiveRunsAlone(historyIndex: HistoryIndex): Finding[] {
+  return [...jobsByArgs(historyIndex, 'alone').values()].flatMap((all) =>
     all.flatMap((event, i) => {
       const at = msOf(event);
-      const before = all.slice(0, i).find(({ ref = '' }) => (chronicle.jobs.get(ref)?.over ?? Infinity) > at);
-      return before === undefined || wasStopped(chronicle, before.on, at)
+      const before = all.slice(0, i).find(({ ref = '' }) => (historyIndex.jobs.get(ref)?.over ?? Infinity) > at);
+      return before === undefined || wasStopped(historyIndex, before.on, at)
         ? []
         : [{ at, what: `${event.ref} started at ${event.on} while ${before.ref} ran at ${before.on}.` }];
     }),
@@ -53,10 +53,10 @@ export function exclusiveRunsAlone(chronicle: Chronicle): Finding[] {
 }
 
 /** Without faults, only a limited share of the requests is hedged. */
-export function hedgesLimited(chronicle: Chronicle): Finding[] {
-  const trouble = Math.min(...chronicle.faults.map(({ at }) => at));
+export function hedgesLimited(historyIndex: HistoryIndex): Finding[] {
+  const trouble = Math.min(...historyIndex.faults.map(({ at }) => at));
   let [asked, begun] = [0, 0];
-  for (const event of chronicle.events) {
+  for (const event of historyIndex.events) {
     if (msOf(event) >= trouble) break;
     if (event.event === 'asked' && event['kind'] === 'hedged') asked += 1;
     if (event.event !== 'job-begun' || event['job'] !== 'unhurried') continue;
@@ -68,9 +68,9 @@ export function hedgesLimited(chronicle: Chronicle): Finding[] {
 }
 
 /** The starts of a job, grouped by request. The history keeps the first bytes of the arguments, which name it. */
-function jobsByArgs(chronicle: Chronicle, job: string): Map<string, HistoryEvent[]> {
+function jobsByArgs(historyIndex: HistoryIndex, job: string): Map<string, HistoryEvent[]> {
   const jobs = new Map<string, HistoryEvent[]>();
-  for (const event of chronicle.named('job-begun')) {
+  for (const event of historyIndex.named('job-begun')) {
     if (event['job'] !== job) continue;
     const [args = ''] = /\d+\.$/.exec(Buffer.from(String(event['args']), 'hex').toString('latin1')) ?? [];
     const same = jobs.get(args);
@@ -81,6 +81,6 @@ function jobsByArgs(chronicle: Chronicle, job: string): Map<string, HistoryEvent
 }
 
 /** Whether the node was stopped recently. Then its jobs may exceed every bound. */
-function wasStopped(chronicle: Chronicle, node: string, at: number): boolean {
-  return chronicle.hitting([node], at - 20_000, at).some(({ kind }) => kind.startsWith('stop'));
+function wasStopped(historyIndex: HistoryIndex, node: string, at: number): boolean {
+  return historyIndex.hitting([node], at - 20_000, at).some(({ kind }) => kind.startsWith('stop'));
 }

@@ -1,10 +1,10 @@
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /** A reference starts at most once, across all nodes, incarnations and reconnects. */
-export function startsOnce({ jobs }: Chronicle): Finding[] {
+export function startsOnce({ jobs }: HistoryIndex): Finding[] {
   return [...jobs.values()]
     .filter(({ begun }) => begun.length > 1)
     .map(({ ref, begun, node }) => ({
@@ -14,13 +14,13 @@ export function startsOnce({ jobs }: Chronicle): Finding[] {
 }
 
 /** No job of an incarnation starts at a node that has fenced it. */
-export function noStartAfterFence(chronicle: Chronicle): Finding[] {
+export function noStartAfterFence(historyIndex: HistoryIndex): Finding[] {
   const fences = new Map<string, number>();
-  for (const event of chronicle.named('fence')) {
+  for (const event of historyIndex.named('fence')) {
     const key = `${String(event['life'])} ${event.incarnation}`;
     if (!fences.has(key)) fences.set(key, msOf(event));
   }
-  return chronicle.named('job-begun').flatMap((event) => {
+  return historyIndex.named('job-begun').flatMap((event) => {
     const [incarnation] = (event.ref ?? '').split('-');
     const fenced = fences.get(`${String(event['life'])} ${incarnation}`);
     if (fenced === undefined || msOf(event) <= fenced) return [];
@@ -34,9 +34,9 @@ export function noStartAfterFence(chronicle: Chronicle): Finding[] {
 }
 
 /** After a node has ended a session, no job of that coordinator starts there until another session is open. */
-export function noStartAfterSession(chronicle: Chronicle): Finding[] {
+export function noStartAfterSession(historyIndex: HistoryIndex): Finding[] {
   const open = new Map<string, boolean>();
-  return chronicle.among('session-opened', 'session-ended', 'job-begun').flatMap((event) => {
+  return historyIndex.among('session-opened', 'session-ended', 'job-begun').flatMap((event) => {
     const of = event.event === 'job-begun' ? (event.ref ?? '').split('-')[0] : event.incarnation;
     const key = `${String(event['life'])} ${of}`;
     if (event.event === 'session-opened') open.set(key, true);
@@ -50,11 +50,11 @@ export function noStartAfterSession(chronicle: Chronicle): Finding[] {
 const refusal = 60_000;
 
 /** If a job keeps killing its executors, its node does not run it with the same arguments for a while. */
-export function poisonRefused(chronicle: Chronicle): Finding[] {
+export function poisonRefused(historyIndex: HistoryIndex): Finding[] {
   const keyOf = (event: HistoryEvent): string =>
     [event['life'], event['job'], event['args']].map((part) => String(part)).join(' ');
-  const begun = chronicle.named('job-begun');
-  return chronicle.named('poisoned').flatMap((poisoned) => {
+  const begun = historyIndex.named('job-begun');
+  return historyIndex.named('poisoned').flatMap((poisoned) => {
     const death = begun.find(({ ref }) => ref === poisoned.ref);
     if (death === undefined) return [];
     const from = msOf(poisoned);
@@ -72,9 +72,9 @@ export function poisonRefused(chronicle: Chronicle): Finding[] {
 }
 
 /** A job is refused as poisoned only if it has killed executors. */
-export function poisonHasAReason(chronicle: Chronicle): Finding[] {
-  const known = chronicle.named('poisoned');
-  return chronicle.named('answered').flatMap((event) => {
+export function poisonHasAReason(historyIndex: HistoryIndex): Finding[] {
+  const known = historyIndex.named('poisoned');
+  return historyIndex.named('answered').flatMap((event) => {
     if (event['code'] !== 'poisoned') return [];
     const reason = known.some(
       (poisoned) => poisoned.on === event.node && poisoned['job'] === event['job'] && msOf(poisoned) <= msOf(event),
@@ -86,10 +86,10 @@ export function poisonHasAReason(chronicle: Chronicle): Finding[] {
 }
 
 /** A job is cast only after its guardian has acknowledged its counter. */
-export function registeredBeforeCast(chronicle: Chronicle): Finding[] {
+export function registeredBeforeCast(historyIndex: HistoryIndex): Finding[] {
   const findings: Finding[] = [];
   const registered = new Map<string, number>();
-  for (const event of chronicle.among('guardian-registered', 'cast')) {
+  for (const event of historyIndex.among('guardian-registered', 'cast')) {
     if (event.event === 'guardian-registered') {
       const incarnation = String(event.incarnation);
       registered.set(incarnation, Math.max(registered.get(incarnation) ?? 0, Number(event['to'])));
@@ -105,11 +105,11 @@ export function registeredBeforeCast(chronicle: Chronicle): Finding[] {
 }
 
 /** Every cast ends in exactly one of value, last, exit and down, unless its coordinator has cancelled or killed it. */
-export function oneEnd(chronicle: Chronicle): Finding[] {
+export function oneEnd(historyIndex: HistoryIndex): Finding[] {
   const findings: Finding[] = [];
   const open = new Map<string, string>();
   const ended = new Map<string, string>();
-  for (const event of chronicle.among('cast', 'kill', 'cancel', 'ended')) {
+  for (const event of historyIndex.among('cast', 'kill', 'cancel', 'ended')) {
     const refs = event.event === 'cast' || event.event === 'kill' ? (event.refs ?? []) : [event.ref ?? ''];
     if (event.event === 'cast') for (const ref of refs) open.set(ref, `${String(event['life'])} ${event.incarnation}`);
     else if (event.event === 'ended' || event.event === 'kill' || event.event === 'cancel') {
@@ -125,9 +125,11 @@ export function oneEnd(chronicle: Chronicle): Finding[] {
   }
   for (const [ref, whose] of open) {
     const [, incarnation = ''] = whose.split(' ');
-    const alive = !chronicle.named('coordinator-gone').some((event) => String(event['life']) === whose.split(' ')[0]);
-    if (alive && chronicle.named('left').length > 0 && chronicle.silent.has(incarnation)) {
-      findings.push({ at: chronicle.end, what: `${ref} was cast and never ended.` });
+    const alive = !historyIndex
+      .named('coordinator-gone')
+      .some((event) => String(event['life']) === whose.split(' ')[0]);
+    if (alive && historyIndex.named('left').length > 0 && historyIndex.silent.has(incarnation)) {
+      findings.push({ at: historyIndex.end, what: `${ref} was cast and never ended.` });
     }
   }
   return findings;

@@ -1,5 +1,5 @@
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -11,15 +11,15 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /** A store returns what was put into it, or an error that has a cause. */
-export function storedIsAsPut(chronicle: Chronicle): Finding[] {
+export function storedIsAsPut(historyIndex: HistoryIndex): Finding[] {
   const sizes = new Map<unknown, unknown>();
   const dropped = new Set<unknown>();
   const gone = new Map<unknown, number>();
-  return chronicle.among('stored-told', 'stored-drop').flatMap((event) => {
+  return historyIndex.among('stored-told', 'stored-drop').flatMap((event) => {
     const key = event['key'];
     if (event.event === 'stored-drop') dropped.add(key);
     else if (event['what'] === 'put' && event['refused'] === undefined) sizes.set(key, event['size']);
-    else if (event['refused'] !== undefined) return unreasonable(chronicle, event, dropped.has(key));
+    else if (event['refused'] !== undefined) return unreasonable(historyIndex, event, dropped.has(key));
     else if (event['what'] === 'drop') gone.set(key, Math.min(gone.get(key) ?? Infinity, msOf(event)));
     else if (Number(event['began']) > (gone.get(key) ?? Infinity))
       return [{ at: msOf(event), what: `${String(key)} still exists, although it was dropped.` }];
@@ -29,13 +29,13 @@ export function storedIsAsPut(chronicle: Chronicle): Finding[] {
   });
 }
 
-function unreasonable(chronicle: Chronicle, event: HistoryEvent, isDropped: boolean): Finding[] {
+function unreasonable(historyIndex: HistoryIndex, event: HistoryEvent, isDropped: boolean): Finding[] {
   const at = msOf(event);
   const refused = String(event['refused']);
   // Any fault during the call counts. The call may have been long, because its process may have been stopped.
   const began = Number(event['began'] ?? at);
   const since = (kind: string, ms: number): boolean =>
-    chronicle.faults.some((fault) => fault.kind === kind && fault.at <= at && fault.until + ms >= began);
+    historyIndex.faults.some((fault) => fault.kind === kind && fault.at <= at && fault.until + ms >= began);
   const isFair =
     refused === 'missing'
       ? isDropped || since('store-lost', Infinity)

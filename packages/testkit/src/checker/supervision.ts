@@ -1,5 +1,5 @@
 import type { HistoryEvent } from '../history/history.ts';
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
@@ -16,9 +16,9 @@ function nameOf(event: HistoryEvent): string {
 }
 
 /** A supervisor restarts its children at most `maxRestarts` times in any period of `withinMs`. */
-export function restartsLimited(chronicle: Chronicle): Finding[] {
+export function restartsLimited(historyIndex: HistoryIndex): Finding[] {
   const restarts = new Map<string, number[]>();
-  return chronicle.named('child-exited').flatMap((event) => {
+  return historyIndex.named('child-exited').flatMap((event) => {
     if (event['restarts'] !== true) return [];
     const supervisor = `${String(event['life'])} ${String(event['of'])}`;
     const at = msOf(event);
@@ -30,7 +30,7 @@ export function restartsLimited(chronicle: Chronicle): Finding[] {
 }
 
 /** The existing children of each supervisor. */
-class Families {
+class SupervisorChildren {
   readonly #up: Map<string, HistoryEvent> = new Map();
 
   read(event: HistoryEvent): void {
@@ -45,12 +45,12 @@ class Families {
 }
 
 /** Children stop in reverse order of their start. Each is asked to stop only after the later ones have ended. */
-export function stopsInReverse(chronicle: Chronicle): Finding[] {
-  const families = new Families();
-  return chronicle.among('child-up', 'child-gone', 'child-asked').flatMap((event) => {
-    families.read(event);
+export function stopsInReverse(historyIndex: HistoryIndex): Finding[] {
+  const supervisors = new SupervisorChildren();
+  return historyIndex.among('child-up', 'child-gone', 'child-asked').flatMap((event) => {
+    supervisors.read(event);
     if (event.event !== 'child-asked') return [];
-    const behind = families
+    const behind = supervisors
       .of(event['life'], String(event['of']))
       .find((one) => Number(one['place']) > Number(event['place']));
     return behind === undefined
@@ -60,32 +60,33 @@ export function stopsInReverse(chronicle: Chronicle): Finding[] {
 }
 
 /** A child that does not stop in time is killed. */
-export function stopsInTime(chronicle: Chronicle): Finding[] {
+export function stopsInTime(historyIndex: HistoryIndex): Finding[] {
   const over = new Map<string, number>();
-  for (const event of [...chronicle.named('child-gone'), ...chronicle.named('child-killed')])
+  for (const event of [...historyIndex.named('child-gone'), ...historyIndex.named('child-killed')])
     over.set(runOf(event), Math.min(over.get(runOf(event)) ?? Infinity, msOf(event)));
-  const lives = new Map(chronicle.named('coordinator-gone').map((event) => [event['life'], msOf(event)]));
-  return chronicle.named('child-asked').flatMap((event) => {
+  const lives = new Map(historyIndex.named('coordinator-gone').map((event) => [event['life'], msOf(event)]));
+  return historyIndex.named('child-asked').flatMap((event) => {
     const from = msOf(event);
     const limit = from + Number(event['shutdown'] ?? Infinity) + settles;
-    const end = Math.min(chronicle.end, lives.get(event['life']) ?? Infinity);
-    if ((over.get(runOf(event)) ?? Infinity) <= limit || limit > end || !chronicle.calm(['c'], from, limit)) return [];
+    const end = Math.min(historyIndex.end, lives.get(event['life']) ?? Infinity);
+    if ((over.get(runOf(event)) ?? Infinity) <= limit || limit > end || !historyIndex.calm(['c'], from, limit))
+      return [];
     return [{ at: limit, what: `${nameOf(event)} was not killed after its ${String(event['shutdown'])} ms to stop.` }];
   });
 }
 
 /** A supervisor ends only after all its children have ended. */
-export function endsAfterItsChildren(chronicle: Chronicle): Finding[] {
-  const families = new Families();
+export function endsAfterItsChildren(historyIndex: HistoryIndex): Finding[] {
+  const supervisors = new SupervisorChildren();
   /** The latest start of each supervisor that is itself a child. */
   const names = new Map<string, string>();
-  return chronicle.among('child-up', 'child-gone', 'child-asked').flatMap((event) => {
-    families.read(event);
+  return historyIndex.among('child-up', 'child-gone', 'child-asked').flatMap((event) => {
+    supervisors.read(event);
     const key = `${String(event['life'])} ${String(event['child'])}`;
     if (event.event === 'child-up')
       names.set(`${String(event['life'])} ${String(event['of']).split(' ')[0]}`, String(event['of']));
     if (event.event !== 'child-gone') return [];
-    const [left] = families.of(event['life'], names.get(key) ?? '');
+    const [left] = supervisors.of(event['life'], names.get(key) ?? '');
     return left === undefined
       ? []
       : [{ at: msOf(event), what: `${nameOf(event)} has ended, but ${nameOf(left)} still exists.` }];

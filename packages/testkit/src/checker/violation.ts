@@ -1,4 +1,4 @@
-import type { Chronicle } from './chronicle.ts';
+import type { HistoryIndex } from './chronicle.ts';
 
 /** What happened, as a sentence, and when, in virtual ms. */
 export interface Finding {
@@ -12,4 +12,4 @@ export interface Violation extends Finding {
 }
 
 /** A rule that must hold in every run. The function has its name. */
-export type Invariant = (chronicle: Chronicle) => Finding[];
+export type Invariant = (historyIndex: HistoryIndex) => Finding[];

@@ -6,10 +6,10 @@ import type { Difference } from './comparison.ts';
 import { compareWorlds } from './comparison.ts';
 import { drawProgram } from './draw.ts';
 import * as jobs from './jobs.ts';
-import { PlainKeeping } from './keeping.ts';
+import { ModelStores } from './keeping.ts';
 import { MeasuringWorld } from './measuring-world.ts';
 import { MemoryStage } from './memory-stage.ts';
-import { Patience } from './outcome.ts';
+import { StuckDetector } from './outcome.ts';
 import { ProcessStage } from './process-stage.ts';
 import type { Program, Script } from './program.ts';
 import { reduceProgram } from './reduce-program.ts';
@@ -103,8 +103,8 @@ export class Differ implements AsyncDisposable {
     const world = this.#around(this.#stage.world);
     const control = (): Promise<unknown> => world.call('sharedList', { script: small }, {});
     const name = `program-${(this.#runs += 1)}`;
-    const scene = (): Pick<Scene, 'patience' | 'name'> => ({ patience: new Patience(patience, control), name });
-    const plain = { ...scene(), world: new MeasuringWorld(jobs, layout), keeping: new PlainKeeping() };
+    const scene = (): Pick<Scene, 'patience' | 'name'> => ({ patience: new StuckDetector(patience, control), name });
+    const plain = { ...scene(), world: new MeasuringWorld(jobs, layout), keeping: new ModelStores() };
     return (await compareWorlds(program, plain, { ...scene(), world, keeping })) ?? this.#leftOver(this.#stage);
   }
 

@@ -56,7 +56,7 @@ export class Stores implements Keeping, AsyncDisposable {
 }
 
 /** Plain JavaScript instead of stores: a Map and a list. */
-export class PlainKeeping implements Keeping {
+export class ModelStores implements Keeping {
   async shelf(): Promise<Shelf> {
     const all = new Map<string, unknown>();
     let keys = 0;

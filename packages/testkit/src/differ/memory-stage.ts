@@ -6,7 +6,7 @@ import { seededEntropy } from '@muster/rexi/testing';
 import type { MemoryNode } from '@muster/worker/testing';
 import { memoryNode } from '@muster/worker/testing';
 import * as jobs from './jobs.ts';
-import { PlainKeeping } from './keeping.ts';
+import { ModelStores } from './keeping.ts';
 import type { Stage } from './stage.ts';
 import { constants, nodes as names, shards } from './stage.ts';
 import type { Keeping, World } from './world.ts';
@@ -17,7 +17,7 @@ import type { Keeping, World } from './world.ts';
  */
 export class MemoryStage implements Stage {
   readonly world: World;
-  readonly keeping: Keeping = new PlainKeeping();
+  readonly keeping: Keeping = new ModelStores();
   readonly nodes: readonly MemoryNode[];
   readonly observer: Operator;
   readonly #cluster: Cluster;

@@ -23,7 +23,7 @@ class StuckError extends Error {
 const most = 6;
 
 /** Decides when a program is stuck. */
-export class Patience {
+export class StuckDetector {
   /** The messages of all errors. They are not compared, but help to understand a difference. */
   readonly said: Set<string> = new Set();
   readonly #ms: number;

@@ -4,9 +4,9 @@ import type { Difference } from './comparison.ts';
 import { compareWorlds } from './comparison.ts';
 import { drawProgram } from './draw.ts';
 import * as jobs from './jobs.ts';
-import { PlainKeeping } from './keeping.ts';
+import { ModelStores } from './keeping.ts';
 import { MeasuringWorld } from './measuring-world.ts';
-import { Patience } from './outcome.ts';
+import { StuckDetector } from './outcome.ts';
 import { plantedMistakes } from './planted.ts';
 import type { Program } from './program.ts';
 import { reduceProgram } from './reduce-program.ts';
@@ -19,8 +19,8 @@ const sound = (world: World): World => world;
 function compare(program: Program, mistake: (world: World) => World): Promise<Difference | undefined> {
   const scene = (world: World) => ({
     world,
-    keeping: new PlainKeeping(),
-    patience: new Patience(10_000),
+    keeping: new ModelStores(),
+    patience: new StuckDetector(10_000),
     name: 'test',
   });
   return compareWorlds(

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Patience } from './outcome.ts';
+import type { StuckDetector } from './outcome.ts';
 import { textOfError } from './outcome.ts';
 import type { Read, Reader } from './program.ts';
 import type { Scene } from './scene.ts';
@@ -46,7 +46,7 @@ function begin({ verb, job, script, given, ...action }: Read, world: World, sign
 
 interface Into {
   readonly all: unknown[];
-  readonly patience: Patience;
+  readonly patience: StuckDetector;
   readonly abort: () => void;
 }
 

@@ -1,5 +1,5 @@
 import type { Order } from './jobs.ts';
-import type { Patience } from './outcome.ts';
+import type { StuckDetector } from './outcome.ts';
 import type { Over, Target } from './program.ts';
 import type { Keeping, World } from './world.ts';
 
@@ -7,7 +7,7 @@ import type { Keeping, World } from './world.ts';
 export interface Scene {
   readonly world: World;
   readonly keeping: Keeping;
-  readonly patience: Patience;
+  readonly patience: StuckDetector;
   /** Unique for each run. The names of its actors start with it. */
   readonly name: string;
 }

@@ -3,7 +3,7 @@ import type { World } from '../simulation/world.ts';
 import type { Fault, FaultKind, FaultOf } from './fault.ts';
 import { NetworkFaults } from './network-faults.ts';
 import { hurtStores, loseStores } from './store-faults.ts';
-import { Toll } from './toll.ts';
+import { FaultRecorder } from './toll.ts';
 
 /** Ways to break a node permanently. */
 export const brokenForGood = ['stop', 'clog to', 'clog from', 'partition', 'kill'] as const;
@@ -17,7 +17,7 @@ const restart = 300;
 /** Carries out a schedule of faults, and counts those that had an effect. */
 export class Injector {
   readonly #world: World;
-  readonly #toll: Toll;
+  readonly #recorder: FaultRecorder;
   readonly #network: NetworkFaults;
   /** Processes that will be killed while they send a certain frame. */
   readonly #fused: Set<SimProcess> = new Set();
@@ -25,13 +25,13 @@ export class Injector {
 
   constructor(world: World) {
     this.#world = world;
-    this.#toll = new Toll(world);
-    this.#network = new NetworkFaults(world, this.#toll);
+    this.#recorder = new FaultRecorder(world);
+    this.#network = new NetworkFaults(world, this.#recorder);
   }
 
   /** Number of effective faults by kind. Absent: none. */
   get fired(): ReadonlyMap<FaultKind, number> {
-    return this.#toll.fired;
+    return this.#recorder.fired;
   }
 
   schedule(faults: readonly Fault[]): void {
@@ -40,19 +40,19 @@ export class Injector {
 
   /** Carries out one fault now, if its target exists. */
   inject(fault: Fault): void {
-    if (!this.#toll.over) this.#apply(fault);
+    if (!this.#recorder.over) this.#apply(fault);
   }
 
   /** Ends all faults: lasting ones are undone, and everything is restarted. */
   heal(): void {
     this.calm();
     this.#healed = true;
-    this.#toll.note('healed');
+    this.#recorder.note('healed');
   }
 
   /** The same, but later permanent faults last until `heal`. */
   calm(): void {
-    this.#toll.end();
+    this.#recorder.end();
     for (const process of this.#fused) process.killAfter(Infinity);
     for (const node of this.#world.nodes) if (!node.isUp) this.#startNode(node.id);
     this.#startCoordinator();
@@ -63,16 +63,16 @@ export class Injector {
   breakForGood(id: string, how: (typeof brokenForGood)[number]): void {
     const node = this.#world.node(id);
     const number = `${id} for good`;
-    this.#toll.note('fault', { kind: `${how} for good`, number, hits: [id, `net ${id}`], ms: 600_000 });
+    this.#recorder.note('fault', { kind: `${how} for good`, number, hits: [id, `net ${id}`], ms: 600_000 });
     if (how === 'kill') return node.killAgent();
     const [to, from] = this.#network.between(id);
     const cut = { stop: [], 'clog to': [to], 'clog from': [from], partition: [to, from] }[how];
     if (how === 'stop') node.process?.stop();
     const free = this.#network.clogged(cut);
-    this.#toll.until(() => {
+    this.#recorder.until(() => {
       node.process?.continue();
       free();
-      this.#toll.note('over', { number });
+      this.#recorder.note('over', { number });
     });
   }
 
@@ -126,9 +126,9 @@ export class Injector {
       case 'store-failing':
       case 'store-full':
       case 'store-slow':
-        return hurtStores(this.#world, this.#toll, fault);
+        return hurtStores(this.#world, this.#recorder, fault);
       case 'store-lost':
-        return loseStores(this.#world, this.#toll, fault);
+        return loseStores(this.#world, this.#recorder, fault);
       default:
         return this.#network.hurt(fault);
     }
@@ -160,12 +160,12 @@ export class Injector {
     if (coordinator === undefined || coordinator.process.isDead || guardian === undefined) return;
     const both = [coordinator.process, guardian.process];
     network.whenIdle(guardian.process, () => {
-      if (this.#toll.over || both.some(({ state }) => state !== 'running')) return;
-      this.#toll.begin(fault, ['c', 'g'], fault.stopped + fault.down);
+      if (this.#recorder.over || both.some(({ state }) => state !== 'running')) return;
+      this.#recorder.begin(fault, ['c', 'g'], fault.stopped + fault.down);
       coordinator.process.whenDead(() => this.#world.after(fault.down, () => this.#startCoordinator()));
       for (const process of both) process.stop();
       const kill = (): void => both.forEach((process) => process.kill());
-      this.#world.after(fault.stopped, this.#toll.until(kill));
+      this.#world.after(fault.stopped, this.#recorder.until(kill));
     });
   }
 
@@ -183,8 +183,8 @@ export class Injector {
     hit: string,
     ms: number,
   ): void {
-    this.#toll.arm(fault, [hit], ms);
-    process.whenDead(() => this.#toll.count(fault.kind));
+    this.#recorder.arm(fault, [hit], ms);
+    process.whenDead(() => this.#recorder.count(fault.kind));
     if (fault.frames === undefined) return process.kill();
     process.killAfter(fault.frames);
     this.#fused.add(process);
@@ -193,12 +193,12 @@ export class Injector {
   #killReaper(fault: FaultOf<'kill-reaper'>): void {
     const process = this.#world.node(fault.node).reaper?.process;
     if (process === undefined || process.isDead) return;
-    this.#toll.begin(fault, [`r ${fault.node}`], 100);
+    this.#recorder.begin(fault, [`r ${fault.node}`], 100);
     process.kill();
   }
 
   #killExecutor(fault: FaultOf<'kill-executor'>): void {
-    if (this.#world.node(fault.node).killExecutor(fault.which)) this.#toll.begin(fault, [`x ${fault.node}`], 0);
+    if (this.#world.node(fault.node).killExecutor(fault.which)) this.#recorder.begin(fault, [`x ${fault.node}`], 0);
   }
 
   #loseCoordinator(fault: FaultOf<'lose-coordinator'>): void {
@@ -206,10 +206,10 @@ export class Injector {
     if (!home.up) return;
     const { before, after } = fault.held ?? { before: 0, after: 0 };
     const hits = ['c', 'g', ...nodes.map(({ id }) => `net ${id}`)];
-    this.#toll.begin(fault, hits, before + Math.max(after, fault.down));
+    this.#recorder.begin(fault, hits, before + Math.max(after, fault.down));
     if (fault.held !== undefined) this.#world.after(before + after, this.#network.held(home.name));
     this.#world.after(before, () => {
-      if (this.#toll.over) return;
+      if (this.#recorder.over) return;
       home.lose();
       this.#world.after(fault.down, () => this.#startCoordinator());
     });
@@ -218,7 +218,7 @@ export class Injector {
   #loseNode(fault: FaultOf<'lose-node'>): void {
     const node = this.#world.node(fault.node);
     if (!node.isUp) return;
-    this.#toll.begin(fault, [fault.node], fault.down);
+    this.#recorder.begin(fault, [fault.node], fault.down);
     node.lose();
     this.#world.after(fault.down, () => this.#startNode(fault.node));
   }
@@ -253,33 +253,33 @@ export class Injector {
   ): void {
     if (process?.state !== 'running') return;
     process.stop();
-    this.#toll.last(fault, [hit], () => process.continue(first));
+    this.#recorder.last(fault, [hit], () => process.continue(first));
   }
 
   #stopMachine(fault: FaultOf<'stop-coordinator-machine'>): void {
     const running = [...this.#world.home.processes].filter(({ state }) => state === 'running');
     if (running.length === 0) return;
     for (const process of running) process.stop();
-    this.#toll.last(fault, ['c', 'g'], () => running.forEach((process) => process.continue()));
+    this.#recorder.last(fault, ['c', 'g'], () => running.forEach((process) => process.continue()));
   }
 
   /** No rule becomes less strict because of this fault. */
   #jump(fault: FaultOf<'jump-wall-clock'>): void {
     this.#world.machine(fault.machine).wallAhead += fault.by;
-    this.#toll.begin(fault, [], 0);
+    this.#recorder.begin(fault, [], 0);
   }
 
   /** No rule becomes less strict because of this fault. The history contains the reason for its effects. */
   #operate(fault: FaultOf<'operate'>): void {
-    this.#toll.begin(fault, [], 0);
-    this.#world.operate(fault.node, fault.role, fault.which, () => this.#toll.over);
+    this.#recorder.begin(fault, [], 0);
+    this.#world.operate(fault.node, fault.role, fault.which, () => this.#recorder.over);
   }
 
   #stallWhenDown(fault: FaultOf<'stall-when-down'>): void {
     const { coordinator } = this.#world;
     if (coordinator === undefined || coordinator.process.isDead) return;
     coordinator.onceDown(undefined, () => {
-      if (!this.#toll.over) this.#stop(fault, coordinator.process, 'c', fault.first);
+      if (!this.#recorder.over) this.#stop(fault, coordinator.process, 'c', fault.first);
     });
   }
 
@@ -287,13 +287,13 @@ export class Injector {
   #reload(fault: FaultOf<'reload'>): void {
     const node = this.#world.node(fault.node);
     if (node.process?.state !== 'running') return;
-    this.#toll.begin(fault, [], 0);
+    this.#recorder.begin(fault, [], 0);
     node.reload();
     this.#world.after(heard, () => {
-      if (this.#toll.over) return; // Its handle may be closed.
+      if (this.#recorder.over) return; // Its handle may be closed.
       const info = this.#world.coordinator?.cluster.nodes().find(({ name }) => name === node.id);
       const known = info?.state === 'up' ? info.jobs.includes('seasonal') : undefined;
-      this.#toll.note('jobs-known', { node: node.id, has: node.runs('seasonal'), known });
+      this.#recorder.note('jobs-known', { node: node.id, has: node.runs('seasonal'), known });
     });
   }
 
@@ -302,7 +302,7 @@ export class Injector {
     const node = this.#world.node(fault.node);
     const { agent, process } = node;
     if (agent === undefined || process?.state !== 'running') return;
-    this.#toll.begin(fault, [fault.node], fault.ms + 2_000);
+    this.#recorder.begin(fault, [fault.node], fault.ms + 2_000);
     void agent.drain(fault.ms).then(async () => {
       await agent.close('the node closes');
       process.clock.soon(() => node.killAgent());

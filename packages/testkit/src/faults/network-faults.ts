@@ -3,16 +3,16 @@ import type { Path } from '../network/path.ts';
 import { Random } from '../simulation/random.ts';
 import type { World } from '../simulation/world.ts';
 import type { FaultOf } from './fault.ts';
-import type { Toll } from './toll.ts';
+import type { FaultRecorder } from './toll.ts';
 
 /** Disturbs connections and the paths below them. */
 export class NetworkFaults {
   readonly #world: World;
-  readonly #toll: Toll;
+  readonly #recorder: FaultRecorder;
 
-  constructor(world: World, toll: Toll) {
+  constructor(world: World, recorder: FaultRecorder) {
     this.#world = world;
-    this.#toll = toll;
+    this.#recorder = recorder;
   }
 
   /** One of the current connections. Undefined: there are none. */
@@ -22,19 +22,19 @@ export class NetworkFaults {
     if (connection === undefined) return;
     const hits = [`net ${connection.far.process.machine.name}`];
     if (fault.kind === 'half-open') {
-      this.#toll.begin(fault, hits, 20_000);
+      this.#recorder.begin(fault, hits, 20_000);
       connection.vanish(fault.told);
       return;
     }
     const { flow } = connection[fault.direction];
     if (fault.kind === 'reset') {
       return flow.cutAfter(fault.bytes, () => {
-        if (!this.#toll.over) this.#toll.begin(fault, hits, 2_000);
-        return !this.#toll.over;
+        if (!this.#recorder.over) this.#recorder.begin(fault, hits, 2_000);
+        return !this.#recorder.over;
       });
     }
     flow.hold();
-    this.#toll.last(fault, hits, () => flow.release());
+    this.#recorder.last(fault, hits, () => flow.release());
   }
 
   slow(fault: FaultOf<'slow'>): void {
@@ -42,13 +42,13 @@ export class NetworkFaults {
     const slowness = { latency, bandwidth };
     const paths = this.between(node);
     for (const path of paths) path.slow(slowness);
-    this.#toll.last(fault, [`net ${node}`], () => paths.forEach((path) => path.unslow(slowness)));
+    this.#recorder.last(fault, [`net ${node}`], () => paths.forEach((path) => path.unslow(slowness)));
   }
 
   cut(fault: FaultOf<'clog' | 'partition'>): void {
     const [to, from] = this.between(fault.node);
     const paths = fault.kind === 'partition' ? [to, from] : [fault.direction === 'to' ? to : from];
-    this.#toll.last(fault, [`net ${fault.node}`], this.clogged(paths));
+    this.#recorder.last(fault, [`net ${fault.node}`], this.clogged(paths));
   }
 
   cutOff(fault: FaultOf<'cut-off'>): void {
@@ -59,7 +59,7 @@ export class NetworkFaults {
     const inTurn = fault.who === 'in turn';
     let heal = cut(fault.who === 'guardian' ? 'guardian' : 'coordinator');
     const swap = inTurn ? coordinator.onceDown(fault.node, () => (heal(), (heal = cut('guardian')))) : undefined;
-    this.#toll.last(fault, [`net ${fault.node}`], () => {
+    this.#recorder.last(fault, [`net ${fault.node}`], () => {
       swap?.();
       heal();
     });
@@ -71,13 +71,13 @@ export class NetworkFaults {
     const ids = random.shuffled(this.#world.nodes.map(({ id }) => id));
     const some = ids.slice(0, 1 + random.int(ids.length));
     const hits = some.map((id) => `net ${id}`);
-    this.#toll.begin(fault, hits, 2 * fault.ms);
+    this.#recorder.begin(fault, hits, 2 * fault.ms);
     for (const id of some) {
       const paths = this.between(id).slice(0, random.chance(0.6) ? 2 : 1);
       const stop = random.between(0, fault.ms);
       const heal = fault.ms + random.between(0, fault.ms);
       this.#world.after(stop, () => {
-        if (!this.#toll.over) this.#world.after(heal - stop, this.#toll.until(this.clogged(paths)));
+        if (!this.#recorder.over) this.#world.after(heal - stop, this.#recorder.until(this.clogged(paths)));
       });
     }
   }

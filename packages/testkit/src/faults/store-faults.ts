@@ -1,7 +1,7 @@
 import type { Ailment } from '../machines/store-health.ts';
 import type { World } from '../simulation/world.ts';
 import type { FaultOf } from './fault.ts';
-import type { Toll } from './toll.ts';
+import type { FaultRecorder } from './toll.ts';
 
 type Ailing = 'store-failing' | 'store-full' | 'store-slow';
 const ailments: Readonly<Record<Ailing, Ailment>> = {
@@ -11,27 +11,27 @@ const ailments: Readonly<Record<Ailing, Ailment>> = {
 };
 
 /** Disturbs the stores for a while. It only counts if an operation was affected. */
-export function hurtStores(world: World, toll: Toll, fault: FaultOf<Ailing>): void {
+export function hurtStores(world: World, recorder: FaultRecorder, fault: FaultOf<Ailing>): void {
   let isFelt = false;
   const felt = (): void => {
-    if (!isFelt) toll.count(fault.kind);
+    if (!isFelt) recorder.count(fault.kind);
     isFelt = true;
   };
   const healths = [world.node(fault.node).health, world.store.health];
   const well = healths.map((health) => health.ail(ailments[fault.kind], felt));
-  const number = toll.arm(fault, hitsOf(fault), fault.ms);
-  const end = toll.until(() => {
+  const number = recorder.arm(fault, hitsOf(fault), fault.ms);
+  const end = recorder.until(() => {
     for (const heal of well) heal();
-    toll.note('over', { number });
+    recorder.note('over', { number });
   });
   world.after(fault.ms, end);
 }
 
 /** Deletes the contents of the stores. */
-export function loseStores(world: World, toll: Toll, fault: FaultOf<'store-lost'>): void {
+export function loseStores(world: World, recorder: FaultRecorder, fault: FaultOf<'store-lost'>): void {
   const { isUp, health } = world.node(fault.node);
   const lost = [isUp && health.lose(), world.store.health.lose()];
-  if (lost.some(Boolean)) toll.begin(fault, hitsOf(fault), 0);
+  if (lost.some(Boolean)) recorder.begin(fault, hitsOf(fault), 0);
 }
 
 /** `s w1` is the store of a node's objects, and `s` the shared one. */

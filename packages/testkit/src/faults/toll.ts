@@ -9,7 +9,7 @@ import type { Fault, FaultKind } from './fault.ts';
 type Target = string;
 
 /** Records faults with their targets and durations, and undoes those that last. */
-export class Toll {
+export class FaultRecorder {
   /** Number of effective faults by kind. */
   readonly fired: Map<FaultKind, number> = new Map();
   /** No more faults may start. */

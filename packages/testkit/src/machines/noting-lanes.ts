@@ -4,7 +4,7 @@ type LanePlace = Parameters<Lanes['enter']>[0];
 type Slots = ReturnType<Lanes['enter']>;
 
 /** Lanes that record who waits for a slot and who gets one. */
-export class NotingLanes extends Lanes {
+export class RecordingLanes extends Lanes {
   readonly #note: (event: string, facts: Record<string, unknown>) => void;
   #waits = 0;
 

@@ -48,7 +48,7 @@ export interface SimExecutorsOptions extends ScriptedExecutorsOptions {
 export class SimExecutors implements Executors {
   readonly all: ScriptedExecutors;
   readonly #options: SimExecutorsOptions;
-  readonly #seats: Map<ScriptedExecutor, Seat> = new Map();
+  readonly #handles: Map<ScriptedExecutor, SimExecutorHandle> = new Map();
   /** The jobs of the latest reload. */
   #jobs: ReadonlyMap<string, JobEntry>;
 
@@ -72,11 +72,11 @@ export class SimExecutors implements Executors {
   async acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Promise<Executor> {
     const executor = (await this.#acquire(isolation, incarnation, waiting)) as ScriptedExecutor;
     await new Promise<void>((resolve) => this.#options.agent.enter('sockets', resolve));
-    const known = this.#seats.get(executor);
+    const known = this.#handles.get(executor);
     if (known !== undefined) return known;
-    const seat = new Seat(executor, this.#options);
-    this.#seats.set(executor, seat);
-    return seat;
+    const handle = new SimExecutorHandle(executor, this.#options);
+    this.#handles.set(executor, handle);
+    return handle;
   }
 
   async #acquire(...wanted: Parameters<Executors['acquire']>): Promise<Executor> {
@@ -86,7 +86,7 @@ export class SimExecutors implements Executors {
       const { agent, witness } = this.#options;
       if (!agent.isDead && error instanceof ClusterError && error.code === 'overloaded')
         witness.full?.(
-          [...this.#seats.values()].flatMap((seat) => seat.idleActor ?? []),
+          [...this.#handles.values()].flatMap((handle) => handle.idleActor ?? []),
           this.all.waiting,
         );
       throw error;
@@ -94,11 +94,11 @@ export class SimExecutors implements Executors {
   }
 
   offer(executor: Executor, give: () => void): () => void {
-    return this.all.offer((executor as Seat).inner, give);
+    return this.all.offer((executor as SimExecutorHandle).inner, give);
   }
 
   release(executor: Executor): void {
-    this.all.release((executor as Seat).inner);
+    this.all.release((executor as SimExecutorHandle).inner);
   }
 
   retire(incarnation: string): void {
@@ -116,7 +116,7 @@ export class SimExecutors implements Executors {
   /** Kills all executors, like the reaper after the death of their agent. */
   reap(): void {
     // This includes executors that were retired before their job started, because their processes still exist.
-    for (const executor of new Set([...this.all.executors, ...this.#seats.keys()])) void executor.kill('reaped');
+    for (const executor of new Set([...this.all.executors, ...this.#handles.keys()])) void executor.kill('reaped');
   }
 
   close(): Promise<void> {
@@ -125,7 +125,7 @@ export class SimExecutors implements Executors {
 }
 
 /** An executor, as its agent sees it. */
-class Seat implements Executor {
+class SimExecutorHandle implements Executor {
   readonly inner: ScriptedExecutor;
   readonly #agent: SimProcess;
   readonly #witness: JobWitness;

@@ -3,7 +3,7 @@ import type { Agent } from '@muster/worker';
 import type { Lanes } from '@muster/worker';
 import type { Script } from '@muster/worker/testing';
 import { LaneWatch } from '@muster/worker/testing';
-import { NotingLanes } from './noting-lanes.ts';
+import { RecordingLanes } from './noting-lanes.ts';
 
 const lanes = { default: { concurrency: 6 }, narrow: { concurrency: 1 }, wide: { concurrency: 32 } };
 
@@ -18,7 +18,7 @@ export interface SimLanesOptions {
 
 /** The lanes of a node. As in a real one, each is watched for crash loops. */
 export function simLanes({ clock, entropy, scripts, agent, note }: SimLanesOptions): Lanes {
-  const all = new NotingLanes(lanes, note);
+  const all = new RecordingLanes(lanes, note);
   const watch = new LaneWatch({
     clock,
     entropy,

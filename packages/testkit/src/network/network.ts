@@ -7,7 +7,7 @@ import {
   authorityOf,
   authoritySet,
   dialFailed,
-  Gate,
+  HandshakeAcceptor,
   hostAndPort,
   listenFailed,
   race,
@@ -23,7 +23,7 @@ import { Connection } from './connection.ts';
 import { Path } from './path.ts';
 
 interface Booth {
-  readonly gate: Gate;
+  readonly handshake: HandshakeAcceptor;
   readonly options: ListenOptions;
   readonly process: SimProcess;
 }
@@ -135,8 +135,8 @@ export class Network {
     if (this.#booths.has(name)) throw listenFailed(address, Object.assign(new Error(name), { code: 'EADDRINUSE' }));
     const names = authoritySet([name, ...(options.advertise ?? [])]);
     const { clock } = process;
-    const gate = new Gate({ ...options, clock, entropy: this.#entropy, authorities: () => names });
-    const booth = { gate, options, process };
+    const handshake = new HandshakeAcceptor({ ...options, clock, entropy: this.#entropy, authorities: () => names });
+    const booth = { handshake, options, process };
     const close = (): void => {
       for (const [known, each] of this.#booths) if (each === booth) this.#booths.delete(known);
     };
@@ -204,12 +204,12 @@ export class Network {
   }
 
   #judge(
-    { gate, options: { accept, identity }, process: listener }: Booth,
+    { handshake, options: { accept, identity }, process: listener }: Booth,
     dialler: SimProcess,
-    request: Parameters<Gate['judge']>[0],
+    request: Parameters<HandshakeAcceptor['judge']>[0],
     [out, back]: readonly [Path, Path],
   ): Answered {
-    const verdict = gate.judge(request);
+    const verdict = handshake.judge(request);
     if (verdict.kind !== 'accepted') return { answer: answerOf(verdict) };
     const connection = new Connection(
       this.#loop,

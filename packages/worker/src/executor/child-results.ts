@@ -1,8 +1,8 @@
-import { SoleRefs, StoreError, type Resolver, type Store } from '@muster/store';
+import { FinalizedRefs, StoreError, type Resolver, type Store } from '@muster/store';
 import type { ExclusiveOperation } from '../contract/sole-keys.ts';
 
 /** References to results of child jobs. The agent hears of each, so that it can drop those that end with this process. */
-export function childResults(store: Store, tell: (operation: ExclusiveOperation, key: string) => void): SoleRefs {
+export function childResults(store: Store, tell: (operation: ExclusiveOperation, key: string) => void): FinalizedRefs {
   const telling = (operation: ExclusiveOperation) => (key: string) => {
     try {
       tell(operation, key);
@@ -22,7 +22,7 @@ export function childResults(store: Store, tell: (operation: ExclusiveOperation,
         tell('sole-collected', key);
       }),
   };
-  return new SoleRefs(resolver, true, {
+  return new FinalizedRefs(resolver, true, {
     made: telling('sole'),
     exposed: telling('sole-exposed'),
     collected: telling('sole-collected'),

@@ -1,5 +1,5 @@
 import type { ChildBegin, Clock, ValueCodec } from '@muster/rexi';
-import type { SoleRefs, Store } from '@muster/store';
+import type { FinalizedRefs, Store } from '@muster/store';
 import type { Failure } from '../contract/executor.ts';
 import type { JobContext } from '../job/context.ts';
 import type { LoadedJob } from '../job/load.ts';
@@ -109,7 +109,7 @@ export interface Host {
   readonly snapshotCodec: ValueCodec;
   readonly store: Store;
   /** For results of child jobs. Undefined: time is virtual. */
-  readonly soleRefs?: SoleRefs | undefined;
+  readonly soleRefs?: FinalizedRefs | undefined;
   readonly locals: Locals;
   /** The batch of `rows` may be overwritten after the call. */
   send(word: FromExecutor): void;

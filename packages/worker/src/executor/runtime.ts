@@ -1,7 +1,7 @@
 import { hasTracer, SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
-import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type SoleRefs } from '@muster/store';
+import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type FinalizedRefs } from '@muster/store';
 import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
 import { describeIssues } from '../job/standard-schema.ts';
@@ -103,7 +103,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly clock: Clock;
   readonly tick: TickScheduler;
   readonly store: Store;
-  readonly soleRefs: SoleRefs | undefined;
+  readonly soleRefs: FinalizedRefs | undefined;
   readonly locals: Locals;
   readonly mutedTimers: MutedTimers;
   readonly keepsLeftovers: boolean;

@@ -2,7 +2,7 @@ import type { Carrier, Trace } from '@muster/base';
 import { badOptions } from '@muster/base';
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown, withConversion } from '@muster/rexi';
-import { Escort, escortOf, handOver, takeBack } from '@muster/store';
+import { TransferPin, escortOf, handOver, takeBack } from '@muster/store';
 import type { AskFrame } from './pieces.ts';
 import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './pieces.ts';
 
@@ -21,7 +21,7 @@ export interface ChildPort {
   readonly readsSole?: boolean;
   readonly holds: ChildBegin['holds'];
   /** Those of its open requests, which are closed at the job's end. */
-  readonly escorts: Set<Escort>;
+  readonly escorts: Set<TransferPin>;
   ask(operation: AskOperation, payload: Uint8Array): Promise<Uint8Array>;
   /** Aborted when the job is aborted, so that its pending requests fail and it can end. */
   readonly ending: () => AbortSignal;
@@ -67,7 +67,7 @@ export class ChildCall {
   #stop: ((error: ClusterError) => void) | undefined;
   /** A large answer is being fetched. Later answers wait for it, so that notices stay in order. */
   #fetching: Promise<unknown> | undefined;
-  #escorts: readonly Escort[] = [];
+  #escorts: readonly TransferPin[] = [];
   #over = false;
 
   constructor(port: ChildPort, number: number, target: ChildTarget, options: Options) {
@@ -138,7 +138,7 @@ export class ChildCall {
   /** @throws ClusterError `bad_options` if an owned or borrowed object would reach several jobs */
   #escort(messages: readonly object[]): void {
     const escorts = messages.flatMap((message) => escortOf(message) ?? []);
-    Escort.assertSingle(escorts, this.job);
+    TransferPin.assertSingle(escorts, this.job);
     this.#escorts = escorts;
     for (const escort of escorts) {
       escort.open();

@@ -2,7 +2,7 @@ import { closeSync, mkdirSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { debuglog } from 'node:util';
-import { KeptBuild } from '@muster/base/files';
+import { PinnedBuild } from '@muster/base/files';
 import type { Clock, Timer } from '@muster/rexi';
 import { loadDialling } from '@muster/rexi';
 import { keptFolder } from '../imprint/own-build.ts';
@@ -21,7 +21,7 @@ export class OwnModules {
   readonly #clock: Clock;
   readonly #timer: Timer;
   #keeping: Promise<void> | undefined;
-  #kept: KeptBuild | undefined;
+  #kept: PinnedBuild | undefined;
   /** The folder of the copy. */
   #root: string | undefined;
   readonly #beginning = installedBeginning();
@@ -38,7 +38,7 @@ export class OwnModules {
   }
 
   async #keep(dials: boolean): Promise<void> {
-    this.#kept = await KeptBuild.take(import.meta.url, dials ? loadDialling : undefined);
+    this.#kept = await PinnedBuild.take(import.meta.url, dials ? loadDialling : undefined);
     debuglog('muster')(this.#kept === undefined ? 'The node cannot keep its build.' : 'The node keeps its build.');
     await this.#kept?.copies.moveToDisk(join(this.#scratch, 'build.bin'));
   }
@@ -67,7 +67,7 @@ export class OwnModules {
     return this.#hasTold;
   }
 
-  #write(kept: KeptBuild): string {
+  #write(kept: PinnedBuild): string {
     const root = join(this.#scratch, 'build', keptFolder);
     mkdirSync(root, { recursive: true, mode: 0o700 });
     kept.write(root);

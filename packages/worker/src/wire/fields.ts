@@ -1,5 +1,5 @@
 import type { Field, Trace } from '@muster/rexi';
-import { bytes, isShortAscii, KnownTexts, malformed, u32, u8, writeAscii } from '@muster/rexi';
+import { bytes, isShortAscii, StringCache, malformed, u32, u8, writeAscii } from '@muster/rexi';
 import { maxLines } from './notice.ts';
 import type { Traced } from './messages.ts';
 
@@ -30,7 +30,7 @@ export const text: Field<string> = {
   },
 };
 
-const names = new KnownTexts();
+const names = new StringCache();
 
 /** A text that comes again and again. */
 export const name: Field<string> = {

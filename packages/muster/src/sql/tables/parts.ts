@@ -1,6 +1,6 @@
 // Files of rows that stay on the node that wrote them, and travel from node to node by key. They go when the last stage ends.
 import { statSync } from 'node:fs';
-import { Slots } from '@muster/base';
+import { Semaphore } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Kept, Part, Typed } from './messages.ts';
 import { noRows, projection } from './schema.ts';
@@ -54,7 +54,7 @@ export async function keep(ctx: JobContext, path: string, budget: number): Promi
 /** Writes the files of these keys, a few at a time. Returns the errors by key. */
 export async function fetchAll(ctx: JobContext, paths: ReadonlyMap<string, string>): Promise<Map<string, unknown>> {
   const errors = new Map<string, unknown>();
-  const slots = new Slots(8);
+  const slots = new Semaphore(8);
   const fetch = async ([key, path]: readonly [string, string]): Promise<void> => {
     await slots.take(ctx.signal);
     // A node that does not answer costs a timeout for each try.

@@ -5,7 +5,7 @@ import {
   checkOptions,
   ClusterError,
   pause,
-  Slots,
+  Semaphore,
   systemClock,
   whenAborted,
 } from '@muster/base';
@@ -95,7 +95,7 @@ export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
 }
 
 /** A last stage holds a process while it waits for the shards. So a burst of statements waits here, where that costs nothing. */
-const turns = new WeakMap<Streams, Slots>();
+const turns = new WeakMap<Streams, Semaphore>();
 
 /** A slow statement passes its turn on after so many ms. The nodes then decide whether they have room for the next one. */
 const turnMs = 400;
@@ -170,7 +170,7 @@ class Statement<Row> implements RowSource<Row> {
   async #begin(): Promise<IteratorResult<unknown>> {
     const { tables: _, maxBytes, explain, timeout = Infinity, ...passed } = this.#options;
     const nodes = this.#cluster.nodes?.() as readonly Member[] | undefined;
-    const slots = turns.get(this.#cluster) ?? new Slots(Math.max(4, 2 * (nodes?.length ?? 0)));
+    const slots = turns.get(this.#cluster) ?? new Semaphore(Math.max(4, 2 * (nodes?.length ?? 0)));
     turns.set(this.#cluster, slots);
     const deadline = (this.#began ??= performance.now()) + timeout;
     if (!slots.tryTake()) await this.#awaitTurn(slots, deadline - performance.now());
@@ -206,7 +206,7 @@ class Statement<Row> implements RowSource<Row> {
     }
   }
 
-  async #awaitTurn(slots: Slots, ms: number): Promise<void> {
+  async #awaitTurn(slots: Semaphore, ms: number): Promise<void> {
     const { signal, timeout } = this.#options;
     const waiting = new AbortController();
     const cancel = (): void =>

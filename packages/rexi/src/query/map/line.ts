@@ -1,5 +1,5 @@
 /** Puts the results of a map in line for their reader, and counts what the map holds: pure. */
-export class Line<Row> {
+export class ResultBuffer<Row> {
   /** Items that were taken. It is also the index of the next one. */
   taken = 0;
   /** The index of the item whose failure ends the line. Infinity: none. */

@@ -2,7 +2,7 @@ import type { Clock, ErrorCode } from '@muster/base';
 import { backoffDelay, ClusterError, JobError, onAbort } from '@muster/base';
 import type { RowSource } from '../../row-reader.ts';
 import { Items } from './items.ts';
-import { Line } from './line.ts';
+import { ResultBuffer } from './line.ts';
 import type { MapManner } from './map-options.ts';
 
 // A map from top to bottom:
@@ -86,7 +86,7 @@ export class Mapping<Result> implements RowSource<Result> {
   readonly #options: MappingOptions;
   readonly #port: MapPort;
   readonly #retries: ReturnType<typeof retriesOf>;
-  readonly #line: Line<unknown>;
+  readonly #results: ResultBuffer<unknown>;
   readonly #stop: AbortController = new AbortController();
   readonly #counts = { done: 0, failed: 0, repeated: 0 };
   /** `draining`: it takes no more items. `over`: nothing runs, and only ready results are left. */
@@ -111,17 +111,17 @@ export class Mapping<Result> implements RowSource<Result> {
     this.#items = new Items(job, items);
     this.#options = options;
     this.#port = port;
-    this.#line = new Line(options.ordered !== false);
+    this.#results = new ResultBuffer(options.ordered !== false);
     this.#batch = port.batch === undefined ? 1 : (options.batch ?? 1);
     this.#retries = retriesOf(options.retry);
   }
 
   get stats(): MapStats {
-    return { taken: this.#line.taken, ...this.#counts };
+    return { taken: this.#results.taken, ...this.#counts };
   }
 
   async pull(): Promise<readonly Result[] | undefined> {
-    const line = this.#line;
+    const line = this.#results;
     if (this.#state === 'new') this.#begin();
     line.release();
     this.#advance();
@@ -137,7 +137,7 @@ export class Mapping<Result> implements RowSource<Result> {
 
   end(unread: readonly unknown[] = []): void {
     this.#unlisten?.();
-    this.#port.release?.([...unread, ...this.#line.take(Infinity)]);
+    this.#port.release?.([...unread, ...this.#results.take(Infinity)]);
     this.#finish(undefined);
   }
 
@@ -176,7 +176,7 @@ export class Mapping<Result> implements RowSource<Result> {
   }
 
   #advance(): void {
-    const [line, window, room] = [this.#line, this.#window(), this.#room()];
+    const [line, window, room] = [this.#results, this.#window(), this.#room()];
     while (this.#state !== 'over' && this.#running < window) {
       const entries = this.#queue.shift();
       if (entries !== undefined) this.#start(entries);
@@ -217,8 +217,8 @@ export class Mapping<Result> implements RowSource<Result> {
     if (this.#state !== 'taking') return;
     if (done === true) return this.#drain(undefined);
     const packed = this.#batch > 1 || this.#retries.thrown > 0 ? this.#port.pack(item) : undefined;
-    const entry = { index: this.#line.taken, item, packed, failures: 0 };
-    this.#line.taken += 1;
+    const entry = { index: this.#results.taken, item, packed, failures: 0 };
+    this.#results.taken += 1;
     if (packed === undefined) return void this.#queue.push([entry]);
     if (this.#openBytes + packed.length > batchBytes) this.#closeBatch();
     this.#open.push(entry);
@@ -236,7 +236,7 @@ export class Mapping<Result> implements RowSource<Result> {
 
   #start(entries: readonly Entry[]): void {
     const [first] = entries;
-    if (first === undefined || first.index > this.#line.endsAt) return;
+    if (first === undefined || first.index > this.#results.endsAt) return;
     const port = this.#port;
     const { signal } = this.#stop;
     const { index, item, packed } = first;
@@ -285,7 +285,7 @@ export class Mapping<Result> implements RowSource<Result> {
       const { value } = outcome;
       if (this.#state === 'over') return this.#port.release?.([value]);
       this.#counts.done += 1;
-      return this.#line.add(index, isPartial ? { index, item, value } : value);
+      return this.#results.add(index, isPartial ? { index, item, value } : value);
     }
     if (this.#state === 'over') return;
     if (outcome.error.code === 'job_failed' && failures < this.#retries.thrown && packed !== undefined) {
@@ -295,9 +295,9 @@ export class Mapping<Result> implements RowSource<Result> {
     this.#counts.failed += 1;
     const error = errorOfItem(outcome.error, index, item);
     if (fatal.has(error.code)) return this.#finish({ error });
-    if (isPartial) return this.#line.add(index, { index, item, error });
-    if (index > this.#line.endsAt) return;
-    this.#line.endsAt = index;
+    if (isPartial) return this.#results.add(index, { index, item, error });
+    if (index > this.#results.endsAt) return;
+    this.#results.endsAt = index;
     this.#drain(undefined);
     this.#failure = { error };
   }
@@ -317,7 +317,7 @@ export class Mapping<Result> implements RowSource<Result> {
     this.#closeBatch();
     this.#queue.length = 0;
     this.#stop.abort();
-    this.#port.release?.(this.#line.dropEarly());
+    this.#port.release?.(this.#results.dropEarly());
     this.closed = this.#items.close();
     this.#wakeReader();
   }

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { addBallast } from '../../ballast.ts';
-import type { ReadTurn } from '../read-turn.ts';
+import type { LinkReadBudget } from '../read-turn.ts';
 import { WsReader, type WsReaderOptions } from './ws-reader.ts';
 
 /**
@@ -9,7 +9,7 @@ import { WsReader, type WsReaderOptions } from './ws-reader.ts';
  */
 export function readBeforeWs(
   socket: Socket,
-  turn: ReadTurn,
+  turn: LinkReadBudget,
   options: Pick<WsReaderOptions, 'largest' | 'frame'>,
 ): void {
   const [toWs] = socket.listeners('data') as ((chunk: Buffer) => void)[];

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { anyCharacter } from '@muster/rigs/characters';
-import { isShortAscii, KnownTexts } from './known-texts.ts';
+import { isShortAscii, StringCache } from './known-texts.ts';
 
 test('Known texts are read as written, whatever came before, and only short ASCII ones', () => {
-  const texts = new KnownTexts();
+  const texts = new StringCache();
   const few = fc.constantFrom('', 'a', 'resize', 'Resize', 'id', 'name', 'x'.repeat(32), 'x'.repeat(33), 'Größe');
   const property = fc.property(fc.array(fc.oneof(few, fc.string({ unit: anyCharacter })), { maxLength: 50 }), (all) => {
     for (const text of all) {

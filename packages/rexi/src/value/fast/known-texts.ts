@@ -8,7 +8,7 @@ const places = 256;
  * Reads short ASCII texts that come again and again, such as the names of jobs and fields. To find one among those that came lately costs
  * a fraction of decoding it.
  */
-export class KnownTexts {
+export class StringCache {
   readonly #texts: string[] = Array.from({ length: places }, () => '');
 
   /** The text from `start` to `end`. Undefined: it is long, or not ASCII. */

@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { acknowledgedTransfersStay, moneyIsConserved } from '../../checker/bank.ts';
-import { Chronicle } from '../../checker/chronicle.ts';
+import { HistoryIndex } from '../../checker/chronicle.ts';
 import { Random } from '../../simulation/random.ts';
 import { storyOf } from '../batch/run-batch.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
-import { Others } from '../process/foreign.ts';
+import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
 import { endRun, sentence, type RunOrder } from '../runs/run.ts';
@@ -36,7 +36,7 @@ async function run({ scenario, seed }: RunOrder, jobs: string, args: readonly st
   const random = new Random(`${scenario.name}/${seed}`);
   writeJobs(jobs);
   const lab = await chaosLab({ nodes: 3, jobs, args: ['--spares', '1', ...args], coordinator: false, seed });
-  const others = new Others(lab.temporary);
+  const foreignLoad = new ForeignLoad(lab.temporary);
   const bank = new Bank(lab, jobs, random.fork('bank'));
   const violations: Broken[] = [];
   const fired: BankStrike[] = [];
@@ -50,13 +50,13 @@ async function run({ scenario, seed }: RunOrder, jobs: string, args: readonly st
     }
     const sum = await bank.audit();
     if (sum !== 0) violations.push(broken(`The balances add up to ${sum} instead of 0.`));
-    const chronicle = new Chronicle(bank.history.events, defaults);
-    for (const { what } of [...moneyIsConserved(chronicle), ...acknowledgedTransfersStay(chronicle)].slice(0, 10))
+    const historyIndex = new HistoryIndex(bank.history.events, defaults);
+    for (const { what } of [...moneyIsConserved(historyIndex), ...acknowledgedTransfersStay(historyIndex)].slice(0, 10))
       violations.push(broken(what));
   } catch (error) {
     violations.push({ what: sentence(error), late: error instanceof LateError });
   }
   await bank.close();
   const story = storyOf(lab, { services: [] }, blow);
-  return endRun({ scenario, seed, lab, others, began, violations, story, fired });
+  return endRun({ scenario, seed, lab, foreignLoad, began, violations, story, fired });
 }

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
 import { chaosLab, type ChaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
-import { Others } from '../process/foreign.ts';
+import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
 import { endRun, sentence, type RunOrder } from '../runs/run.ts';
@@ -25,7 +25,7 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
     coordinator: false,
     seed,
   });
-  const others = new Others(lab.temporary);
+  const foreignLoad = new ForeignLoad(lab.temporary);
   const violations: Broken[] = [];
   const pipeline = new Pipeline(lab, random.fork('services'), isPlanted);
   const strikes = random.shuffled(scenario.strikes ?? []);
@@ -46,7 +46,7 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
   for (const service of pipeline.services) service.signal('SIGKILL');
   const story = storyOf(lab, pipeline, blow);
   const missed = strikes.filter((strike) => !pipeline.fired.has(strike));
-  return endRun({ scenario, seed, lab, others, began, violations, story, fired: [...pipeline.fired], missed });
+  return endRun({ scenario, seed, lab, foreignLoad, began, violations, story, fired: [...pipeline.fired], missed });
 }
 
 export function storyOf(lab: ChaosLab, { services }: Pick<Pipeline, 'services'>, blow: number): Story {

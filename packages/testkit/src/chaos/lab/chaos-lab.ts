@@ -277,11 +277,11 @@ export class ChaosLab {
   }
 
   /** Starts a request and reads it to its end. `state()` returns the result. */
-  async begin(verb: Verb, job: string, args: object = {}, options: object = {}): Promise<Begun> {
+  async begin(verb: Verb, job: string, args: object = {}, options: object = {}): Promise<StartedRequest> {
     const { coordinator } = this;
     const name = `request ${(this.#requests += 1)}`;
     await coordinator.begin(name, verb, job, args, options);
-    return new Begun(coordinator, name);
+    return new StartedRequest(coordinator, name);
   }
 
   /** Resolves when `count` jobs run on all nodes together. @throws after 10 s, with the latest errors of jobs. */
@@ -648,7 +648,7 @@ export class ChaosLab {
 }
 
 /** A started request. */
-export class Begun {
+export class StartedRequest {
   readonly #coordinator: CoordinatorProcess;
   readonly #name: string;
 

@@ -4,7 +4,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import { rmSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import type { Line } from './node-process.ts';
-import { Orders, type Order } from './orders.ts';
+import { NodeCommands, type Order } from './orders.ts';
 
 const [dir = '', command = ''] = process.argv.splice(2, 2);
 
@@ -15,9 +15,9 @@ function end(): void {
   process.emit('SIGTERM'); // ends at once
 }
 
-const orders = new Orders((answer) => process.send?.(answer, () => undefined));
-process.on('message', (order) => orders.obey(order as Order));
-subscribe('muster:history', (line) => orders.noted(line as Line));
+const commands = new NodeCommands((answer) => process.send?.(answer, () => undefined));
+process.on('message', (order) => commands.obey(order as Order));
+subscribe('muster:history', (line) => commands.noted(line as Line));
 
 if (process.connected) {
   process.on('disconnect', end);

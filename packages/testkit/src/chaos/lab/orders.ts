@@ -6,7 +6,7 @@ import type { Line, Trap } from './node-process.ts';
 
 export type Order = 'objects' | { readonly trap?: Trap };
 
-export class Orders {
+export class NodeCommands {
   /** The latest job whose caller a trap has halted. */
   trapped: unknown;
   readonly #answer: (answer: object) => void;

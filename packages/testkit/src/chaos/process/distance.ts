@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { ip, ipBatch } from './ip.ts';
 import { until } from './wait.ts';
 
-export interface DistanceOptions {
+export interface LatencyInjectorOptions {
   /** The namespace that has the bridge and the machine's port. */
   readonly hub: string;
   readonly bridge: string;
@@ -20,22 +20,22 @@ export interface DistanceOptions {
  * Delays everything between a port and its bridge. The port moves to a bridge of its own; frames between the two pass
  * through a program that holds them back. Both of its processes end when this one does, because their input ends.
  */
-export class Distance {
-  readonly #options: DistanceOptions;
+export class LatencyInjector {
+  readonly #options: LatencyInjectorOptions;
   readonly #dir: string = mkdtempSync(join(tmpdir(), 'muster-distance-'));
   readonly #programs: ChildProcess[] = [];
 
-  private constructor(options: DistanceOptions) {
+  private constructor(options: LatencyInjectorOptions) {
     this.#options = options;
   }
 
-  static async open(options: DistanceOptions): Promise<Distance> {
-    const distance = new Distance(options);
+  static async open(options: LatencyInjectorOptions): Promise<LatencyInjector> {
+    const injector = new LatencyInjector(options);
     try {
-      await distance.#open();
-      return distance;
+      await injector.#open();
+      return injector;
     } catch (error) {
-      await distance.close();
+      await injector.close();
       throw error;
     }
   }

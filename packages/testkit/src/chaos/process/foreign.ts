@@ -8,7 +8,7 @@ const every = 200;
 const most = 0.25;
 
 /** Counts how many processes of other programs want a processor. While they do, delays are not judged. */
-export class Others {
+export class ForeignLoad {
   #looks = 0;
   #seen = 0;
   #over = false;

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { randomBytes } from 'node:crypto';
-import { Distance } from './distance.ts';
+import { LatencyInjector } from './distance.ts';
 import { ip, ipBatch } from './ip.ts';
 import type { Within } from './namespaces.ts';
 
@@ -54,7 +54,7 @@ const needed: readonly (readonly [command: string, packageName: string])[] = [
 export class Machines {
   readonly #tag: string = `muster-${randomBytes(4).toString('hex')}`;
   readonly #names: readonly string[];
-  readonly #distances: Map<string, Distance> = new Map();
+  readonly #latencyInjectors: Map<string, LatencyInjector> = new Map();
   #cuts = 0;
 
   private constructor(names: readonly string[]) {
@@ -104,8 +104,8 @@ export class Machines {
 
   /** Makes the link between a machine and all others long or narrow. This replaces its earlier shape. */
   async shape(name: string, { delay = 0, rate, queue = Math.max(65_536, (rate ?? 0) / 20) }: LinkShape): Promise<void> {
-    await this.#distances.get(name)?.close();
-    this.#distances.delete(name);
+    await this.#latencyInjectors.get(name)?.close();
+    this.#latencyInjectors.delete(name);
     const port = this.#port(name);
     const ends = [
       [this.#namespace(name), 'eth0'],
@@ -125,7 +125,8 @@ export class Machines {
       if (rate === undefined) spawnSync('ip', [...words, 'del', 'dev', device, 'root'], { stdio: 'ignore' });
       else ip(...words, 'replace', 'dev', device, 'root', ...limits);
     }
-    if (delay > 0) this.#distances.set(name, await Distance.open({ hub: this.#hub, bridge: 'br0', port, delay }));
+    if (delay > 0)
+      this.#latencyInjectors.set(name, await LatencyInjector.open({ hub: this.#hub, bridge: 'br0', port, delay }));
   }
 
   /** Stops what reaches a machine, leaves it, or both. Returns what ends this. */
@@ -151,7 +152,7 @@ export class Machines {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#distances.values()].map((distance) => distance.close()));
+    await Promise.all([...this.#latencyInjectors.values()].map((distance) => distance.close()));
     this.#remove();
   }
 

@@ -29,7 +29,7 @@ export interface WayEvents {
 }
 
 /** One direction of a connection. Bytes wait here, and are forwarded as the faults permit. */
-export class Way {
+export class ProxyDirection {
   /** Nothing is forwarded until the release, then everything in order. */
   held = false;
   /** Bytes are read and dropped. The sender does not notice. */

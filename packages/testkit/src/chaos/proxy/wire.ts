@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { Random } from '../../simulation/random.ts';
 import { now } from '../process/child.ts';
 import type { Direction, WayFault } from './way.ts';
-import { Way } from './way.ts';
+import { ProxyDirection } from './way.ts';
 
 /** Events of a connection. */
 export interface WireEvents {
@@ -29,7 +29,7 @@ export class Wire {
   /** @internal Called with each chunk before it is forwarded or held. */
   tap: (direction: Direction, chunk: Buffer) => void = () => undefined;
   readonly #ends: Readonly<Record<Direction, { readonly from: Socket; readonly to: Socket }>>;
-  readonly #ways: Readonly<Record<Direction, Way>>;
+  readonly #ways: Readonly<Record<Direction, ProxyDirection>>;
   readonly #events: WireEvents;
 
   constructor(near: Socket, far: Socket, random: Random = new Random(0), events: WireEvents = {}) {
@@ -138,9 +138,9 @@ export class Wire {
     if (was) this.#events.closed?.(this);
   }
 
-  #way(direction: Direction, random: Random): Way {
+  #way(direction: Direction, random: Random): ProxyDirection {
     const { from, to } = this.#ends[direction];
-    return new Way(from, to, random, {
+    return new ProxyDirection(from, to, random, {
       fired: (fault, bytes) => this.#events.fired?.(this, fault, direction, bytes),
       cut: () => this.cut(),
       drained: () => void to.end(),
@@ -178,7 +178,7 @@ export class Wire {
     this.#events.known?.(this);
   }
 
-  #of(directions: readonly Direction[]): Way[] {
+  #of(directions: readonly Direction[]): ProxyDirection[] {
     return (directions.length === 0 ? (['up', 'down'] as const) : directions).map((each) => this.#ways[each]);
   }
 }

@@ -1,7 +1,7 @@
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import type { Child } from '../process/child.ts';
 import type { Proxy } from '../proxy/proxy.ts';
-import type { Works } from './works.ts';
+import type { QueueWorkload } from './works.ts';
 
 /** Copies of a service that share only a database. Each has one node without peers, a service that knows only that node, and its own proxy. */
 export class Copies {
@@ -16,10 +16,13 @@ export class Copies {
     this.#useProxy = useProxy;
   }
 
-  async start(id: string, { lab, works }: { readonly lab: ChaosLab; readonly works: Works }): Promise<void> {
+  async start(
+    id: string,
+    { lab, workload }: { readonly lab: ChaosLab; readonly workload: QueueWorkload },
+  ): Promise<void> {
     this.#useProxy(this.proxies.get(id) as Proxy);
     await (lab.nodes.has(id) ? lab.restartAgent(id) : lab.addNode(id));
-    this.#services.set(id, works.startService([lab.proxy(id).address]));
+    this.#services.set(id, workload.startService([lab.proxy(id).address]));
   }
 
   killService(id: string): void {

@@ -8,7 +8,7 @@ import { Random } from '../../simulation/random.ts';
 import { storyOf } from '../batch/run-batch.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
-import { Others } from '../process/foreign.ts';
+import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { Proxy } from '../proxy/proxy.ts';
 import { broken, type Broken } from '../runs/judge.ts';
@@ -18,7 +18,7 @@ import type { QueueRow, QueueStrike } from '../runs/scenario.ts';
 import { Copies } from './copies.ts';
 import { Database } from './database.ts';
 import { strike, type Scene } from './strikes.ts';
-import { Works } from './works.ts';
+import { QueueWorkload } from './works.ts';
 
 const constants = { lease: 3_000, heartbeat: 500, drain: 6_000 };
 
@@ -63,9 +63,9 @@ export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunRepor
     const nodes = copies === undefined ? 3 : 0;
     const lab = await chaosLab({ nodes, jobs, args, env, constants, coordinator: false, seed: order.seed });
     const random = new Random(`${order.scenario.name}/${order.seed}`);
-    const works = new Works(lab, random.fork('services'), { queue, own: order.queue?.own });
+    const workload = new QueueWorkload(lab, random.fork('services'), { queue, own: order.queue?.own });
     const strikes = row.strikes.filter((what) => given === undefined || !/^(?:kill|stop) database/.test(what));
-    return await run(order, random.shuffled(strikes), { lab, works, random, queue, database, proxy, copies });
+    return await run(order, random.shuffled(strikes), { lab, workload, random, queue, database, proxy, copies });
   } finally {
     await Promise.all(proxies.map((each) => each.close()));
     await database?.stop();
@@ -88,30 +88,30 @@ function moduleOf({ queue: { own } = {}, isPlanted }: RunOrder, { planted }: Que
 
 async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scene): Promise<RunReport> {
   const { scenario, seed, queue: { own, count = own === undefined ? 2_000 : 100, say } = {} } = order;
-  const { lab, works, copies } = scene;
-  const { ledger } = works;
+  const { lab, workload, copies } = scene;
+  const { ledger } = workload;
   const began = now();
   const tell = (text: string): void => say?.(`    ${scenario.name}, ${Math.round((now() - began) / 1_000)} s: ${text}`);
-  const others = new Others(lab.temporary);
+  const foreignLoad = new ForeignLoad(lab.temporary);
   const violations: Broken[] = [];
   const fired: QueueStrike[] = [];
   try {
-    if (copies === undefined) while (works.services.length < 2) works.startService();
+    if (copies === undefined) while (workload.services.length < 2) workload.startService();
     else for (const id of copies.proxies.keys()) await copies.start(id, scene);
     for (const what of strikes) {
       // The fault comes in the middle of its share of the jobs, and after the queue has worked again.
       const [share, { attempts }] = [count / strikes.length, ledger];
-      await works.until('jobs begin', () => ledger.attempts >= attempts + 10);
+      await workload.until('jobs begin', () => ledger.attempts >= attempts + 10);
       await pause(scene.random.between(1_000, 3_000));
-      const goal = (works.goal = Math.ceil((fired.length + 1) * share));
-      await works.until(`the fault "${what}"`, () => ledger.accepted.size >= goal - share / 2);
+      const goal = (workload.goal = Math.ceil((fired.length + 1) * share));
+      await workload.until(`the fault "${what}"`, () => ledger.accepted.size >= goal - share / 2);
       tell(`${ledger.accepted.size} jobs accepted, ${ledger.attempts} attempts; ${what}`);
       await strike(what, scene);
       fired.push(what);
     }
     const { attempts } = ledger;
-    await works.until('all jobs are accepted', () => ledger.accepted.size >= count && ledger.attempts > attempts);
-    const states = await works.audit();
+    await workload.until('all jobs are accepted', () => ledger.accepted.size >= count && ledger.attempts > attempts);
+    const states = await workload.audit();
     const counts = [...new Set(states)].map((state) => `${states.filter((one) => one === state).length} ${state}`);
     tell(`${states.length} jobs accepted, ${ledger.attempts} attempts: ${counts.join(', ')}`);
     if (!states.includes('completed')) violations.push(broken('No job has completed; check --job and --args.'));
@@ -119,7 +119,7 @@ async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scen
     violations.push({ what: sentence(error), late: error instanceof LateError });
   }
   violations.unshift(...[...ledger.broken].slice(0, 10).map(broken));
-  await works.close();
+  await workload.close();
   const story = storyOf(lab, { services: [] }, began);
-  return endRun({ scenario, seed, lab, others, began, violations, story, fired });
+  return endRun({ scenario, seed, lab, foreignLoad, began, violations, story, fired });
 }

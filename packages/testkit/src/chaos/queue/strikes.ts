@@ -10,11 +10,11 @@ import type { QueueStrike, QueueVictim } from '../runs/scenario.ts';
 import type { Copies } from './copies.ts';
 import type { Database } from './database.ts';
 import { lease } from './recorded.ts';
-import { patience, type Works } from './works.ts';
+import { patience, type QueueWorkload } from './works.ts';
 
 export interface Scene {
   readonly lab: ChaosLab;
-  readonly works: Works;
+  readonly workload: QueueWorkload;
   readonly random: Random;
   readonly queue: string;
   /** Undefined: there is none, or it is the user's. */
@@ -31,7 +31,7 @@ const lasting: ReadonlySet<QueueStrike> = new Set(['stop agent', 'stop runner', 
 
 /** Resolves when the fault is over, and all that was killed has been started again. */
 export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
-  const { lab, works, random, database } = scene;
+  const { lab, workload, random, database } = scene;
   if (what === 'restart copies') return restartAll(scene);
   const [how, whom] = what.split(' ') as [string, QueueVictim | 'owner'];
   const owner = await until('the queue runs', () => ownerOf(scene), patience);
@@ -39,7 +39,7 @@ export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
   const others = [...lab.nodes.values()].filter((node) => node !== owner.node);
   const order = random.shuffled(others);
   // An overlap shows best where a long job runs. The jobs of a user have none.
-  const busy = (): NodeProcess | undefined => order.find(({ id }) => now() - (works.heard.get(id) ?? 0) < 200);
+  const busy = (): NodeProcess | undefined => order.find(({ id }) => now() - (workload.heard.get(id) ?? 0) < 200);
   const node = isOwner ? owner.node : await until('a long job runs', busy, lease).catch(() => order[0] as NodeProcess);
   // Nothing is promised for a machine that is frozen as a whole until its jobs are given up.
   const ms = lasting.has(what) ? givenUp : random.between(0.25, what === 'stop node' ? 1.25 : 2) * lease;
@@ -67,7 +67,7 @@ export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
     if (how === 'kill') await until('all are dead', () => !pids.some(isAlive), patience);
   }
 
-  if (what === 'kill service') works.startService();
+  if (what === 'kill service') workload.startService();
   else if (what === 'kill database') await database?.start();
   else if (/^(?:kill|drain) (?:agent|node|owner)$/.test(what)) await restart(node, scene);
   lab.timeline.note(party, 'heal', `${what} is over`);
@@ -114,8 +114,8 @@ function ownerOf({ lab, queue }: Scene): { readonly node: NodeProcess; readonly 
   return lives.toSorted((a, b) => a.at - b.at).at(-1);
 }
 
-function pidsOf(whom: string, node: NodeProcess, queue: number, { works, random, database }: Scene): number[] {
-  if (whom === 'service') return [random.pick(works.services).pid];
+function pidsOf(whom: string, node: NodeProcess, queue: number, { workload, random, database }: Scene): number[] {
+  if (whom === 'service') return [random.pick(workload.services).pid];
   if (whom === 'database') return database?.pids ?? [];
   if (whom === 'agent') return [node.pid];
   if (whom === 'executors') return node.executors.filter((pid) => pid !== queue);

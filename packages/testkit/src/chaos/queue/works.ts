@@ -18,7 +18,7 @@ export const patience = 120_000;
 const tickMs = 20;
 
 /** Services that keep adding jobs to the queue of a lab, and the ledger that follows what becomes of them. */
-export class Works {
+export class QueueWorkload {
   readonly ledger: Ledger = new Ledger((where) => this.#lives(where));
   /** Until so many jobs are accepted, they come as fast as the queue takes them. Then they trickle. */
   goal = 0;

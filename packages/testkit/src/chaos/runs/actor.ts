@@ -29,7 +29,7 @@ const hurts: ReadonlySet<Step['do']> = new Set([
 const mostCalls = 100_000;
 
 /** Carries out the steps of a scenario, and records which of them had an effect. */
-export class Actor {
+export class ScenarioRunner {
   /** Time of the fault from which clean-up is measured, in ms since the epoch. */
   blow = 0;
   /** The faults, in the form that the rules expect. */

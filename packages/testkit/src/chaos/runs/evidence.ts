@@ -1,11 +1,11 @@
 import { now } from '../process/child.ts';
-import type { Actor } from './actor.ts';
+import type { ScenarioRunner } from './actor.ts';
 import type { Evidence, RequestEvidence } from './history.ts';
 import type { ChaosRun } from './run-state.ts';
 import type { Watch } from './watch.ts';
 
 /** The observations of a run, for the rules. The coordinators are dead by then, so the results of their requests were read before. */
-export function evidenceOf({ lab, scenario, states }: ChaosRun, watch: Watch, actor: Actor): Evidence {
+export function evidenceOf({ lab, scenario, states }: ChaosRun, watch: Watch, runner: ScenarioRunner): Evidence {
   const end = now();
   const [first] = lab.coordinators;
   const requests = Array.from(states, ([name, { at, state }]): RequestEvidence => {
@@ -15,7 +15,7 @@ export function evidenceOf({ lab, scenario, states }: ChaosRun, watch: Watch, ac
     agents: lab.agents,
     deaths: watch.deaths,
     coordinators: lab.coordinators.map(({ pid, incarnations, ending, killedAt, errors }) => {
-      const [closed, left] = pid === first?.pid ? [actor.closedAt, actor.exitedAt] : [];
+      const [closed, left] = pid === first?.pid ? [runner.closedAt, runner.exitedAt] : [];
       return {
         pid,
         incarnations,
@@ -25,7 +25,7 @@ export function evidenceOf({ lab, scenario, states }: ChaosRun, watch: Watch, ac
       };
     }),
     guardians: [...watch.guardians.values()],
-    faults: actor.faults.map((fault) => ({ ...fault, until: Math.min(fault.until, end) })),
+    faults: runner.faults.map((fault) => ({ ...fault, until: Math.min(fault.until, end) })),
     requests,
     left: lab.orphans().map(({ node, pid, command }) => ({ node, what: `process ${pid} ${command}` })),
     end,

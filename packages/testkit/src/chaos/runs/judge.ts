@@ -2,7 +2,7 @@ import type { RequestState } from '../coordinator/words.ts';
 import { now } from '../process/child.ts';
 import { isAlive } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
-import type { Actor } from './actor.ts';
+import type { ScenarioRunner } from './actor.ts';
 import type { ChaosRun } from './run-state.ts';
 import { times } from './table.ts';
 import type { Watch } from './watch.ts';
@@ -41,13 +41,13 @@ function codesOf({ error }: RequestState): string[] {
 }
 
 /** Waits for the expected results. Then kills the coordinator, and checks what must hold in every scenario. */
-export async function judge(run: ChaosRun, watch: Watch, actor: Actor): Promise<Broken[]> {
-  const { lab, scenario, others } = run;
+export async function judge(run: ChaosRun, watch: Watch, runner: ScenarioRunner): Promise<Broken[]> {
+  const { lab, scenario, foreignLoad } = run;
   const { dead, within, told, codes = [], heard, guardian, renewed } = scenario.expect;
   const seen: Broken[] = [];
   const check = (holds: boolean, what: Broken): void => void (holds || seen.push(what));
-  const { blow } = actor;
-  const patience = others.busy ? 5 * lateLook : lateLook;
+  const { blow } = runner;
+  const patience = foreignLoad.busy ? 5 * lateLook : lateLook;
 
   if (guardian !== undefined) {
     const ms = await timeOf(blow, 'there is a guardian again', () => lab.coordinator.guardians.length > 0, guardian);
@@ -56,7 +56,7 @@ export async function judge(run: ChaosRun, watch: Watch, actor: Actor): Promise<
   const alive = lab.coordinator.ending === undefined;
   seen.push(...(await callsEnd(run)));
   if (dead === 'nobody') seen.push(...(await unhurt(run)));
-  if (alive && told !== undefined) seen.push(...(await endsBy(run, actor.backAt ?? blow, told)));
+  if (alive && told !== undefined) seen.push(...(await endsBy(run, runner.backAt ?? blow, told)));
   if (dead === 'all' || dead === 'node') {
     const nodes = dead === 'all' ? [...lab.nodes.keys()] : [run.victim];
     const ms = await watch.silence(blow, nodes, within + patience);

@@ -1,6 +1,6 @@
 import type { RequestState } from '../coordinator/words.ts';
-import type { Begun, ChaosLab } from '../lab/chaos-lab.ts';
-import type { Others } from '../process/foreign.ts';
+import type { StartedRequest, ChaosLab } from '../lab/chaos-lab.ts';
+import type { ForeignLoad } from '../process/foreign.ts';
 import type { Random } from '../../simulation/random.ts';
 import type { Beating } from './heart.ts';
 import type { Scenario } from './scenario.ts';
@@ -17,8 +17,8 @@ export interface ChaosRun {
   /** The key of the actor on the affected node, if there is one. */
   resident?: string;
   /** Counts processes of other programs on this machine. */
-  readonly others: Others;
-  readonly requests: Map<string, Begun>;
+  readonly foreignLoad: ForeignLoad;
+  readonly requests: Map<string, StartedRequest>;
   /** The last known state of each request, and its start time. */
   readonly states: Map<string, { readonly at: number; readonly state: RequestState }>;
   /** The coordinator's incarnations before the first fault. */

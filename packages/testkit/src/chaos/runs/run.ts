@@ -5,13 +5,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
 import { jobSpans } from '../lab/timeline.ts';
 import { ChaosError } from '../chaos-error.ts';
-import type { Begun } from '../lab/chaos-lab.ts';
+import type { StartedRequest } from '../lab/chaos-lab.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
 import type { NodeProcess } from '../lab/node-process.ts';
 import { LateError, until } from '../process/wait.ts';
-import { Others } from '../process/foreign.ts';
-import { Actor } from './actor.ts';
+import { ForeignLoad } from '../process/foreign.ts';
+import { ScenarioRunner } from './actor.ts';
 import { evidenceOf } from './evidence.ts';
 import { checkEvidence } from './history.ts';
 import { countDescriptors } from './descriptors.ts';
@@ -81,20 +81,20 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   });
   const violations: Broken[] = [];
   const beat = join(lab.dir, 'beats');
-  const others = new Others(lab.temporary);
+  const foreignLoad = new ForeignLoad(lab.temporary);
   const run: ChaosRun = {
     lab,
     scenario,
     random,
     victim: random.pick(['n1', 'n2']),
     args: { beat, secretFile: lab.secretFile, objects: lab.objectServerName },
-    others,
+    foreignLoad,
     requests: new Map(),
     states: new Map(),
     incarnations: new Set(),
   };
   const watch = new Watch(run);
-  const actor = new Actor(run);
+  const runner = new ScenarioRunner(run);
   let hurt = false;
   try {
     mkdirSync(beat);
@@ -103,26 +103,26 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
     await load(run);
     await pause(random.between(0, 300)); // The fault comes at a random time.
     hurt = true;
-    await actor.act();
-    violations.push(...(await judge(run, watch, actor)));
+    await runner.act();
+    violations.push(...(await judge(run, watch, runner)));
     violations.push(...(await leakedDescriptors()).map(broken));
   } catch (error) {
     // Before the first fault, the only possible reason is a slow machine: `connect` has a limit of one second here.
     violations.push({ what: sentence(error), late: !hurt || error instanceof LateError });
   }
   watch.end();
-  if (hurt) violations.push(...broughtToRules(run, watch, actor));
-  const story = storyOf(run, watch, actor.blow === 0 ? began : actor.blow, now());
+  if (hurt) violations.push(...broughtToRules(run, watch, runner));
+  const story = storyOf(run, watch, runner.blow === 0 ? began : runner.blow, now());
   await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
-  others.end();
+  foreignLoad.end();
   const { dead, within } = scenario.expect;
   return {
     scenario: scenario.name,
     says: scenario.says,
     seed,
-    verdict: verdictOf(violations, actor.missing(), others.busy),
+    verdict: verdictOf(violations, runner.missing(), foreignLoad.busy),
     violations: violations.map(({ what }) => what),
-    fired: actor.fired(),
+    fired: runner.fired(),
     cleanUp: dead === 'all' || dead === 'node' ? watch.cleanUp : undefined,
     bound: within,
     took: now() - began,
@@ -130,7 +130,7 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   };
 }
 
-interface Findings extends RunOrder, Pick<ChaosRun, 'lab' | 'others'>, Pick<RunReport, 'fired' | 'story'> {
+interface Findings extends RunOrder, Pick<ChaosRun, 'lab' | 'foreignLoad'>, Pick<RunReport, 'fired' | 'story'> {
   readonly began: number;
   readonly violations: Broken[];
   /** Faults that had no effect. */
@@ -139,14 +139,14 @@ interface Findings extends RunOrder, Pick<ChaosRun, 'lab' | 'others'>, Pick<RunR
 
 /** Closes the lab of a run whose clean-up is not timed, and reports. */
 export async function endRun(findings: Findings): Promise<RunReport> {
-  const { scenario, seed, lab, others, began, violations, story, fired, missed = [] } = findings;
+  const { scenario, seed, lab, foreignLoad, began, violations, story, fired, missed = [] } = findings;
   await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
-  others.end();
+  foreignLoad.end();
   return {
     scenario: scenario.name,
     says: scenario.says,
     seed,
-    verdict: verdictOf(violations, missed, others.busy),
+    verdict: verdictOf(violations, missed, foreignLoad.busy),
     violations: violations.map(({ what }) => what),
     fired,
     cleanUp: undefined,
@@ -174,8 +174,8 @@ const timed: ReadonlySet<string> = new Set([
 ]);
 
 /** Checks the observations with the rules of the simulation. */
-function broughtToRules(run: ChaosRun, watch: Watch, actor: Actor): Broken[] {
-  const evidence = evidenceOf(run, watch, actor);
+function broughtToRules(run: ChaosRun, watch: Watch, runner: ScenarioRunner): Broken[] {
+  const evidence = evidenceOf(run, watch, runner);
   return checkEvidence(evidence, constants({ ...times, ...run.scenario.constants })).map(({ rule, what }) => ({
     what: `${rule}: ${what}`,
     late: timed.has(rule),
@@ -207,7 +207,7 @@ function runs(node: NodeProcess, job: string): boolean {
 }
 
 /** Finds an actor on the affected node by trying keys, and keeps it busy. */
-async function dwell(run: ChaosRun): Promise<Begun> {
+async function dwell(run: ChaosRun): Promise<StartedRequest> {
   const { lab, victim, args } = run;
   for (let i = 0; ; i += 1) {
     const key = `resident ${i}`;

@@ -10,7 +10,7 @@
 import { formatRef, type Link, type LinkHandler, type Message, type Transport } from '@muster/rexi';
 import type { WorkerNode } from '@muster/worker';
 import { connect, type Socket } from 'node:net';
-import { Orders, type Order } from '../lab/orders.ts';
+import { NodeCommands, type Order } from '../lab/orders.ts';
 import { eachLine, now } from '../process/child.ts';
 
 export interface TapOptions {
@@ -37,7 +37,7 @@ export async function openTap(options: TapOptions): Promise<Tap> {
 class Tap {
   readonly #options: TapOptions;
   readonly #socket: Socket;
-  readonly #orders: Orders = new Orders((answer) => this.#say(answer));
+  readonly #commands: NodeCommands = new NodeCommands((answer) => this.#say(answer));
   readonly #waiting: (() => void)[] = [];
   #node: WorkerNode | undefined;
 
@@ -54,7 +54,7 @@ class Tap {
 
   readonly note = (event: string, facts: object = {}): void => {
     const line = { event, at: now(), ...facts };
-    this.#orders.noted(line);
+    this.#commands.noted(line);
     this.#say(line);
   };
 
@@ -94,7 +94,7 @@ class Tap {
         () => this.note('jobs-reloaded'),
         () => undefined,
       );
-    else this.#orders.obey(order);
+    else this.#commands.obey(order);
     if (this.#waiting.length === 0) this.#socket.unref();
   }
 
@@ -121,7 +121,7 @@ class Tap {
   }
 
   #haltAt(ref: string): void {
-    if (ref !== this.#orders.trapped) return;
+    if (ref !== this.#commands.trapped) return;
     this.note('halted', { ref });
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, haltMs);
   }

@@ -4,14 +4,14 @@ import { Random } from '../../simulation/random.ts';
 import { storyOf } from '../batch/run-batch.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
-import { Others } from '../process/foreign.ts';
+import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { Database } from '../queue/database.ts';
 import { broken, type Broken } from '../runs/judge.ts';
 import { endRun, type RunOrder } from '../runs/run.ts';
 import type { RunReport } from '../runs/run-report.ts';
 import { Service } from './service.ts';
-import { jobs, Site } from './site.ts';
+import { jobs, WeekCluster } from './site.ts';
 import { steps } from './steps.ts';
 import type { Judge } from './user.ts';
 import { uses } from './uses.ts';
@@ -20,7 +20,11 @@ import { uses } from './uses.ts';
 export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<RunReport> {
   const began = now();
   const lab = await chaosLab({ nodes: [], jobs, coordinator: false, seed });
-  const [site, database, others] = [new Site(lab, week.from), new Database(), new Others(lab.temporary)];
+  const [weekCluster, database, foreignLoad] = [
+    new WeekCluster(lab, week.from),
+    new Database(),
+    new ForeignLoad(lab.temporary),
+  ];
   const remove = (): void => database.remove();
   // The command exits at a signal, without waiting for its runs.
   process.once('exit', remove);
@@ -34,7 +38,7 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
     void found.set(messageOf(error), { what: `${step.name}: ${messageOf(error)}`, late: error instanceof LateError });
   const judgeOf = (name: string): Judge => ({
     isFault: () => step.isFault,
-    allowsErrors: () => step.isFault || site.hasEarlierBuild,
+    allowsErrors: () => step.isFault || weekCluster.hasEarlierBuild,
     report(what) {
       // One of each sort is enough for a user and a step.
       const sort = [step.name, name, what.split(':')[0]].join();
@@ -55,20 +59,20 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
   let service: Service | undefined;
   try {
     const url = await database.create();
-    if (scenario.week === 'postgres') site.store = site.describe(url);
-    if (scenario.week === 'lmdb' && week.from === undefined) await site.useTls();
-    await site.start('n1', 'n2');
-    const keys = { secretFile: lab.secretFile, ...site.tlsOf('coordinator') };
-    const dial = () => connect({ nodes: nodesFromFile(site.listFile), ...keys });
+    if (scenario.week === 'postgres') weekCluster.store = weekCluster.describe(url);
+    if (scenario.week === 'lmdb' && week.from === undefined) await weekCluster.useTls();
+    await weekCluster.start('n1', 'n2');
+    const keys = { secretFile: lab.secretFile, ...weekCluster.tlsOf('coordinator') };
+    const dial = () => connect({ nodes: nodesFromFile(weekCluster.listFile), ...keys });
     service = new Service(await Promise.all([dial(), dial(), dial()]), lab.dir, judgeOf);
     // Only the main jobs module is copied beside another build.
     await service.open(Object.keys(uses).filter((name) => name !== 'transfers' || week.from === undefined));
     await audit(service);
     for (const [name, next] of Object.entries(steps)) {
-      if (week.steps?.includes(name) === false || next.fits?.(site) === false) continue;
+      if (week.steps?.includes(name) === false || next.fits?.(weekCluster) === false) continue;
       step = { name, isFault: next.isFault === true };
       lab.timeline.note('lab', 'note', `the step "${name}" begins`);
-      await next.run({ site, service, database, url, tell, random: new Random(`${name}/${seed}`) });
+      await next.run({ weekCluster, service, database, url, tell, random: new Random(`${name}/${seed}`) });
       await audit(service);
       fired.push(name);
     }
@@ -77,7 +81,7 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
   }
   await service?.each((user) => user.close()).catch(fail);
   await Promise.all((service?.clusters ?? []).map((cluster) => cluster.close()));
-  await Promise.all(site.listed.map((id) => site.drain(id).catch(fail)));
+  await Promise.all(weekCluster.listed.map((id) => weekCluster.drain(id).catch(fail)));
   await database.stop();
   process.off('exit', remove);
   remove();
@@ -85,5 +89,5 @@ export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<
     storyOf(lab, { services: [] }, began),
     week.steps?.filter((name) => !fired.includes(name)) ?? [],
   ];
-  return endRun({ scenario, seed, lab, others, began, violations: [...found.values()], story, fired, missed });
+  return endRun({ scenario, seed, lab, foreignLoad, began, violations: [...found.values()], story, fired, missed });
 }

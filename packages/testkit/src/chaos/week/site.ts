@@ -20,7 +20,7 @@ interface Release {
 }
 
 /** The nodes of the week, as their operator handles them. They get no option but their peers, their store and certificates. */
-export class Site {
+export class WeekCluster {
   readonly lab: ChaosLab;
   /** The file from which nodes, the service and commands learn the nodes. */
   readonly listFile: string;

@@ -8,10 +8,10 @@ import type { Random } from '../../simulation/random.ts';
 import { ChaosError } from '../chaos-error.ts';
 import type { Database } from '../queue/database.ts';
 import type { Service } from './service.ts';
-import type { Site } from './site.ts';
+import type { WeekCluster } from './site.ts';
 
 interface Scene {
-  readonly site: Site;
+  readonly weekCluster: WeekCluster;
   readonly service: Service;
   readonly random: Random;
   readonly database: Database;
@@ -24,23 +24,26 @@ interface Step {
   /** Callers may get errors. */
   readonly isFault?: boolean;
   /** Whether there is anything to do in this week. Default: there is. */
-  fits?(site: Site): boolean;
+  fits?(weekCluster: WeekCluster): boolean;
   run(scene: Scene): Promise<void>;
 }
 
 /** The steps of a week, in their order. */
 export const steps: Readonly<Record<string, Step>> = {
-  deploy: { run: ({ site }) => site.roll(site.second) },
-  'roll-back': { run: ({ site }) => site.roll(site.first) },
-  upgrade: { fits: (site) => site.hasEarlierBuild, run: ({ site }) => site.roll(site.second) },
+  deploy: { run: ({ weekCluster }) => weekCluster.roll(weekCluster.second) },
+  'roll-back': { run: ({ weekCluster }) => weekCluster.roll(weekCluster.first) },
+  upgrade: {
+    fits: (weekCluster) => weekCluster.hasEarlierBuild,
+    run: ({ weekCluster }) => weekCluster.roll(weekCluster.second),
+  },
 
   /** Other jobs without a restart, and back. */
   release: {
-    fits: (site) => !site.hasEarlierBuild,
-    async run({ site, service }) {
-      const before = readFileSync(site.release.jobs, 'utf8');
+    fits: (weekCluster) => !weekCluster.hasEarlierBuild,
+    async run({ weekCluster, service }) {
+      const before = readFileSync(weekCluster.release.jobs, 'utf8');
       for (const text of [`${before}export async function added() {}\n`, before]) {
-        await site.reloadWith(site.release.jobs, text, '--rolling', '--watch=3000');
+        await weekCluster.reloadWith(weekCluster.release.jobs, text, '--rolling', '--watch=3000');
         const nodes = service.clusters.flatMap((cluster) => cluster.nodes());
         deepStrictEqual(new Set(nodes.map(({ release }) => release)).size, 1);
         for (const { jobs } of nodes) deepStrictEqual(jobs.includes('added'), text !== before);
@@ -49,60 +52,60 @@ export const steps: Readonly<Record<string, Step>> = {
   },
 
   secret: {
-    fits: (site) => !site.hasEarlierBuild,
-    async run({ site, site: { lab } }) {
+    fits: (weekCluster) => !weekCluster.hasEarlierBuild,
+    async run({ weekCluster, weekCluster: { lab } }) {
       const [old, next] = [lab.secret, `${lab.secret}-next`];
       for (const text of [`${old}\nalso: ${next}`, `${next}\nalso: ${old}`, next]) {
         replaceUnflushed(lab.secretFile, text, 0o600);
         await pause(5_000); // Everybody follows the file, without a reload.
       }
-      const nodes = site.listed.map((id) => lab.node(id).address);
-      await rejects(connect({ nodes, secret: old, ...site.tlsOf('coordinator') }), { code: 'unauthorized' });
+      const nodes = weekCluster.listed.map((id) => lab.node(id).address);
+      await rejects(connect({ nodes, secret: old, ...weekCluster.tlsOf('coordinator') }), { code: 'unauthorized' });
     },
   },
 
   /** From another authority, so the last reload only reaches nodes that show the new ones. */
   certificates: {
-    fits: (site) => 'tls' in site.tlsOf('coordinator'),
-    async run({ site, site: { lab } }) {
-      const [trusted, authority] = [join(lab.dir, 'trusted.pem'), await site.certify('renewed')];
-      await site.reloadWith(trusted, readFileSync(trusted, 'utf8') + authority);
+    fits: (weekCluster) => 'tls' in weekCluster.tlsOf('coordinator'),
+    async run({ weekCluster, weekCluster: { lab } }) {
+      const [trusted, authority] = [join(lab.dir, 'trusted.pem'), await weekCluster.certify('renewed')];
+      await weekCluster.reloadWith(trusted, readFileSync(trusted, 'utf8') + authority);
       cpSync(join(lab.dir, 'renewed'), join(lab.dir, 'certs'), { recursive: true });
-      await site.muster('reload', '--all');
-      await site.reloadWith(trusted, authority);
+      await weekCluster.muster('reload', '--all');
+      await weekCluster.reloadWith(trusted, authority);
     },
   },
 
   grow: {
-    async run({ site }) {
-      await site.start('n3');
+    async run({ weekCluster }) {
+      await weekCluster.start('n3');
       // A node gets actors when it is a minute old.
       await pause(65_000);
-      await site.muster('actors', 'rebalance');
+      await weekCluster.muster('actors', 'rebalance');
     },
   },
 
   shrink: {
     fits: ({ listed }) => listed.length > 2,
-    async run({ site, random }) {
-      const id = random.pick(site.listed);
-      await site.drain(id);
-      site.list(site.listed.filter((other) => other !== id));
+    async run({ weekCluster, random }) {
+      const id = random.pick(weekCluster.listed);
+      await weekCluster.drain(id);
+      weekCluster.list(weekCluster.listed.filter((other) => other !== id));
     },
   },
 
   /** A machine is lost with its disk, and an empty one takes its name. */
   replace: {
     isFault: true,
-    async run({ site, site: { lab }, service, tell }) {
+    async run({ weekCluster, weekCluster: { lab }, service, tell }) {
       const id = nodeWithState(service);
       const plain = [...service.users.values()].filter((user) => user.isPlain && user.node === id);
       await lab.killAll(id, `executors of ${id}`);
       rmSync(lab.dataDir(id), { recursive: true, maxRetries: 10 });
-      await site.start(id);
+      await weekCluster.start(id);
       // Plain actors promise nothing beyond their last snapshot.
       for (const { ledger } of plain) ledger.acknowledged.clear();
-      if (site.store !== undefined) return;
+      if (weekCluster.store !== undefined) return;
       const refused: string[] = [];
       await service.each(async (user, name) => {
         if (!(await user.isRefused(`give-up ${id}`))) return;
@@ -111,7 +114,7 @@ export const steps: Readonly<Record<string, Step>> = {
         await user.close();
       });
       tell(`refused by name: ${refused.join(', ')}`);
-      await site.muster('actors', 'give-up', id);
+      await weekCluster.muster('actors', 'give-up', id);
       await service.open(refused);
     },
   },
@@ -119,7 +122,7 @@ export const steps: Readonly<Record<string, Step>> = {
   /** A node returns with an earlier copy of its disk, while the newer state is elsewhere. */
   restore: {
     isFault: true,
-    async run({ site, site: { lab }, service }) {
+    async run({ weekCluster, weekCluster: { lab }, service }) {
       const id = nodeWithState(service);
       const [dir, backup] = [lab.dataDir(id), join(lab.dir, 'backup')];
       // A stopped node gives the copy of one moment, as the snapshot of a volume does.
@@ -130,23 +133,23 @@ export const steps: Readonly<Record<string, Step>> = {
       });
       lab.continue(id);
       await service.each((user) => user.audit());
-      await site.drain(id);
+      await weekCluster.drain(id);
       rmSync(dir, { recursive: true });
       renameSync(backup, dir);
-      await site.start(id);
-      if (site.store !== undefined) return;
+      await weekCluster.start(id);
+      if (weekCluster.store !== undefined) return;
       // Callers meet the old copies before anybody has decided.
       await pause(5_000);
       await service.each((user) => user.isRefused(`accept ${id}`));
-      await site.muster('actors', 'accept', id);
+      await weekCluster.muster('actors', 'accept', id);
     },
   },
 
   migrate: {
     fits: ({ store }) => store === undefined,
-    async run({ site, url }) {
-      site.store = site.describe(url);
-      await site.roll();
+    async run({ weekCluster, url }) {
+      weekCluster.store = weekCluster.describe(url);
+      await weekCluster.roll();
     },
   },
 
@@ -164,14 +167,14 @@ export const steps: Readonly<Record<string, Step>> = {
   import: {
     isFault: true,
     fits: ({ store }) => store !== undefined,
-    async run({ site, url }) {
-      const backup = join(site.lab.dir, 'backup.jsonl');
-      await Promise.all(site.listed.map((id) => site.drain(id)));
-      await site.muster('actors', 'export', backup, '--logs', site.describe(url));
-      await site.muster('actors', 'import', backup, '--logs', site.describe(url, 'restored'));
-      site.store = site.describe(url, 'restored');
-      await site.start(...site.listed);
-      await site.muster('actors', 'accept', ...site.listed);
+    async run({ weekCluster, url }) {
+      const backup = join(weekCluster.lab.dir, 'backup.jsonl');
+      await Promise.all(weekCluster.listed.map((id) => weekCluster.drain(id)));
+      await weekCluster.muster('actors', 'export', backup, '--logs', weekCluster.describe(url));
+      await weekCluster.muster('actors', 'import', backup, '--logs', weekCluster.describe(url, 'restored'));
+      weekCluster.store = weekCluster.describe(url, 'restored');
+      await weekCluster.start(...weekCluster.listed);
+      await weekCluster.muster('actors', 'accept', ...weekCluster.listed);
     },
   },
 };

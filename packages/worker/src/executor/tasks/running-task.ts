@@ -1,7 +1,7 @@
 import type { Span } from '@muster/base';
 import { AsyncResource } from 'node:async_hooks';
 import { ClusterError, droppedResult, isQueuedPart, withConversion } from '@muster/rexi';
-import { escortOf, handOver, isHolding, isObjectRef, soleMark } from '@muster/store';
+import { escortOf, handOver, isHoldToken, isObjectRef, soleMark } from '@muster/store';
 import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
 import type { Failure } from '../../contract/executor.ts';
@@ -314,7 +314,7 @@ export abstract class RunningTask implements HostedTask {
   protected conclude(type: 'reply' | 'last', value: unknown): void {
     if (this.state !== 'open') return this.finish({ type: 'stopped', task: this.id });
     const { host, inlineUpTo } = this;
-    if (inlineUpTo === undefined || isObjectRef(value) || isHolding(value)) return this.#sendResult(type, value);
+    if (inlineUpTo === undefined || isObjectRef(value) || isHoldToken(value)) return this.#sendResult(type, value);
     const small = inlineUpTo === 0 ? undefined : this.#packed(value, inlineUpTo);
     if (small !== undefined) return this.finish({ type, task: this.id, ...small });
     const kept = host.as(this, () => withConversion(this.converts, () => host.store.put(value)));

@@ -1,7 +1,7 @@
 import { isUntraced } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
-import type { Escort } from '@muster/store';
+import type { TransferPin } from '@muster/store';
 import { holdingHook, refHook, soleMark } from '@muster/store';
 import type { HostedTask } from '../host.ts';
 import type { ChildPort } from '../../nested/child-call.ts';
@@ -16,7 +16,7 @@ export class TaskCluster {
    * Objects that the job owns or borrowed through its requests. They are released at its end, unless it passed them on.
    */
   readonly #held: Disposable[] = [];
-  readonly #escorts: Set<Escort> = new Set();
+  readonly #escorts: Set<TransferPin> = new Set();
   readonly #task: HostedTask;
   /** Each rejects one of the open requests. */
   readonly #open: Set<(error: Error) => void> = new Set();

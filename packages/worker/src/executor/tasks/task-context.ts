@@ -1,7 +1,7 @@
 import { shown } from '@muster/base';
 import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
-import { SoleRefs, type ObjectRef } from '@muster/store';
+import { FinalizedRefs, type ObjectRef } from '@muster/store';
 import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
 import { JobCluster } from '../../nested/job-cluster.ts';
 import { TaskCluster } from './task-cluster.ts';
@@ -68,7 +68,7 @@ export class TaskContext implements JobContext {
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
   #store: JobStore | undefined;
-  #stored: SoleRefs | undefined;
+  #stored: FinalizedRefs | undefined;
   #tmpDir: string | undefined;
   #cluster: TaskCluster | undefined;
 
@@ -180,7 +180,7 @@ export class TaskContext implements JobContext {
   #collectable<T>(ref: ObjectRef<T>): ObjectRef<T> {
     const task = this.#task;
     if (task.host.soleRefs === undefined) return ref;
-    this.#stored ??= new SoleRefs(task.host.store, true, {
+    this.#stored ??= new FinalizedRefs(task.host.store, true, {
       collected: (key) =>
         void (task.state === 'open' && task.host.ask(task, 'evict', Buffer.from(key)).catch(() => {})),
     });

@@ -1,4 +1,4 @@
-import { Slots } from '@muster/base';
+import { Semaphore } from '@muster/base';
 import { LogError } from '@muster/log';
 
 /**
@@ -8,12 +8,12 @@ import { LogError } from '@muster/log';
 export class StartLine {
   /** Grows while the line moves. */
   passed = 0;
-  readonly #slots: Slots;
+  readonly #slots: Semaphore;
   /** The last error that has said that the store is away. */
   #outage: Error | undefined;
 
   constructor(count: number) {
-    this.#slots = new Slots(count);
+    this.#slots = new Semaphore(count);
   }
 
   /** @throws what `work` throws, the reason of the signal, or the error of an earlier one that has found the store away */
