@@ -5,7 +5,7 @@ import { MusterError } from '@muster/base';
  * - `unreachable`: there is no connection, or the server cannot serve now, as in a failover
  * - `timeout`: no answer came in time, so a write may or may not have happened
  * - `unconfirmed`: fewer replicas than asked have confirmed a write
- * - `full`: the server, account or disk has no room
+ * - `full`: the server, account or disk has no space
  * - `denied`: the login or a permission was refused
  * - `refused`: anything else that trying again does not change, such as a limit or a topology that the feature cannot use
  */

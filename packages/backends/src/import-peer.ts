@@ -4,8 +4,9 @@ import { ClusterError } from '@muster/base';
 const missing: ReadonlySet<string> = new Set(['ERR_MODULE_NOT_FOUND', 'MODULE_NOT_FOUND']);
 
 /**
- * A client library that only the users of one connector or log install. `user` is named in the error: `redis connector`.
- * @throws ClusterError `bad_options` with what to install, where it is missing.
+ * Imports an optional client library, which only the users of one connector or log install. `user` is named in the error:
+ * `redis connector`.
+ * @throws ClusterError `bad_options` with what to install, if it is missing.
  */
 export async function importPeer<T>(user: string, name: string, load: () => Promise<T>): Promise<T> {
   try {

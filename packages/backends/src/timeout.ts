@@ -1,7 +1,7 @@
 /** Three days. The clients pass multiples of it to Node's timers, which fire at once above 2 ** 31 ms. */
 const longest = 2 ** 28;
 
-/** The milliseconds that a connection waits for an answer. */
+/** Returns how many milliseconds a connection waits for an answer. */
 export function timeoutOf({ timeout = 10_000 }: { readonly timeout?: number | undefined }): number {
   return Math.min(timeout, longest);
 }

@@ -16,7 +16,7 @@ const mistakes: readonly (readonly [RegExp, string])[] = [
   [/^ERR_OSSL_/, 'tls.cert and tls.key must be texts in PEM format that belong together'],
 ];
 
-/** What is wrong with the settings of TLS, and what to do. Undefined: the error is of another kind. */
+/** Explains a TLS error: which setting is wrong, and what to do. Undefined: the error is of another kind. */
 export function tlsMistakeIn(error: unknown): string | undefined {
   const { code = '', message, reason = message } = (innermost(error) ?? {}) as Partial<Record<string, string>>;
   const [, mistake] = mistakes.find(([codes]) => codes.test(code)) ?? [];

@@ -51,7 +51,7 @@ export class FaultSuite {
     return new FaultSuite(this.#all.filter(({ name }) => names.includes(name)));
   }
 
-  /** Each of so many writes is acknowledged. */
+  /** Each of this many writes is acknowledged. */
   expectWrites(count = 3): Promise<void> {
     return this.#each(async (tried) => {
       for (let n = 0; n < count; n += 1) expect(await write(tried), tried.name).toBeUndefined();

@@ -1,4 +1,4 @@
-// How stages, batch streams, consumers and `dispatch` keep an outage from using up the attempts of good data.
+// Rules that keep an outage from using up the attempts of good data. Stages, batch streams, consumers and `dispatch` share them.
 import { ClusterError } from './cluster-error.ts';
 import { backoffDelay } from './retry.ts';
 import { warn } from './warn.ts';

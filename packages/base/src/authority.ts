@@ -11,7 +11,7 @@ export function isLoopback(authority: string): boolean {
   return host.endsWith('.unix') || host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host);
 }
 
-/** Joins host and port. IPv6 hosts get brackets. */
+/** Joins host and port as `host:port`. IPv6 hosts get brackets. */
 export function authority(host: string, port: number): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`.toLowerCase();
 }

@@ -11,7 +11,7 @@ class Scope extends AsyncResource {
 }
 
 /**
- * The async context in which it was created, with its `AsyncLocalStorage` stores. Callbacks run in this context,
+ * Captures the async context in which it is created, with its `AsyncLocalStorage` stores. Callbacks run in this context,
  * whichever message has triggered them, and cannot change it for the next one.
  */
 export class CallerContext {

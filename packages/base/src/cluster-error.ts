@@ -51,7 +51,7 @@ export interface ErrorContext {
   release?: string | undefined;
   shard?: number | string | undefined;
   ref?: string | undefined;
-  /** Who killed it, which limit, which timeout: the detail of the code. */
+  /** The detail of the code, such as the killer, limit or timeout. */
   detail?: string | undefined;
   /** What the caller has said that the request belongs to; of a cast, with the span of that. */
   trace?: Trace | undefined;

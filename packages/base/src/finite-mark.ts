@@ -1,2 +1,5 @@
-/** Among the options of one of Muster's own exclusive streams: it ends by itself while it is read, so it waits as a function does. */
+/**
+ * Marks the options of a built-in exclusive stream as finite: it ends by itself while it is read, so it waits for an executor
+ * like a function.
+ */
 export const finiteMark: unique symbol = Symbol.for('muster.finite');

@@ -1,6 +1,6 @@
 /**
- * How many items from `start` on fit into `room` together. At least one, if there is any, so that an item which is too
- * large alone fails alone.
+ * Returns how many items from `start` on fit into `room` together. That is at least one if there is any, so that an oversized
+ * item fails alone.
  */
 export function fitting<T>(items: readonly T[], room: number, sizeOf: (item: T) => number, start = 0): number {
   let used = 0;

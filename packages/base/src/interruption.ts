@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 const readers: AsyncLocalStorage<() => void> = new AsyncLocalStorage();
 
 /**
- * Calls `interrupted` if a source that `read` reads ends although it is not complete. Such an end is no error, and the async context
+ * Calls `interrupted` if a source that `read` consumes ends before it is complete. Such an end is no error, and the async context
  * carries it through the generators that users put around their sources.
  */
 export function watchingInterruption<T>(read: () => T, interrupted: () => void): T {

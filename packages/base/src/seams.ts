@@ -1,4 +1,5 @@
-// Time and randomness, as decisions get them. Tests and simulations provide their own, so that a run depends only on its seed.
+// The interfaces through which code gets time and randomness. Tests and simulations provide their own, so that a run depends only
+// on its seed.
 
 /** A timer that can be cancelled. Cancelling it after it has fired does nothing. */
 export interface Timer {

@@ -2,7 +2,7 @@ import { onAbort } from './abort.ts';
 import type { Clock, Timer } from './seams.ts';
 import { holdProcess } from './system.ts';
 
-/** What ends a wait before its work is done. A time limit in `ms` needs a clock. */
+/** The limits that end a wait before its work is done. A time limit in `ms` needs a clock. */
 type WaitLimits = ({ readonly ms: number | undefined; readonly clock: Clock } | { readonly ms?: never }) & {
   /** One signal or several. One that is aborted already ends the wait at once. */
   readonly signal?: AbortSignal | readonly (AbortSignal | undefined)[] | undefined;
@@ -13,8 +13,8 @@ type WaitLimits = ({ readonly ms: number | undefined; readonly clock: Clock } | 
 };
 
 /**
- * The result of `work`, unless the time is up or a signal is aborted first. Then the outcome is what `otherwise` returns or throws, by
- * default undefined. It gets the signal, if one has ended the wait.
+ * Returns the result of `work`, unless the timeout expires or a signal is aborted first. Then the outcome is what `otherwise`
+ * returns or throws, by default undefined. It gets the signal, if one has ended the wait.
  *
  * The work goes on, and its later failure is ignored. Unlike `Promise.race`, this leaves no timer or listener behind.
  */

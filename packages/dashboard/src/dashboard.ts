@@ -67,7 +67,7 @@ const rules: Rules<DashboardOptions> = {
 };
 
 /**
- * Makes the page, for a path of your own server. It is read-only, unless `operator` is given.
+ * Creates the dashboard as a handler for a path of your own server. It is read-only, unless `operator` is given.
  * @throws ClusterError `bad_options`
  */
 export function dashboard(options: DashboardOptions): Dashboard {

@@ -2,7 +2,7 @@
 const stepMs = 5_000;
 const points = 720;
 
-/** Some numbers in the last hour: a point each 5 s, so that five of them need 40 KB however large the cluster is. */
+/** A time series of the last hour, with a point every 5 s. Five series need 40 KB, however large the cluster is. */
 export class LastHour<Name extends string> {
   readonly #at: number[] = [];
   readonly #columns: ReadonlyMap<Name, number[]>;

@@ -3,10 +3,10 @@ import type { Clock } from '@muster/base';
 import type { ServiceCluster } from './service/cluster.ts';
 import type { Actions, Source } from './source.ts';
 
-/** `operator` may also kill, drain, reload, set log levels, pause queues and retry their jobs. */
+/** The role of a visitor. `operator` may also kill, drain, reload, set log levels, pause queues and retry their jobs. */
 export type Role = 'observer' | 'operator';
 
-/** Who asks, as `may` has found out. */
+/** The visitor, as `may` has identified them. */
 export interface Person {
   readonly role: Role;
   /** For the log of the nodes. */
@@ -33,7 +33,10 @@ export interface DashboardOptions {
   readonly hosts?: readonly string[];
   /** What is shown of the message of a failure, which may hold personal data. Default: all of it. */
   readonly format?: (message: string) => string;
-  /** Asks nodes every 10 s while nobody looks, so that the last hour has no gaps. Default: nodes are asked only while somebody looks. */
+  /**
+   * Asks nodes every 10 s while no page is open, so that the last hour has no gaps. Default: nodes are asked only while a page is
+   * open.
+   */
   readonly always?: boolean;
   /** The address of the page, if a proxy changes the header `Host`. Default: what the browser asks for. */
   readonly publicUrl?: string;

@@ -1,6 +1,6 @@
 import type { Operator } from '@muster/coordinator';
 
-/** What the dashboard asks nodes. An `Operator` is one; simulated nodes are another. */
+/** The interface through which the dashboard queries nodes. An `Operator` implements it, and so do simulated nodes. */
 export type Source = Pick<
   Operator,
   | 'addresses'

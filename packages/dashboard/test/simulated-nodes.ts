@@ -101,7 +101,7 @@ class SimulatedNode {
   readonly #index: number;
   readonly #began: number;
   readonly #events: NodeEvent[] = [];
-  /** What has happened since the last look. */
+  /** What has happened since the last poll. */
   readonly #news: NodeEvent[] = [];
   /** What each executor does, and when it gets its next job. */
   readonly #runs: (SimulatedJob | undefined)[] = Array.from({ length: executorsOf }, () => undefined);

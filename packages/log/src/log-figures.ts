@@ -2,7 +2,7 @@ import type { Counter, Histogram } from '@muster/metrics';
 import { shared } from '@muster/metrics';
 import type { LogError } from './errors.ts';
 
-/** What a log store adds to the metrics of its process. */
+/** Reports the metrics of a log store to the registry of its process. */
 export class LogMetricsSource {
   readonly #store: string;
   readonly #duration: Histogram;

@@ -35,7 +35,7 @@ export interface Log {
   readonly name: string;
   /**
    * Appends all values or none, and resolves with the position of the last one when they are as durable as the store promises.
-   * The appends of one turn are written together. The bundled stores copy the values before this returns.
+   * The appends of one tick are written together. The bundled stores copy the values before this returns.
    * @throws LogError `conflict` if the log does not end at `after`; `too_large`; `full`; `unavailable`: the values may be there or not
    */
   append(values: readonly Uint8Array[], options?: AppendOptions): Promise<number>;

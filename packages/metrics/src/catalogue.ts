@@ -3,7 +3,7 @@
  * are labels of Prometheus, and many sites have `node` and `pod`, so ours begin with `muster_` where they would clash.
  */
 
-/** Who has a metric. */
+/** The components that have metrics. */
 export const sources = {
   node: 'Worker nodes',
   service: 'Services: `cluster.metrics()`',

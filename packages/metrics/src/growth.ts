@@ -17,7 +17,7 @@ const maxGauges = 1_500;
 /** Characters of a report, which the other process must not take long to read. */
 const maxLength = 2 ** 18;
 
-/** Tells by how much the series of a registry have grown, so that another process can add that to its own. */
+/** Reports by how much the series of a registry have grown, so that another process can add that to its own. */
 export class GrowthReport {
   readonly #registry: Registry;
   readonly #told: Map<string, number | Observations> = new Map();

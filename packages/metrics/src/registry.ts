@@ -33,7 +33,7 @@ export interface Reading {
 
 type Read = () => Iterable<readonly [...(readonly string[]), number | HistogramValue]> | number | undefined;
 
-/** The metrics of one node, coordinator or library. Nothing happens between two looks, except that counters grow. */
+/** The metrics of one node, coordinator or library. Nothing happens between two scrapes, except that counters grow. */
 export class Registry {
   readonly #families: Map<MetricName, Family<Counter | Histogram>> = new Map();
   readonly #observed: Map<MetricName, Read[]> = new Map();
@@ -48,8 +48,8 @@ export class Registry {
   }
 
   /**
-   * Reads values when somebody looks. Several readers of one metric add up. Undefined: there is no value now. A metric without labels is one
-   * number.
+   * Reads values at each scrape. Several readers of one metric add up. Undefined: there is no value now. A metric without labels
+   * is one number.
    */
   observed<Name extends MetricName>(
     name: Name,

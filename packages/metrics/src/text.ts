@@ -4,6 +4,7 @@ import type { MetricFamily, MetricSample } from './registry.ts';
 /** `prometheus`: version 0.0.4 of its text format. `openmetrics`: version 1.0.0 of the standard. */
 export type TextFormat = 'prometheus' | 'openmetrics';
 
+/** Formats metrics as text for Prometheus or OpenMetrics. */
 export function textOf(families: readonly MetricFamily[], format: TextFormat): string {
   const isOpen = format === 'openmetrics';
   const lines: string[] = [];

@@ -21,9 +21,10 @@ export function replaceBallast(collectYoung: () => void): void {
 }
 
 /**
- * So many bytes of binaries were allocated for rows. V8 frees them with its young objects, but looks at those only when their own space
- * is full, or after 32 MB of binaries. A heap that has less room than that gets a full collection first, again and again, which doubles
- * the cost of large rows. Garbage in proportion fills the young space in time, and needs no flag.
+ * Allocates garbage in proportion to the bytes of binaries that were allocated for rows, so that V8 frees them in a cheap young
+ * collection. V8 collects young objects only when their space is full, or after 32 MB of binaries. A heap with less free space
+ * than that gets repeated full collections first, which doubles the cost of large rows. The garbage fills the young space in
+ * time, and needs no flag.
  */
 export function addBallast(bytes: number): void {
   unmatched += Math.min(bytes, maxBytes);

@@ -87,7 +87,7 @@ const bounds: { readonly [Name in keyof Constants]?: readonly [least: number, mo
 };
 
 /**
- * The table with some values replaced.
+ * Returns the protocol's table of timeouts and limits, with some values overridden.
  * @throws ClusterError `bad_options` for an unknown name, or a value that is not a whole number within its bounds.
  */
 export function constants(changes: Partial<Constants> = {}): Constants {

@@ -1,6 +1,9 @@
 import type { FailureFacts } from './message/operations.ts';
 
-/** Whether the text names this failure: its reference, trace, correlation id, one of its attempts, or a part of its job's name. */
+/**
+ * Whether an operator's search text matches a failure: its reference, trace, correlation id, one of its attempts, or a part of
+ * its job's name.
+ */
 export function isFoundBy({ ref, job, trace, attempt }: Omit<FailureFacts, 'age'>, search: string): boolean {
   const id = trace?.traceparent?.split('-')[1];
   const text = search.trim();

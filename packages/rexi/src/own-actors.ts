@@ -1,4 +1,4 @@
-// What nodes know of Muster's own actors. A user's actor may have one of these names.
+// The names and rules that nodes know of Muster's built-in actors. A user's actor may have one of these names.
 
 /** The messages with which Muster finds out whether a node has runs or pipelines. */
 export const firstQuestions: ReadonlySet<string> = new Set(['runs.runs', 'catalog.ask']);

@@ -29,12 +29,12 @@ export type Roster = readonly RosterEntry[];
 const states = ['drained', 'holds', 'given-up'] as const;
 
 /**
- * Entries without kinds that are kept of each state, the newest first. A node that missed so many changes can bring back an entry
+ * Entries without kinds that are kept of each state, the newest first. A node that missed this many changes can bring back an entry
  * that says `holds`, which an operator then has to give up.
  */
 const maxPast = 1_000;
 
-/** The newest entry of each store. The order of the two does not matter. */
+/** Merges two rosters, in either order, and keeps the newest entry of each store. */
 export function mergeRosters(one: Roster, other: Roster): Roster {
   const newest = new Map<string, RosterEntry>();
   for (const entry of [...one, ...other])

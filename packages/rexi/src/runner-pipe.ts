@@ -1,4 +1,5 @@
-// What a node's agent and the runner of its queues say to each other. After an upgrade they may be of different builds, so fields are only added.
+// The messages between a node's agent and the runner of its queues. After an upgrade they may be of different builds, so fields
+// are only added.
 import type { Constants } from './constants.ts';
 import type { TlsOptions } from './transport/tls-source.ts';
 

@@ -40,7 +40,7 @@ export interface LinkEnd {
   readonly reason: string;
 }
 
-/** Receives the events of a link. Set it once, in the turn in which the link was created. */
+/** Receives the events of a link. Set it once, in the tick in which the link was created. */
 export interface LinkHandler {
   /**
    * Receives a whole frame. The bytes are a view of a larger buffer: copy what you keep for long. `isBorrowed`: their memory is used again
@@ -72,7 +72,7 @@ export interface Link {
   /** Sends a frame. Do not change its parts until `queued` is 0. After the end of the link, it does nothing. */
   send(parts: readonly Uint8Array[]): void;
   /**
-   * Only a link within one process has this, and takes no frames. It calls `take` in a later turn, and gives the message to the peer.
+   * Only a link within one process has this, and takes no frames. It calls `take` in a later tick, and gives the message to the peer.
    * @internal
    */
   pass?(take: () => Message): void;
@@ -153,7 +153,7 @@ export interface ListenOptions {
   readonly renewed?: (error?: ClusterError) => void;
   /** Called for each client that was refused. */
   readonly refused?: (refusal: Refusal) => void;
-  /** Receives each authenticated link, in the turn in which it was created. */
+  /** Receives each authenticated link, in the tick in which it was created. */
   accept(link: Link): void;
 }
 

@@ -1,4 +1,7 @@
-/** What coordinators and nodes say about the snapshots of actors that are not durable (PROTOCOL.md, section 4.5). */
+/**
+ * The commands and replies with which coordinators and nodes move the snapshots of actors that are not durable (PROTOCOL.md,
+ * section 4.5).
+ */
 
 /** A node lists a hidden job `kind` + this for each kind whose snapshots can move. */
 export const movingMark = '.$snapshot[]';

@@ -25,8 +25,8 @@ export type Caller = { readonly [Verb in 'call' | (typeof verbs)[number]]: Ask }
 type Verbs = ((args?: unknown, options?: never) => unknown) & Record<string, unknown>;
 
 /**
- * Returns an object with every name as a job, except names that tools look up on any value: inspecting a handle must
- * not run a job. The node rejects unknown jobs.
+ * Returns a proxy on which every property is a job of that name, except names that tools look up on any value: inspecting a
+ * handle must not run a job. The node rejects unknown jobs.
  */
 export function verbsOf(caller: Caller): unknown {
   return byName((job) => verbsOfJob(caller, job));

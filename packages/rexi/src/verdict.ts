@@ -15,7 +15,10 @@ export interface AttemptEnd {
   readonly thrown?: unknown;
 }
 
-/** `stopped`: it was cancelled, refused or postponed. `own`: it was no attempt of a user's job. */
+/**
+ * The outcome of an attempt, as metrics and the dashboard count it. `stopped`: it was cancelled, refused or postponed. `own`: it
+ * was no attempt of a user's job.
+ */
 export type Verdict = 'succeeded' | 'failed' | 'stopped' | 'own';
 
 /** The codes of attempts that threw, crashed, or exceeded a limit or timeout. */
@@ -44,7 +47,7 @@ export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd)
     return ['lane', 'lane-kill', 'release', shardMoved, shardMoving].includes(detail ?? '') ? 'stopped' : 'failed';
   // A queue waits for a node that has the job.
   if (code === 'unknown_job') return isQueued === true ? 'stopped' : 'failed';
-  // It has run, and its value has found no room.
+  // It has run, and its value did not fit into the store.
   if (code === 'overloaded') return detail === 'objects' ? 'failed' : 'stopped';
   return failureCodes.includes(code as ErrorCode) ? 'failed' : 'stopped';
 }

@@ -5,7 +5,7 @@ import type { Role } from '../src/seams.ts';
 
 const day = 86_400_000;
 
-/** From yesterday on, for so many days from now. */
+/** From yesterday on, for this many days from now. */
 export function days(count: number): { from: Date; until: Date } {
   return { from: new Date(Date.now() - 10 * day), until: new Date(Date.now() + count * day) };
 }

@@ -123,7 +123,7 @@ export interface TalkOptions extends Partial<Pick<ChannelOptions, 'vouched' | 'a
   readonly build?: Build;
   readonly table?: Partial<Constants>;
   readonly message?: (message: Message) => void;
-  /** Default: messages leave at the end of their turn. */
+  /** Default: messages leave at the end of their tick. */
   readonly next?: Clock['next'];
 }
 

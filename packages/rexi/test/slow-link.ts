@@ -18,7 +18,7 @@ export interface Transit {
   readonly ms: number;
 }
 
-/** Both ends of a link that carries frames one after the other, at so many bits a second. */
+/** Both ends of a link that carries frames one after the other, at this many bits a second. */
 export function slowLinks(options: SlowLinkOptions, roles: readonly [Role, Role]): readonly [SlowLink, SlowLink] {
   const ends = [new SlowLink(options, roles[1]), new SlowLink(options, roles[0])] as const;
   ends[0].far = ends[1];

@@ -87,7 +87,7 @@ export interface PutOptions extends CallOptions {
 /** The properties of a connector. */
 export interface Capabilities {
   /**
-   * Who can use the same objects with a connector of the same config: only this instance, all processes of this
+   * Which users can access the same objects with a connector of the same config: only this instance, all processes of this
    * machine, or the whole network.
    */
   readonly reach: 'instance' | 'machine' | 'network';

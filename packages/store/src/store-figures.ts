@@ -3,7 +3,7 @@ import { shared } from '@muster/metrics';
 import { StoreError } from './errors.ts';
 import type { Operation } from './metrics.ts';
 
-/** What a store adds to the metrics of its process. Stores with the same name add up. */
+/** Reports the metrics of a store to the registry of its process. Stores with the same name add up. */
 export class StoreMetricsSource {
   readonly hits: Counter;
   readonly misses: Counter;

@@ -27,7 +27,9 @@ export function findStoresBy(own: FindStore): void {
   find = own;
 }
 
-/** Uses the store in a key, or `own` for keys without a name or with its `prefix`. */
+/**
+ * Returns a resolver that routes each key to the store that it names, or to `own` for keys without a name or with its `prefix`.
+ */
 export function routed(own: Resolver, prefix = ''): Resolver {
   const to = (key: string): Resolver | Promise<Resolver> => {
     const name = prefix !== '' && key.startsWith(prefix) ? undefined : storeNameOf(key);

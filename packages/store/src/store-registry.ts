@@ -161,7 +161,7 @@ function withAbsoluteDirectory(config: StoreConfig): StoreConfig {
   return { ...config, connector: located(config.connector) };
 }
 
-/** What is wrong stays as it is, for the error of its connector. */
+/** An invalid config stays unchanged, so that its connector reports the error. */
 function located(config: ConnectorConfig): ConnectorConfig {
   const { kind, directory, connectors } = { ...config };
   if (kind === 'multi' && Array.isArray(connectors)) {

@@ -37,7 +37,10 @@ export async function homeOf(key: string, own: Store | undefined): Promise<Store
   return name === undefined || name === own?.name ? own : findStore(name);
 }
 
-/** Finds the references of events in what a producer encodes, and gives them objects of their own. */
+/**
+ * Finds references to event objects in the values that a producer encodes, and copies those objects, so that the new event has
+ * its own.
+ */
 export class Borrowed {
   readonly hook: RefHook;
   readonly #refs: RefHook;

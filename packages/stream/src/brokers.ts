@@ -12,7 +12,10 @@ export const producerTimes = {
   life: 30_000,
   /** For which the broker must have worked at the end of that silence. After an outage, all producers look dead at first. */
   grace: 5_000,
-  /** Between two looks of consumers, above which the broker may have been away. The grace begins again then. */
+  /**
+   * The maximum gap between two polls of consumers. Above it, the broker may have been unavailable, and the grace period
+   * restarts.
+   */
   gap: 10_000,
 } as const;
 
@@ -38,7 +41,7 @@ export function signsOfLife(clock: Clock, send: () => Promise<void>, refused?: (
 /** Milliseconds for which `close` waits for a broker. */
 const closePatience = 3_500;
 
-/** The calls of `open` that are under way. A producer that stops waits for its own, which would otherwise register it afterwards. */
+/** Tracks the pending calls of `open`. A producer that stops waits for its own, which would otherwise register it afterwards. */
 export class Openings {
   readonly #running = new Map<Promise<void>, string>();
 

@@ -21,18 +21,18 @@ export interface Draft {
 }
 
 export interface PublishOptions {
-  /** Who publishes: unique among all producers, and new with each start of a process. */
+  /** The producer's id: unique among all producers, and new with each start of a process. */
   readonly producer: string;
-  /** Ends a publish that waits for room. Some of the messages may have been accepted. */
+  /** Ends a publish that waits for space. Some of the messages may have been accepted. */
   readonly signal?: AbortSignal | undefined;
-  /** Call it when some of the messages were accepted and others wait for room. A producer that closes then goes on waiting. */
+  /** Call it when some of the messages were accepted and others wait for space. A producer that closes then goes on waiting. */
   readonly onProgress?: (() => void) | undefined;
   /**
    * Call it each time the event system answers that the topic is full. An outage after that gets the producer's whole `patience`.
    * Pass `unread` if the topic has neither group nor reader: the producer then waits only for its `patience`.
    */
   readonly onFull?: ((topicIs?: 'unread') => void) | undefined;
-  /** Call it when `signal` ends a wait for room, with the last messages, which were certainly not accepted. Their objects are removed. */
+  /** Call it when `signal` ends a wait for space, with the last messages, which were certainly not accepted. Their objects are removed. */
   readonly onUnsent?: ((messages: readonly Message[]) => void) | undefined;
 }
 

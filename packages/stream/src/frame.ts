@@ -27,6 +27,7 @@ export interface PackedEvent {
   readonly isVerbatim?: true;
 }
 
+/** The content of one broker message: a producer's events, the end of its topic, or its heartbeat. */
 export interface Frame {
   readonly producer: string;
   readonly first: number;

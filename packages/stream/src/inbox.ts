@@ -10,8 +10,8 @@ const room = 64 * 2 ** 20;
 const pingEvery = 5;
 
 /**
- * Messages that an event system pushes, until somebody reads them. A consumer that is too slow loses the subscription, and is told so:
- * to drop single messages would go unnoticed.
+ * Buffers the messages that an event system pushes until they are read. A consumer that is too slow loses the subscription and
+ * gets an error, because dropping single messages would go unnoticed.
  */
 export class Inbox implements Subscription {
   readonly #end: () => Promise<void>;

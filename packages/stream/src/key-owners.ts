@@ -4,7 +4,7 @@ import { encodeName } from '@muster/base';
 type Claim = (name: string) => Promise<string>;
 
 /**
- * Decides between names to which the released encoding gives the same key. The first one that is used owns that key, so
+ * Resolves collisions between names that the released encoding maps to the same key. The first one that is used owns that key, so
  * it finds what earlier builds stored, and works beside them. All others need keys of their own. The server remembers the owners.
  */
 export class KeyOwners {

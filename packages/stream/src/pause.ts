@@ -31,7 +31,7 @@ export async function waitForRoom(attempt: number, clock: Clock, signal: AbortSi
   if (signal?.aborted) throw new ClusterError('cancelled', 'The caller cancelled.', { cause: signal.reason });
 }
 
-/** Retries while the server is away: a reader has handled the event, and no other should get it. */
+/** Retries while the server is unavailable: a reader has handled the event, and no other should get it. */
 export function retryWhileAway<T>(
   call: () => Promise<T>,
   clock: Clock,
@@ -45,7 +45,7 @@ export function isRetryable(error: unknown): boolean {
   return error instanceof ClusterError && error.retryable;
 }
 
-/** Waits for room. If the signal ends that, the producer hears which messages are left. */
+/** Waits for space. If the signal ends that, the producer hears which messages are left. */
 export async function orUnsent(
   room: Promise<void>,
   left: readonly Message[],

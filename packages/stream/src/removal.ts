@@ -12,7 +12,7 @@ const final: ReadonlySet<string> = new Set(['closed', 'bad_key', 'foreign', 'not
 
 type RefTo = (key: string) => ObjectRef<unknown>;
 
-/** Removes objects that no reader needs any more, while their owner goes on. */
+/** Removes objects that no reader needs any more, in the background. */
 export class Removal {
   readonly #clock: Clock;
   readonly #leases = new Pending();

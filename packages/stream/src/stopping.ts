@@ -9,7 +9,7 @@ export function cancelledBy(signal: AbortSignal | undefined, text: string): Clus
   return new ClusterError('cancelled', text, { cause: signal?.reason });
 }
 
-/** Work that a `close` has to wait for. */
+/** Tracks the pending work that `close` must wait for. */
 export class Pending {
   readonly #all = new Set<Promise<unknown>>();
 

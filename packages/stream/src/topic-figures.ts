@@ -22,6 +22,7 @@ export interface ReceivedFigures {
   readonly dead: Counter;
 }
 
+/** Returns the metrics of the events that this process receives from a topic. */
 export function receivedFigures(topic: string): ReceivedFigures {
   const ended = shared.counter('muster_stream_events_ended_total');
   return {

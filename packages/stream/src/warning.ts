@@ -1,6 +1,6 @@
 import { warn as warnAs } from '@muster/base';
 
-/** Reports what no caller waits for. Node prints it to stderr, or passes it to listeners of `warning`. */
+/** Reports a problem that no caller can receive. Node prints it to stderr, or passes it to listeners of `warning`. */
 export function warn(text: string): void {
   warnAs(text, 'MusterStreamWarning');
 }

@@ -15,7 +15,7 @@ const result = await simulate({
       ],
     },
   },
-  // The code of your service, for each life of its process. It gets the clock and the cluster.
+  // The code of your service, for each incarnation of its process. It gets the clock and the cluster.
   scenario: ({ coordinator, open }) => {
     const ask = (): void => {
       if (!open()) return;

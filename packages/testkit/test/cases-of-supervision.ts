@@ -6,7 +6,7 @@ const end: Line = [120_000, 'world', 'over', { peak: 0 }];
 const lane = { life: 'w', lane: 'brittle' };
 const laneDown = (ms: number): Line => [ms, 'w1', 'lane-down', lane];
 const laneUp = (ms: number): Line => [ms, 'w1', 'lane-up', lane];
-/** So many executors die under the jobs of the lane, one each second. */
+/** This many executors die under the jobs of the lane, one each second. */
 const deaths = (count: number): Line[] =>
   Array.from({ length: count }, (_, i) => [
     1_000 * (i + 1),

@@ -9,7 +9,7 @@ const magic = Buffer.from(endianness() === 'LE' ? 'dec0efbe' : 'beefc0de', 'hex'
 const leastBytes = 2 * 4_096;
 
 /**
- * Refuses a file that has no whole head, such as one that was begun on a full disk, or that is cut off or zeroed, because lmdb crashes on it.
+ * Rejects an LMDB file that is truncated, zeroed or has an incomplete header, as after a full disk, because lmdb crashes on it.
  * @throws BackendError `refused`; the system's error
  */
 export async function checkFile(path: string): Promise<void> {

@@ -17,7 +17,7 @@ const { EDQUOT, EFBIG, EIO, ENOSPC } = constants.errno;
  */
 const noSpace: ReadonlySet<unknown> = new Set([-30_792, EDQUOT, EFBIG, EIO, ENOSPC]);
 
-/** One user's hold on an LMDB database. Users read `database` directly, and change it only within `commit`. */
+/** One user's handle to an LMDB database. Users read `database` directly, and change it only within `commit`. */
 export class LmdbConnection {
   readonly path: string;
   readonly database: Database;
@@ -60,7 +60,7 @@ export class LmdbConnection {
   }
 
   /**
-   * Starts a write if there is room for it, in the order of the calls, and waits for its transaction. False: its condition did not hold.
+   * Starts a write if there is space for it, in the order of the calls, and waits for its transaction. False: its condition did not hold.
    * @throws BackendError `full`, `refused`
    */
   async commit(change: Change, write: () => Promise<boolean>): Promise<boolean> {
@@ -89,7 +89,10 @@ export class LmdbConnection {
     return (this.#nextFlush = next);
   }
 
-  /** Makes room for a later write, and keeps it until the returned function is called. @throws BackendError `full`, `refused` */
+  /**
+   * Reserves disk space for a later write, and keeps it until the returned function is called. @throws BackendError `full`,
+   * `refused`
+   */
   keepRoom(change: Change): () => void {
     const { preallocator } = this.#shared;
     try {

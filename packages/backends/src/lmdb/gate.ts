@@ -1,5 +1,6 @@
-// Each time lmdb 3.5 opens a database, it reads the number of the last transaction and stores it for all processes, without a lock.
-// If another process commits in between, the next transaction begins from an older state, and that commit is lost.
+// Locks writers out while a process opens an LMDB database. Each time lmdb 3.5 opens a database, it reads the number of the last
+// transaction and stores it for all processes, without a lock. If another process commits in between, the next transaction begins
+// from an older state, and that commit is lost.
 import { pause, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 
@@ -68,8 +69,8 @@ export class OpenLock {
   }
 
   /**
-   * Calls `write` while no process opens the database, after all earlier ones. That is at the end of this turn at the earliest, so that a
-   * caller who goes on computing holds up nobody.
+   * Calls `write` while no process opens the database, after all earlier ones. That is at the end of this tick at the earliest,
+   * so that a caller that keeps computing blocks nobody.
    * @throws BackendError `refused`, if `write` was not called
    */
   write<T>(write: () => Promise<T>): Promise<T> {
@@ -111,7 +112,7 @@ export class OpenLock {
   async #run<T>(write: () => Promise<T>): Promise<T> {
     this.#running += 1;
     try {
-      // Also after a write that throws at once, the flag must stay for the others of its turn.
+      // Also after a write that throws at once, the flag must stay for the others of its tick.
       return await new Promise<T>((resolve) => resolve(write()));
     } finally {
       this.#running -= 1;

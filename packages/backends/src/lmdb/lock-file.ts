@@ -1,5 +1,6 @@
-// LMDB maps its lock file into memory without reserving room for it. If the disk is full when it first touches a page
-// there, the process gets SIGBUS. Nothing here opens a lock file in use: closing it would drop all locks of this process.
+// Reserves disk space for LMDB's lock file. LMDB maps its lock file into memory without reserving space for it. If the disk is
+// full when it first touches a page there, the process gets SIGBUS. Nothing here opens a lock file in use: closing it would drop
+// all locks of this process.
 import { linkSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { systemEntropy } from '@muster/base';
 import { isFullDisk } from '../reason.ts';
@@ -11,7 +12,7 @@ const [headBytes, readerBytes] = [512, 64];
 /** The two first pages of a database, where pages are largest. */
 const emptyBytes = 2 * 65_536;
 
-/** Reserves the lock file, and checks the room for a new database. @throws the system's error */
+/** Reserves the lock file, and checks the space for a new database. @throws the system's error */
 export function makeRoom(path: string): void {
   const lock = `${path}-lock`;
   if (statSync(lock, { throwIfNoEntry: false }) === undefined)

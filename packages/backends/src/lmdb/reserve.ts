@@ -25,16 +25,16 @@ export interface Change {
 
 /** In bytes: what is left for removals and for LMDB's list of free pages, and how far the file grows beyond the need. */
 const [margin, step] = [256 * 1024, 256 * 1024];
-/** Milliseconds for which a look at the file counts, because other processes use the same reserve. */
+/** Milliseconds for which a check of the file stays valid, because other processes use the same reserve. */
 const trustMs = 10;
 /** The pages of its tree that LMDB copies for each changed entry, beside those that all share. */
 const pagesPerEntry = 2;
 let zeros: Buffer | undefined;
 
 /**
- * Keeps zeros behind the last page of a database, so that a full disk refuses them and not LMDB's pages. If a page cannot
- * be written, lmdb 3.5.6 prints its message beyond the end of a buffer, and the process aborts some time later. 3.5.9 has
- * repaired that: this file can go once that is the least version.
+ * Preallocates zeros behind the last page of a database, so that a full disk fails this write and not LMDB's. If a page cannot be
+ * written, lmdb 3.5.6 prints its message beyond the end of a buffer, and the process aborts some time later. 3.5.9 fixes that:
+ * this file can go once that is the minimum version.
  */
 export class Preallocator {
   /** Only appends, which never overwrites what another process has written. */
@@ -43,7 +43,7 @@ export class Preallocator {
   /** Of the writes that are not committed yet. */
   #entries = 0;
   #bytes = 0;
-  /** What the last look has found. */
+  /** The result of the last check. */
   #pageSize = 0;
   #spare = 0;
   #until = 0;

@@ -9,7 +9,10 @@ import { OpenLock } from './gate.ts';
 import { openFile, type Database, type DatabaseOptions } from './open-file.ts';
 import { Preallocator } from './reserve.ts';
 
-/** LMDB's locks belong to the process, so it opens each file only once, under whichever path. */
+/**
+ * An open LMDB database that all users in this process share. LMDB's locks belong to the process, so it opens each file only
+ * once, under whichever path.
+ */
 export interface SharedDatabase {
   readonly file: string | undefined;
   readonly lock: string | undefined;
@@ -86,7 +89,7 @@ export async function release(shared: SharedDatabase): Promise<void> {
   shared.preallocator.close();
   const { database, openLock } = shared;
   await openLock.idle();
-  // Closing waits for the flush of the last commit, which never comes if that has failed. An empty one needs no room.
+  // Closing waits for the flush of the last commit, which never comes if that has failed. An empty one needs no space.
   await database.committed.then(ignore, () => database.batch(ignore));
   await database.close();
   await openLock.close();

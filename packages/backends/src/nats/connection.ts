@@ -45,12 +45,12 @@ interface NatsObserver {
   failed?(error: BackendError): void;
   /** It works again, with all subscriptions. */
   back?(): void;
-  /** The user may not publish or subscribe to a subject, or not to so many. */
+  /** The user may not publish or subscribe to a subject, or has reached the limit of subscriptions. */
   denied?(error: BackendError, subject: string, isSubscription: boolean): void;
 }
 
 const reconnecting = { first: 20, max: 500 };
-/** Most milliseconds between two looks at requests and at the silence of the server. */
+/** Maximum milliseconds between two checks of the requests and of the silence of the server. */
 const longestTick = 250;
 
 /**
@@ -274,7 +274,7 @@ export class NatsConnection {
     const inbox = `${this.newInbox()}.`;
     try {
       if (this.#isClosed) throw this.#down;
-      // Such a server closes the connection at the first header, without a word.
+      // Such a server closes the connection at the first header, without an error message.
       if (this.#library && client.info?.headers === false)
         throw new BackendError('refused', 'the NATS server takes no headers: turn off its no_header_support');
       void this.#follow(client);

@@ -20,8 +20,8 @@ export interface DialOptions extends NatsOptions {
 const partingMs = 250;
 
 /**
- * Logs in at one of the servers. The client does not reconnect, and does not keep the process alive.
- * `last`: what the server of the previous connection has said, with the other members of its cluster.
+ * Connects and logs in to one of the NATS servers. The client does not reconnect, and does not keep the process alive. `last`:
+ * the server info of the previous connection, with the other members of its cluster.
  * @throws BackendError
  */
 export async function dial(options: DialOptions, last?: Transport.ServerInfo): Promise<Transport.NatsConnection> {

@@ -21,7 +21,7 @@ const meanings = {
 const deleteDenied = 'message delete not permitted';
 const accountFull = 10_002;
 const uncounted = 'nats-server 2.9.10 counts trimmed logs and evicted objects until it restarts';
-/** No room in the server or the stream. */
+/** No space in the server or the stream. */
 const full: ReadonlySet<number> = new Set([10_023, 10_028, 10_047, 10_122]);
 /** The store has failed: it is full, unless it only stops or changes its leader. */
 const [storeFailed] = meanings.notStored;
@@ -50,7 +50,7 @@ export function isAnswer(error: unknown, ...some: readonly (keyof typeof meaning
   return message !== deleteDenied && some.some((meaning) => (meanings[meaning] as readonly unknown[]).includes(code));
 }
 
-/** Whether nobody has listened: JetStream is off or still starting, or the stream is missing or has no leader. */
+/** Whether a request had no responder: JetStream is off or still starting, or the stream is missing or has no leader. */
 export function isUnheard(error: unknown): boolean {
   return (innermost(error) as Error).name === 'NoResponders';
 }

@@ -8,7 +8,7 @@ import { isAnswer, isUnheard } from './errors.ts';
 const askMs = 250;
 
 /**
- * The server that leads a stream. Until a cluster has replaced one that is lost, it drops requests without a word, or refuses them.
+ * Tracks the server that leads a stream. Until a cluster has replaced a lost leader, it silently drops requests, or refuses them.
  */
 export class Leader {
   readonly #nats: NatsConnection;

@@ -44,7 +44,10 @@ export interface JetStreamOptions {
   readonly budget?: number | undefined;
 }
 
-/** The parts of an address. The login ends at the last `@`, because a password may hold any sign. A query means nothing, and may hold a secret. */
+/**
+ * Splits a NATS address into its parts. The login ends at the last `@`, because a password may hold any character. A query is
+ * ignored, and may hold a secret.
+ */
 export function partsOf(address: string): { scheme: string; login: string | undefined; host: string } {
   const [, scheme = 'nats', login, host = ''] =
     /^(?:(\w+):\/\/)?(?:(.*)@)?(.*?)\/?(?:\?.*)?$/s.exec(address.trim()) ?? [];

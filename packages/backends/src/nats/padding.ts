@@ -11,9 +11,10 @@ const noHeaders = Buffer.from('NATS/1.0\r\n\r\n');
 const added = { file: 34, memory: 16 };
 
 /**
- * nats-server 2.9 compares a message with the room below `max_bytes` without its subject and the bytes that it adds itself. If only
- * those do not fit, it takes the message and deletes the oldest one. A look at the room cannot prevent that, since others write
- * too. So each message is padded to a multiple of one step. The room then shrinks and grows by whole steps, and is never just too small.
+ * Pads messages, so that a full stream rejects a new one instead of deleting an old one. nats-server 2.9 compares a message with
+ * the space below `max_bytes` without its subject and the bytes that it adds itself. If only those do not fit, it takes the
+ * message and deletes the oldest one. Checking the free space first cannot prevent that, since others write too. So each message
+ * is padded to a multiple of one step. The free space then shrinks and grows by whole steps, and is never just too small.
  */
 export class Padding {
   readonly #longestSubject: number;

@@ -2,8 +2,8 @@ import type { NatsConnection } from './connection.ts';
 import { haveStream, type WantedStream } from './streams.ts';
 
 /**
- * Whether a stream still has the replicas that a writer has asked for. While a connection is broken, the servers can lose
- * the stream, and another process can make it with fewer. No acknowledgement tells of that.
+ * Checks whether a stream still has the replicas that a writer has asked for. While a connection is broken, the servers can lose
+ * the stream, and another process can make it with fewer. Acknowledgements do not reveal that.
  */
 export class ReplicaCheck {
   readonly #nats: NatsConnection;

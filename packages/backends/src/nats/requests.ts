@@ -20,8 +20,8 @@ interface Request {
 const late = 2;
 
 /**
- * The requests that wait for an answer. Their age is counted in ticks: that needs no timer for each, and a process that was
- * busy for long reads its answers before it gives up on them.
+ * Tracks the NATS requests that wait for an answer, and times them out. Their age is counted in periods of one timer: that needs
+ * no timer for each, and a process that was busy for long reads its answers before it gives up on them.
  */
 export class Requests {
   readonly #open = new Map<number, Request>();

@@ -21,7 +21,7 @@ export function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
   return (cluster?.replicas?.length ?? 0) === 0 || (cluster?.leader ?? '') !== '';
 }
 
-/** What the leader of a stream says about it. Without one, it fails like the requests that only a leader answers. */
+/** Fetches the state of a stream from its leader. Without a leader, it fails like the requests that only a leader answers. */
 export async function stateOf(nats: NatsConnection, stream: string, question = {}): Promise<StreamInfo & Paged> {
   const info = await answerTo<StreamInfo>(nats, `STREAM.INFO.${stream}`, question);
   if (hasLeader(info)) return info;

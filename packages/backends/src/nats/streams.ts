@@ -18,13 +18,13 @@ export interface WantedStream extends JetStreamOptions {
 }
 
 /**
- * Finds the stream or makes it. An existing one is never changed.
- * @throws BackendError, `refused` if it is of somebody else or has too few replicas
+ * Finds a JetStream stream or creates it. An existing one is never changed.
+ * @throws BackendError, `refused` if it belongs to another application or has too few replicas
  */
 export async function haveStream(nats: NatsConnection, wanted: WantedStream): Promise<StreamInfo> {
   const { config, replicas = 1, budget = -1, fits, otherwise } = wanted;
   const { name, subjects } = config;
-  // Nothing goes to make room for something else.
+  // No message is deleted to make space for another.
   const whole = { ...config, num_replicas: replicas, max_bytes: budget, discard: 'new' } as const;
   const leader = new Leader(nats, name);
   // The answer comes from the stream's first leader, and may get lost in its election.

@@ -5,8 +5,8 @@ import type { Socket } from 'node:net';
 const newSockets = 'net.client.socket';
 
 /**
- * The sockets and timers that `open` starts do not keep the process alive afterwards. If it fails, its sockets are closed. The client of
- * NATS offers neither, so Node tells which they are. Hooks slow promises down, so they are on only meanwhile.
+ * Unrefs the sockets and timers that `open` starts, so that they do not keep the process alive. If it fails, its sockets are
+ * closed. The client of NATS offers neither, so async hooks find them. Hooks slow promises down, so they are on only meanwhile.
  */
 export async function unheld<T>(open: () => Promise<T>): Promise<T> {
   const inside = new AsyncLocalStorage<true>();

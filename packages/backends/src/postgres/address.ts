@@ -1,7 +1,10 @@
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 
-/** An address as `pg` needs it. `hasTls`: the option `tls` is given, all of which `pg` would replace with the settings of the address. */
+/**
+ * Converts an address to a connection string for `pg`. `hasTls`: the option `tls` is given, which `pg` would replace entirely
+ * with the settings of the address.
+ */
 export function connectionStringOf(url: string, hasTls: boolean): string {
   const at = url.indexOf('?');
   if (at < 0) return url;

@@ -24,7 +24,7 @@ interface PostgresUser {
 interface Query extends Request {
   /** Takes it out of the line. */
   readonly signal?: AbortSignal | undefined;
-  /** Asked when it is its turn. */
+  /** Called when it reaches the front of the queue. */
   readonly isGivenUp?: (() => boolean) | undefined;
   /** It takes the reserved connection, or else the next one that is free. */
   readonly isUrgent?: boolean;
@@ -38,7 +38,7 @@ interface Pool {
 
 interface Waiter {
   readonly query: Query;
-  /** With a pool: it is its turn. */
+  /** Called with a pool when it reaches the front of the queue. */
   readonly end: (outcome: Pool | BackendError) => void;
 }
 
@@ -51,7 +51,8 @@ const warned = new Set<string>();
  * The connections to PostgreSQL for one table. Every request is one transaction, and ends with its answer or a `BackendError`. None is
  * repeated after it may have had its effect.
  *
- * Not on the pool of `pg`: that has no way out of its line, and keeps idle connections to a server that is silent or no longer the primary.
+ * It does not use the pool of `pg`, which cannot cancel a queued request, and keeps idle connections to a server that is silent
+ * or no longer the primary.
  */
 export class PostgresConnection {
   /** In quotes. */
@@ -131,8 +132,8 @@ export class PostgresConnection {
   }
 
   /**
-   * An expression that tells the listeners of this table when its transaction commits. All such commits of a server take turns, so keep it
-   * out of transactions that wait for a flush. A topic is a word.
+   * An expression that tells the listeners of this table when its transaction commits. All such commits of a server are
+   * serialised, so keep it out of transactions that wait for a flush. A topic is a word.
    */
   notifying(topic: string): string {
     return `pg_notify('${this.#channel}', '${topic.replaceAll(/\W/g, '')}')`;

@@ -16,8 +16,9 @@ const probes = { every: 4_000, within: 2_000 };
 const reconnects = { first: 250, max: 30_000 };
 
 /**
- * Hears notifications on a connection of its own. They only shorten waits: its user polls while `isHeard` is false, and seldom otherwise.
- * A connection can go deaf without an error, as after a failover, so it counts only while it hears its own probes.
+ * Listens for PostgreSQL notifications on a dedicated connection. They only shorten waits: its user polls while `isHeard` is
+ * false, and seldom otherwise. A connection can stop receiving without an error, as after a failover, so it counts only while it
+ * receives its own probes.
  */
 export class PostgresListener {
   isHeard = false;

@@ -30,7 +30,7 @@ export const reading = 'set transaction isolation level read committed, read wri
 /** Begins a text that writes. Each statement sees what was committed before it, and the answer follows the flush, whatever the defaults are. */
 export const writing = 'set transaction isolation level read committed; set local synchronous_commit = on;';
 
-/** Bytes as an expression. It has no quote and no backslash, so no setting changes its meaning. */
+/** Formats bytes as an SQL expression. It has no quote and no backslash, so no setting changes its meaning. */
 export function sqlOf(bytes: Uint8Array): string {
   return `decode('${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')}', 'base64')`;
 }

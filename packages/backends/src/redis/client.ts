@@ -10,7 +10,7 @@ function creatorOf(library: typeof Redis): (settings: object) => Client {
   return (create ??= library.RedisClient.factory());
 }
 
-/** Loads the library, and does all that a first connection would block the thread for. @throws like `importPeer` */
+/** Loads the Redis client library, and does the blocking set-up of a first connection in advance. @throws like `importPeer` */
 export async function loadClient(user: string): Promise<typeof Redis> {
   const library = await importPeer(user, '@redis/client', () => import('@redis/client'));
   creatorOf(library);

@@ -110,12 +110,12 @@ export class RedisConnection {
     return (await Promise.all(questions.map(ask))).join('\n');
   }
 
-  /** The same servers over other sockets, for requests that block for up to so many milliseconds, or for listening. */
+  /** The same servers over other sockets, for requests that block for up to this many milliseconds, or for listening. */
   another(blocks: number = 0): RedisConnection {
     return new RedisConnection(this.#shared, new SocketSet(blocks), 0);
   }
 
-  /** The same sockets, with only so many requests under way on each: Redis keeps all answers in its memory until they have left. */
+  /** The same sockets, with only this many requests under way on each: Redis keeps all answers in its memory until they have left. */
   bounded(count: number): RedisConnection {
     const connection = new RedisConnection(this.#shared, this.#socketSet, 0);
     connection.#bound = { count, slots: new WeakMap() };

@@ -44,7 +44,10 @@ export const redisRules: Rules<RedisOptions> = {
   timeout: { ...anInteger(1), is: 'a whole number of milliseconds above 0' },
 };
 
-/** What `redisRules` cannot say. @throws ClusterError `bad_options` */
+/**
+ * Checks the combinations of Redis options that `redisRules` cannot express.
+ * @throws ClusterError `bad_options`
+ */
 export function checkCombination({ url, cluster, sentinel, database, tls }: RedisOptions): void {
   checkOptions(sentinel ?? {}, { name: aText, addresses }, { of: 'sentinel', within: 'sentinel.' });
   checkOptions(tls ?? {}, { ca: aText, cert: aText, key: aText, servername: aText }, { of: 'tls', within: 'tls.' });

@@ -3,7 +3,7 @@ import { BackendError, type BackendErrorCode } from '../backend-error.ts';
 const denied = 'give the user the permissions that docs/reference/redis.md lists';
 const login = 'check user and password';
 
-/** What the word in an error of Redis means, and what to do. */
+/** The meaning of the first word of a Redis error, and what to do. */
 const words: Readonly<Record<string, readonly [BackendErrorCode, string?]>> = {
   BUSY: ['unreachable'],
   CLUSTERDOWN: ['unreachable'],

@@ -6,7 +6,10 @@ export interface Risks {
   readonly slight: readonly string[];
 }
 
-/** Reads a server's answers to INFO and to CONFIG GET. `expires`: the feature needs keys with a time limit. */
+/**
+ * Finds settings that could lose data in a server's answers to INFO and to CONFIG GET. `expires`: the feature needs keys with a
+ * time limit.
+ */
 export function risksIn(info: string, expires: boolean): Risks {
   const grave: string[] = [];
   const slight: string[] = [];

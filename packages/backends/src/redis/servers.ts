@@ -89,7 +89,7 @@ export class RedisServers {
     if (new Set(ranges.map(([, , primary]) => primary?.slice(0, 2).join())).size > 1) throw notCluster();
   }
 
-  /** The lane's socket to a server, or a new one in its place. @throws BackendError */
+  /** Returns the set's socket to a server, or opens a replacement. @throws BackendError */
   socket(socketSet: SocketSet, address: string): RedisSocket {
     if (this.#isClosed) throw closed;
     const known = socketSet.sockets.get(address);

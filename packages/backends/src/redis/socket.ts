@@ -45,7 +45,7 @@ export interface SocketOptions {
 const roleMs = 1_000;
 /** Bytes from which on a request leaves the client's queue when its time is up, so that a silent server keeps no memory. */
 const heavy = 16 * 1024;
-/** The least `client-query-buffer-limit`. At that limit, Redis closes the connection without a word. */
+/** The minimum `client-query-buffer-limit`. At that limit, Redis closes the connection without an error message. */
 const leastBuffer = 2 ** 20;
 
 /** One network connection to one server. It never reconnects, so that all of its commands reach the same process. */
@@ -58,7 +58,7 @@ export class RedisSocket {
   /** The last change of each subscription that is under way. */
   readonly #changes = new Map<string, Promise<unknown>>();
   #reason: BackendError | undefined;
-  /** What requests wait for, until it is open. */
+  /** The promise that requests wait for until the socket is open. */
   #opening: Promise<void> | undefined;
   #timer: Timer | undefined;
   /** The timer has fired. Before that, a long silence may only mean that this process is busy. */
@@ -116,7 +116,7 @@ export class RedisSocket {
   }
 
   /**
-   * Sends a write, and then waits up to `ms` until so many replicas have it. `WAIT` blocks later commands, so all writes
+   * Sends a write, and then waits up to `ms` until this many replicas have it. `WAIT` blocks later commands, so all writes
    * that have left before one share it, and the call of `vouch` that follows. @throws BackendError
    */
   async confirm<T>(

@@ -6,8 +6,9 @@ import { slotCount, slotOf } from './slot.ts';
 import type { Argument } from './socket.ts';
 
 /*
- * The library has clients for Sentinel and Cluster. But they may send a command over any connection, while WAIT covers only the
- * writes of its own; and they cannot replace the connection to one silent server. So this file only finds addresses.
+ * Discovers the addresses of Redis primaries behind sentinels or in a cluster. The library has clients for Sentinel and Cluster.
+ * But they may send a command over any connection, while WAIT covers only the writes of its own; and they cannot replace the
+ * connection to one silent server. So this file only finds addresses.
  */
 
 /** Which server has a key. */

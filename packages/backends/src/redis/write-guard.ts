@@ -12,7 +12,9 @@ interface GuardOptions extends Pick<RedisUser, 'kind' | 'report'> {
 /** The warnings that this process has given, since it may open the same server again and again. */
 const warned = new Set<string>();
 
-/** Keeps writes from a server whose settings would lose them. Until it has found them safe, each write asks again. */
+/**
+ * Blocks writes to a Redis server whose settings would lose them. Until it has found the settings safe, each write checks again.
+ */
 export class WriteGuard {
   /** Writes need no `check`. */
   isOpen: boolean;

@@ -5,7 +5,7 @@ import { ClusterError } from '../cluster-error.ts';
 
 /**
  * The path of a file of this build that runs in a process of its own.
- * @throws ClusterError `bad_options` if it is not there, since a bundler has joined the modules of a service.
+ * @throws ClusterError `bad_options` if it is not there, because a bundler has merged the service's modules.
  */
 export function ownFile(url: string | URL): string {
   const path = fileURLToPath(url);

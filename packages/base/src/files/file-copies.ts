@@ -3,7 +3,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { open, statfs, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** A disk with less room needs it for others, such as the files that are written from these copies. */
+/** A disk with less free space needs it for other files, such as those that are written from these copies. */
 const minFreeBytes = 256 * 2 ** 20;
 
 export interface Original {
@@ -11,7 +11,7 @@ export interface Original {
   readonly size: number;
 }
 
-/** The contents of files, one after the other: in memory at first, and then in a file without a name, which nobody can remove or change. */
+/** Keeps copies of files, concatenated: in memory at first, and then in an unlinked file, which nobody can remove or change. */
 export class FileCopies {
   readonly #starts: Map<Original, number> = new Map();
   /** It shrinks at once. An idle process may never collect a plain buffer. */

@@ -28,10 +28,10 @@ interface KeptFile extends Original {
 }
 
 /**
- * The build that was installed when this process started. Processes that it starts later must use the same build,
+ * Keeps a copy of the build that was installed when this process started. Processes that it starts later must use the same build,
  * although another one may have been installed meanwhile, or none for some seconds.
  *
- * Its files are written as such only if the installed ones have changed.
+ * The copy is written out as files only if the installed ones have changed.
  */
 export class PinnedBuild {
   readonly #files: ReadonlyMap<string, KeptFile>;

@@ -5,7 +5,7 @@ import { chmodSync, statSync, type Stats } from 'node:fs';
 import { badOptions, ClusterError } from '../cluster-error.ts';
 
 /**
- * Who can read a file or enter a directory:
+ * Which users can read a file or enter a directory:
  * - `private`: nobody who should not. Container platforms mount secrets that belong to root and have mode 0440, 0444 or 0644; nobody else is
  *   in the container.
  * - `doubtful`: others than its owner, and this process cannot change that. On Windows: whatever lies outside the user's profile.

@@ -12,7 +12,7 @@ export function projectOf(folder: string): string {
 }
 
 /**
- * The same, but never a build folder, which the next build removes. Its package.json is a copy of the project's, or lies in a folder with a
+ * Like `projectOf`, but never a build folder, which the next build removes. Its package.json is a copy of the project's, or lies in a folder with a
  * usual name. Nothing that comes and goes, such as node_modules, may decide this.
  */
 export function sourceProjectOf(folder: string): string {

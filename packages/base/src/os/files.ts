@@ -1,8 +1,9 @@
 import { open } from 'node:fs/promises';
 
 /**
- * What differs between file systems. Their names differ too: macOS and Windows ignore case, macOS ignores the form of Unicode, and Windows
- * forbids many names. So no file is named after a key or another text of users, only after its hash in hexadecimal.
+ * The file operations that differ between operating systems. File names differ too: macOS and Windows ignore case, macOS ignores
+ * the form of Unicode, and Windows forbids many names. So no file is named after a key or another text of users, only after its
+ * hash in hexadecimal.
  */
 export interface Files {
   /** Waits until the drive has the bytes of a file, or the names in a directory. */
@@ -19,8 +20,8 @@ export interface Files {
   /** How a pipe gets a name that can be opened like a file: from `mkfifo`, or from a server at a path of `Sockets`. */
   readonly pipes: 'made' | 'served';
   /**
-   * Whether other users are kept from a file or directory. Undefined: its mode and owner tell. Otherwise modes mean nothing, and this is
-   * what can be told from its place.
+   * Whether other users are kept from a file or directory. Undefined: its mode and owner tell. Otherwise modes mean nothing, and
+   * this is what can be told from its path.
    */
   isSheltered(path: string): boolean | undefined;
 }

@@ -1,4 +1,4 @@
-/** Secrets and certificates, which may come through a pipe, as with `--secret <(vault read …)`. */
+/** Reads files with secrets and certificates, which may come through a pipe, as with `--secret <(vault read …)`. */
 import { fstatSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { withoutListeners } from './reserve-signal.ts';
@@ -39,7 +39,7 @@ export function readInput(): string {
   return (input ??= withoutListeners(() => readFileSync(0, 'utf8')));
 }
 
-/** What this command has read from a pipe. */
+/** Returns the text that this command has read from a pipe. */
 export function pipeText(path: string): string | undefined {
   return kept?.get(resolve(path));
 }

@@ -13,7 +13,7 @@ export { livenessOf, machineMark, startMarkOf } from './liveness.ts';
 export type { SystemName } from './name.ts';
 export type { HeldName } from './sockets.ts';
 
-/** What differs between operating systems. */
+/** The file and socket operations of the current operating system. */
 export const os: { readonly name: SystemName; readonly files: Files; readonly sockets: Sockets } = {
   name,
   files: { linux: linuxFiles, macos: macosFiles, windows: windowsFiles }[name],

@@ -1,4 +1,4 @@
-// What needs nothing but Node, for systems that offer nothing better.
+// Process operations that need only Node's API, for systems that offer nothing better.
 import { setPriority } from 'node:os';
 import type { Forks } from './processes.ts';
 

@@ -1,4 +1,4 @@
-/** Processes: how a system lists, measures and kills them. */
+/** The interface with which each operating system lists, measures and kills processes. */
 import type { ChildProcess } from 'node:child_process';
 import type { Clock } from '../seams.ts';
 
@@ -68,7 +68,7 @@ export interface UsageMeter {
   times?(): ProcessorTimes | undefined;
 }
 
-/** One look at the processes of the machine. Use it at once. Its methods throw if the system cannot answer. */
+/** A snapshot of the processes of the machine. Use it at once. Its methods throw if the system cannot answer. */
 export interface ProcessView {
   /** All running descendants of a tree, also those that have left their parent. */
   membersOf(tree: ProcessTree): number[];
@@ -83,11 +83,11 @@ export interface ProcessView {
 
 /** Tells quickly whether this process may have started others. */
 export interface Forks {
-  /** What has ended so far does not count. */
+  /** Ignores children that have ended so far. */
   settle(): void;
   /** Node has started a program or a thread. */
   note(): void;
-  /** Whether the process has had children since the last look. One that has ended may have left others. */
+  /** Whether the process has had children since the last poll. One that has ended may have left others. */
   happened(isKept: (pid: number) => boolean, keepsThreads: boolean): boolean;
 }
 

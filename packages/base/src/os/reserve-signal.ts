@@ -4,8 +4,8 @@ type Listener = (signal?: string) => void;
 const reserved = new Map<string, Listener>();
 
 /**
- * Lets no other listener hear a signal, since many a module or tracer of users ends its process on one. That includes the listener of a
- * later call, which only hears `process.emit`. Earlier listeners of SIGUSR2 stay, since profilers use it.
+ * Hides a signal from all other listeners, since many user modules and tracers exit on it. That includes the listener of a later
+ * call, which only hears `process.emit`. Earlier listeners of SIGUSR2 stay, since profilers use it.
  */
 export function reserveSignal(signal: string, hear: Listener): void {
   if (reserved.has(signal)) return void process.on(signal, hear);

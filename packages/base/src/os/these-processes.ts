@@ -1,4 +1,7 @@
-/** The processes of this system. Only worker nodes need them, so this is an entry of its own, `@muster/base/processes`. */
+/**
+ * The process operations of the current system. Only worker nodes need them, so this is an entry of its own,
+ * `@muster/base/processes`.
+ */
 import { linuxProcesses } from './linux/processes.ts';
 import { macosProcesses } from './macos/processes.ts';
 import { name } from './name.ts';

@@ -28,7 +28,7 @@ interface Command {
   readonly scheme: string;
   /** For a program that refuses to run as root. It starts in `dir`. */
   readonly user?: { readonly uid: number; readonly gid: number } | undefined;
-  /** What ends it, if SIGKILL would leave something behind. */
+  /** The signal that stops it, if SIGKILL would leave something behind. */
   readonly endedBy?: 'QUIT';
   /** Milliseconds within which it must listen. Default: 20,000. */
   readonly patience?: number;

@@ -64,7 +64,7 @@ export function virtualClock(start: number = 0): VirtualClock {
     runSoon();
   }
 
-  /** A turn of the real event loop runs all microtasks, however long the chain of promises is. */
+  /** A tick of the real event loop runs all microtasks, however long the chain of promises is. */
   async function settle(): Promise<void> {
     do {
       runSoon();

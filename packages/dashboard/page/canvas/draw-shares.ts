@@ -61,7 +61,7 @@ export function drawShares(
     context.fillText(String(Math.round(share * most)), 0, height - 6 - share * most * scale);
 }
 
-/** Adds to all places from `at` on, when they are summed up. */
+/** Adds to all positions from `at` on, when they are summed up. */
 function step(sums: Float32Array, at: number, by: number): void {
   const place = Math.floor(at);
   const rest = at - place;

@@ -19,7 +19,7 @@ function* shown(tasks: TaskBars, places: Layout): Generator<number> {
   }
 }
 
-/** The place of the bar at a point of the picture. */
+/** The index of the bar at a point of the picture. */
 export function barAt(tasks: TaskBars, places: Layout, x: number, y: number): number | undefined {
   let found: number | undefined;
   for (const place of shown(tasks, places)) {

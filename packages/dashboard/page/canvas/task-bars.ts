@@ -18,7 +18,7 @@ export interface Row {
   seen: number;
   /** When its first job began, of those that its line has to hold. */
   first: number;
-  /** Its place among the lines of the node. Undefined: it has none yet. */
+  /** Its index among the lines of the node. Undefined: it has none yet. */
   line: number | undefined;
 }
 
@@ -37,14 +37,14 @@ export class TaskBars {
   readonly part: Float32Array = new Float32Array(capacity);
   readonly rows: Map<number, Row> = new Map();
   readonly jobs: Map<number, string> = new Map();
-  /** Places of running jobs, by id. */
+  /** Indexes of running jobs, by id. */
   readonly #running: Map<number, number> = new Map();
   /** The latest executor of each line, by node. */
   readonly #lines: Map<string, Row[]> = new Map();
   /** Rows that need a line. */
   #unplaced: Row[] = [];
   #since = -Infinity;
-  /** Number of all places so far that were used or passed over. */
+  /** Number of all indexes so far that were used or passed over. */
   count = 0;
 
   add({ isFirst, since, rows, jobs, bars }: Bars): void {
@@ -68,7 +68,7 @@ export class TaskBars {
     if (this.#lines.size > maxNamed) this.#lines.clear();
   }
 
-  /** The place of the oldest bar that is remembered. Places go on to `count`; each is taken modulo the capacity. */
+  /** The index of the oldest bar that is remembered. Indexes go on to `count`; each is taken modulo the capacity. */
   get oldest(): number {
     return Math.max(0, this.count - capacity);
   }
@@ -106,7 +106,7 @@ export class TaskBars {
     this.#running.clear();
   }
 
-  /** The next place. Jobs that run keep theirs, however many have come since. */
+  /** The next index. Jobs that run keep theirs, however many have come since. */
   #free(): number {
     for (let tries = 0; ; tries += 1) {
       const place = this.count % capacity;

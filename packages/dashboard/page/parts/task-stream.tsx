@@ -22,10 +22,10 @@ const areShares = signal(false);
 const isCalm = matchMedia('(prefers-reduced-motion: reduce)');
 /** The shortest time between two frames, in ms, since people keep this page open all day. */
 const frameMs = 90;
-/** The picture moves in steps of so many milliseconds for people who want less motion. */
+/** The picture moves in steps of this many milliseconds for people who want less motion. */
 const calmMs = 5_000;
 
-/** What runs and has run in which executor: a row for each, a bar for each job. */
+/** Draws the timeline of tasks: a row for each, a bar for each job. */
 export function TaskStream({ height }: { readonly height: 'compact' | 'full' }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const layout = useRef<Layout | undefined>(undefined);

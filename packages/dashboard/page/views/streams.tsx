@@ -6,7 +6,7 @@ import { linkTo } from '../state/place.ts';
 import { hello } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
-/** Who is slow: the job that makes rows, or the service that reads them. */
+/** Says which side is slow: the job that makes rows, or the service that reads them. */
 function verdictOf({ parked = 0, ran = 0, state, open, window }: JobLook): string {
   const share = parked / Math.max(1, ran);
   if (state === 'waiting') return 'waits for its start';

@@ -54,7 +54,7 @@ const actions: Readonly<Record<string, Action>> = {
   },
 };
 
-/** The fields of an action are wrong. */
+/** Thrown if the page sends an action with invalid fields. */
 export class WrongAction extends Error {}
 
 /** Performs an action. Undefined: there is no such action. @throws WrongAction */

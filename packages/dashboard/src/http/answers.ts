@@ -1,4 +1,4 @@
-/** What the page asks for besides the events. One answer serves all pages within a second. */
+/** Answers the page's data requests, besides the event stream. Each answer is cached for a second and shared by all pages. */
 import { objectServers } from '../service/object-servers.ts';
 import { pipelinesOf } from '../service/pipelines.ts';
 import type { QueueHistory } from '../service/queues.ts';

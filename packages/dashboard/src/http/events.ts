@@ -5,7 +5,7 @@ import type { Hello, Look } from '../wire/events.ts';
 
 /** Time between two chunks, in ms. */
 const tickMs = 250;
-/** Time between two looks, in ms. */
+/** Time between two `look` events, in ms. */
 const lookMs = 1_000;
 /** Time between two questions whether the visitor is still logged in, in ms. */
 const loginMs = 2_000;
@@ -26,8 +26,9 @@ export interface EventsOptions {
 }
 
 /**
- * What a page hears, as server-sent events: `hello`, then `look` each second and `bars` when something has happened. After `again` it connects anew. A slow browser
- * asks for the next chunk later and gets what is newest then, so nothing accumulates for it.
+ * Yields the server-sent events for one page: `hello`, then `look` each second and `bars` when something has happened. After
+ * `again` the page reconnects. A slow browser asks for the next chunk later and gets the newest state, so nothing accumulates for
+ * it.
  */
 export async function* eventsOf({ watcher, clock, hello, signal, mayStay }: EventsOptions): AsyncGenerator<string> {
   const leave = watcher.join();

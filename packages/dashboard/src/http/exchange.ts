@@ -34,6 +34,7 @@ const safety = {
   'cross-origin-resource-policy': 'same-origin',
 };
 
+/** Builds an HTTP response of the dashboard, independent of the server framework. */
 export function reply(status: number, type: string, body: Reply['body'], more: Reply['headers'] = {}): Reply {
   return { status, headers: { 'content-type': type, 'cache-control': 'no-store', ...safety, ...more }, body };
 }

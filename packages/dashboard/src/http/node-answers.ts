@@ -1,4 +1,4 @@
-/** What nodes answer to questions of the page, joined into one list. */
+/** Merges the nodes' answers to a request of the page into one list. */
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, PartFacts } from '@muster/rexi';
 import { mostListed } from '@muster/rexi';

@@ -23,7 +23,7 @@ export interface RouterOptions {
   readonly about: Pick<Hello, 'server' | 'isInService' | 'grafana'>;
 }
 
-/** Answers the requests of a visitor. */
+/** Routes the dashboard's HTTP requests to its files, data, event stream and actions. */
 export class Router {
   readonly #options: RouterOptions;
 
@@ -88,7 +88,7 @@ export class Router {
 function failure(error: unknown): Reply {
   if (error instanceof WrongAction) return text(400, error.message);
   if (error instanceof ClusterError) return text(error.code === 'bad_options' ? 400 : 502, error.text);
-  // Whatever it is, it must not end the service that shows the page.
+  // No error may end the service that shows the page.
   return text(500, messageOf(error));
 }
 

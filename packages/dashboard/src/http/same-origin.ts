@@ -3,8 +3,9 @@ import type { Ask, Reply } from './exchange.ts';
 import { text } from './exchange.ts';
 
 /**
- * Why a request that changes something is refused. Undefined: it comes from the page itself. Other sites can neither send JSON nor
- * set these headers without the browser's consent. `publicUrl`: the address of the page, where a proxy changes `Host`.
+ * Guards against cross-site requests: returns why a request that changes something is refused. Undefined: it comes from the page
+ * itself. Other sites can neither send JSON nor set these headers without the browser's consent. `publicUrl`: the address of the
+ * page, where a proxy changes `Host`.
  */
 export function foreignReason(ask: Ask, publicUrl?: string): string | undefined {
   if (!/^application\/json\b/i.test(ask.header('content-type') ?? '')) return 'Actions take JSON.';

@@ -1,6 +1,6 @@
 import type { Ask, Reply } from './exchange.ts';
 
-/** A request of the fetch standard, as Hono, Deno and others have them. */
+/** Converts a `Request` of the fetch standard, as Hono and Deno have it, to the dashboard's own form. */
 export function askOfFetch(request: Request): Ask {
   const { pathname, search } = new URL(request.url);
   return {

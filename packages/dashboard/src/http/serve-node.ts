@@ -46,7 +46,7 @@ export function sendFailure(response: ServerResponse): void {
   if (!response.writableEnded) response.end();
 }
 
-/** Sends a reply. Resolves when all of it was handed over, or the browser has gone. */
+/** Writes a reply to a response of `node:http`. Resolves when all of it was handed over, or the browser has gone. */
 export async function send(response: ServerResponse, { status, headers, body }: Reply, isHead = false): Promise<void> {
   response.writeHead(status, headers);
   if (isHead) return void response.end();

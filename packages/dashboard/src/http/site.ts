@@ -45,7 +45,7 @@ export function pageReply(): Reply {
   return reply(200, 'text/html; charset=utf-8', html);
 }
 
-/** Undefined: there is no such file. */
+/** Serves a static file of the page. Undefined: there is no such file. */
 export function fileReply(name: string, ask: Ask): Reply | undefined {
   const file = Object.hasOwn(files, name) ? files[name]?.() : undefined;
   if (file === undefined) return undefined;

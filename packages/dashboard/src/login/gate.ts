@@ -33,7 +33,7 @@ ${sentence === '' ? '' : `<p role="alert">${sentence}</p>`}
 </html>
 `;
 
-/** Asks people who they are before they see the page. */
+/** Requires a login for the page. */
 export class LoginGuard {
   readonly #logins: Logins;
   readonly #clock: Clock;
@@ -47,7 +47,7 @@ export class LoginGuard {
     this.#isSecure = isSecure;
   }
 
-  /** Who has sent the request. Undefined: nobody who has logged in. */
+  /** Returns the user who has sent the request. Undefined: not logged in. */
   who(request: IncomingMessage): Person | undefined {
     const session = this.#sessions.get(cookieOf(request, cookieName) ?? '');
     return session !== undefined && session.until > this.#clock.now() ? session.person : undefined;

@@ -14,7 +14,7 @@ interface Login {
   readonly hash: Buffer;
 }
 
-/** The line of somebody in the file of logins. The password cannot be read from it. */
+/** Creates a user's line for the file of logins. The password cannot be read from it. */
 export async function loginLine(name: string, role: Role, password: string): Promise<string> {
   if (password.length < 8) throw badOptions('A password must have at least 8 characters.');
   const salt = randomBytes(16);
@@ -23,7 +23,7 @@ export async function loginLine(name: string, role: Role, password: string): Pro
   throw badOptions(`A name must have 1 to 64 characters of A-Z a-z 0-9 . _ @ -; got ${JSON.stringify(name)}.`);
 }
 
-/** People who may log in. */
+/** The users who may log in, as the file of logins lists them. */
 export class Logins {
   readonly #all: Map<string, Login> = new Map();
   /** One guess at a time, so that guessing is slow and needs little memory. */

@@ -5,7 +5,7 @@ import { text } from '../http/exchange.ts';
 import { send } from '../http/serve-node.ts';
 import { cookieOf } from './cookie.ts';
 
-/** Admits those who have the address with its token. A cookie carries the token for the further requests of the page. */
+/** Admits requests whose URL has the page's token. A cookie carries the token for the further requests of the page. */
 export class TokenGate {
   readonly token: string = randomBytes(24).toString('hex');
   readonly #isSecure: boolean;

@@ -36,7 +36,7 @@ export interface ServiceCluster extends RequestEvents {
 /** How long the page waits for an actor, in ms. */
 const patienceMs = 3_000;
 
-/** The answer of an actor, if it comes soon: one that cannot start must not keep the others from the page. */
+/** Returns the answer of an actor if it comes soon, so that an actor that cannot start does not block the page. */
 export function answerSoon<T>(answer: Promise<T>): Promise<T> {
   return within(answer, { ms: patienceMs, clock: systemClock }, () => {
     throw new Error(`No answer within ${patienceMs / 1_000} s.`);

@@ -10,7 +10,9 @@ import type { ServiceCluster } from './cluster.ts';
 /** Catalogs that are asked, so that a page costs them little. */
 const maxCatalogs = 20;
 
-/** How far the stages of all pipelines are whose catalogs are in memory, and which catalogs do not answer. `more` counts catalogs. */
+/**
+ * Reports the progress of all pipelines whose catalogs are in memory, and which catalogs do not answer. `more` counts catalogs.
+ */
 export async function pipelinesOf(
   source: Source,
   cluster: ServiceCluster,

@@ -25,7 +25,10 @@ interface QueueHistoryOptions {
   readonly format: (message: string) => string;
 }
 
-/** The queues of a cluster, each with its counts of the last hour as far as somebody has looked. Outside a service, nodes ask them. */
+/**
+ * Samples the counts of a cluster's queues while a page is open, and keeps them for an hour. Outside a service, the nodes query
+ * the queues.
+ */
 export class QueueHistory {
   readonly #options: QueueHistoryOptions;
   readonly #hours: Map<string, LastHour<(typeof drawn)[number]>> = new Map();

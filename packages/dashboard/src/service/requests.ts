@@ -6,12 +6,15 @@ import type { ServiceCluster } from './cluster.ts';
 /** Requests that are shown: as many under way, and as many that have ended. */
 const capacity = 200;
 
-/** The requests of the service that shows the page. Plans cost something, so they are kept only while somebody looks. */
+/**
+ * Lists the requests of the service that serves the page. Keeping their plans has a cost, so it happens only while a page is
+ * open.
+ */
 export class Requests {
   readonly #cluster: ServiceCluster | undefined;
   readonly #now: () => number;
   readonly #ended: RequestLook[] = [];
-  /** Those of all nodes, at the last look. */
+  /** Those of all nodes, at the last poll. */
   #jobs: ReadonlySet<string> = new Set();
   #isOn = false;
 

@@ -7,7 +7,7 @@ import type { ServiceCluster } from './cluster.ts';
 /** Runs whose steps are asked for. */
 const maxRuns = 20;
 
-/** The runs of the engine, the newest first. `format`: what may be shown of an error. */
+/** Lists the workflows, the newest first. `format` decides how much of an error is shown. */
 export async function runsOf(
   cluster: ServiceCluster,
   format: (message: string) => string,

@@ -1,4 +1,4 @@
-/** Decides whether a cluster is healthy, and says why not. All of it is a function of what the nodes have said. */
+/** Decides whether a cluster is healthy, and says why not. It is a pure function of the nodes' reports. */
 import type { Level, NodeLook, Problem } from '../wire/events.ts';
 
 /** What the verdict depends on, beside the nodes. */
@@ -22,7 +22,7 @@ export interface Signs {
   readonly unlisted?: string | undefined;
 }
 
-/** Below so many failures a minute, a share of failures says nothing. */
+/** Below this many failures a minute, a share of failures says nothing. */
 const minFailures = 5;
 /** Shares of failed jobs that are worth a warning, and an alarm. */
 const [someFail, manyFail] = [0.01, 0.2];

@@ -2,7 +2,7 @@ const minute = 60_000;
 /** The shortest time between two samples that are kept, in ms. */
 const sampleMs = 2_000;
 
-/** How much a counter has grown in the last minute. */
+/** Tracks how much a counter has grown in the last minute. */
 export class LastMinute {
   /** At most the first is older than a minute. */
   readonly #samples: { readonly at: number; readonly value: number }[] = [];

@@ -2,7 +2,7 @@ import type { NodeFacts } from '@muster/rexi';
 import type { Level, NodeLook, NodeState } from '../wire/events.ts';
 import type { NodeWatch } from './node-watch.ts';
 
-/** A node as the map shows it. */
+/** Summarises the state of a node for the page's cluster map. */
 export function lookAt(node: NodeWatch, now: number): NodeLook {
   const { facts, silence, address } = node;
   const state = stateOf(node);

@@ -1,4 +1,4 @@
-/** Numbers for things that have long names, from 1. Beyond `most`, the one that was used least recently is forgotten. */
+/** Assigns short numbers, from 1, to long names. Beyond its limit, it forgets the least recently used one. */
 export class NameInterner<T> {
   readonly #most: number;
   readonly #byKey: Map<string, number> = new Map();

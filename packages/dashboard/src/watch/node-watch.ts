@@ -24,11 +24,11 @@ export interface NodeWatchOptions {
   readonly address: string;
   readonly source: Source;
   readonly clock: Clock;
-  /** Time between two looks at the node, in ms. */
+  /** Time between two polls of the node, in ms. */
   readonly every: () => number;
-  /** Whether somebody looks, so that events are wanted. */
+  /** Whether a page is open, so that events are wanted. */
   readonly isSeen: () => boolean;
-  /** Above so many jobs a second, the node sums up short ones. */
+  /** Above this many jobs a second, the node sums up short ones. */
   readonly rate: () => number;
   /** How many earlier events of the node are taken at first: as many as of the others, so that the past of all begins at the same time. */
   readonly earlier: () => number;
@@ -43,7 +43,7 @@ export function nameOf(address: string): string {
   return address.replace(/^wss?:\/\//, '');
 }
 
-/** Asks one node for its state and its events, until it is stopped. */
+/** Polls one node for its state and its events, until it is stopped. */
 export class NodeWatch {
   readonly address: string;
   facts: NodeFacts | undefined;
@@ -132,7 +132,7 @@ export class NodeWatch {
     this.#usedBefore = undefined;
   }
 
-  /** Asks for events as long as somebody looks. */
+  /** Asks for events as long as a page is open. */
   #listen(): void {
     if (this.#isListening || this.facts === undefined) return;
     this.#isListening = true;

@@ -16,7 +16,7 @@ export function failuresOf({ code, failed }: NodeEvent): number {
   return failed ?? Number(verdictOf({ code }) === 'failed');
 }
 
-/** Which jobs have failed in the last minute, and how. */
+/** Tracks which jobs have failed in the last minute, and how. */
 export class RecentFailures {
   /** Kinds by the beginning of their 10 s. */
   readonly #slots: Map<number, Map<string, Kind>> = new Map();

@@ -41,7 +41,7 @@ export interface TaskCursor {
 
 export const beginning: TaskCursor = { entry: 0, row: 0, job: 0 };
 
-/** What runs and has run in which executor. Bounded: the oldest entries are dropped. */
+/** Records which tasks run and ran in which executor, for the page's timeline. Bounded: the oldest entries are dropped. */
 export class TaskStream {
   /** Before this moment, jobs are missing, since nobody has asked the nodes. On the server's clock. */
   since: number = -Infinity;
@@ -93,7 +93,9 @@ export class TaskStream {
     return { ref, job, node, code, cause, trace, ms };
   }
 
-  /** What follows a place, and the next place. Where that is forgotten, and at first, it begins with all running jobs. */
+  /**
+   * Returns the entries after a cursor, and the next cursor. If that is forgotten, and at first, it begins with all running jobs.
+   */
   after(place: TaskCursor, now: number): { readonly bars: Bars; readonly next: TaskCursor } {
     const oldest = this.#count - this.#entries.length;
     const isFirst = place === beginning || place.entry < oldest;

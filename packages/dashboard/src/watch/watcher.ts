@@ -47,7 +47,7 @@ const rememberMs = 600_000;
 /** The longest clean-up that is promised, in ms: that of a service whose machine was lost. */
 const promised = 5_500;
 
-/** Whatever had to end early in the last time. */
+/** Collects the jobs and sessions that recently had to end early. */
 class CleanUps {
   readonly #all: CleanUp[] = [];
   #count = 0;
@@ -76,7 +76,7 @@ class CleanUps {
   }
 }
 
-/** Asks all nodes as long as somebody looks: once for all pages. */
+/** Polls all nodes while at least one page is open, once for all pages. */
 export class Watcher {
   readonly tasks: TaskStream = new TaskStream();
   readonly hour: LastHour<(typeof drawn)[number]> = new LastHour(drawn);

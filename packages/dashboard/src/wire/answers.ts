@@ -1,4 +1,6 @@
-/** What the server answers to the page's questions. Moments are milliseconds on the server's clock, as in the events. */
+/**
+ * The types of the server's answers to the page's requests. Timestamps are milliseconds on the server's clock, as in the events.
+ */
 import type { ClusterLoad, RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
 import type { SeenJob } from '@muster/queue/client';
@@ -52,7 +54,7 @@ export interface History {
 export interface CleanUp {
   readonly at: number;
   readonly node: string;
-  /** Who or what has ordered it. */
+  /** Its cause. */
   readonly cause: string;
   /** From the order until nothing was left. */
   readonly ms: number;

@@ -1,6 +1,6 @@
 /**
- * What the server tells the page by itself. Moments are milliseconds on the server's own clock, whose present value is in each message, so
- * that nothing depends on the browser's clock.
+ * The types of the events that the server pushes to the page. Timestamps are milliseconds on the server's own clock, whose
+ * present value is in each message, so that nothing depends on the browser's clock.
  */
 
 /** How well something is: `note` needs no action, `warn` needs some soon, `bad` at once. */
@@ -94,7 +94,7 @@ export interface Look {
 
 /** The event `hello`, the first one. */
 export interface Hello {
-  /** Of one life of the server. What came from another one is void. */
+  /** Identifies one incarnation of the server. Data from another one is void. */
   readonly server: string;
   readonly now: number;
   readonly role: 'observer' | 'operator';

@@ -29,7 +29,7 @@ interface Append {
 /** How often a store may refuse an append at the very position that it names as its end. */
 const maxRefusals = 12;
 
-/** The appends of one writer: one write at a time, and those that come meanwhile share the next one. */
+/** Batches the appends of one writer: one write runs at a time, and appends that arrive meanwhile share the next one. */
 export class Appends {
   readonly #options: AppendsOptions;
   #line: Append[] = [];
@@ -200,7 +200,7 @@ export class Appends {
     return newest === undefined ? 0 : readRecord(newest).last;
   }
 
-  /** A question that waits in line with the readers. */
+  /** A read that queues with those of the readers. */
   #ask<T>(work: () => Promise<T>): Promise<T> {
     const { reads: answers } = this.#options;
     return patiently(counted(work, answers), { ...this.#options, answers });

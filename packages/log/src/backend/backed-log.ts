@@ -21,7 +21,7 @@ interface Place {
   seen?: Uint8Array | undefined;
 }
 
-/** A log over a backend. */
+/** Implements `Log` on top of a `LogBackend`: appends, reads and follows one log. */
 export class BackedLog implements Log {
   readonly name: string;
   readonly #options: BackedLogOptions;

@@ -45,7 +45,7 @@ export function logErrorOf(cause: BackendError, store: string, log?: string): Lo
 /** Milliseconds that a follower waits before it may be what keeps a finished script from exiting. */
 const aloneMs = 5_000;
 
-/** Logs over a backend. */
+/** Implements a store of logs on top of a `LogBackend`. */
 export class BackedLogs implements LogStore {
   readonly name: string;
   readonly reach: LogStore['reach'];

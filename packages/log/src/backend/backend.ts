@@ -11,8 +11,8 @@ export interface Span {
 }
 
 /**
- * What a store does itself; the rest is the same for all and `BackedLog`'s: batching, retries, fencing after a lost answer, and
- * the waiting of followers. A log is a chain of records, each behind the last position of the one before.
+ * The operations that each log store implements. `BackedLog` does the rest: batching, retries, fencing after a lost answer, and
+ * the waiting of followers. A log is a chain of records, each of which starts after the last position of the previous one.
  */
 export interface LogBackend {
   /**
@@ -39,7 +39,7 @@ export interface LogBackend {
    * that. Returns a function that ends it. `refused`: the server does not let it listen, so the follower fails.
    */
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void;
-  /** Counts the server's answers, if one call can need several. While it grows, calls that wait in line do not time out. */
+  /** Counts the server's answers, if one call can need several. While it grows, calls that are queued do not time out. */
   readonly answers?: { count: number };
   /** See `LogStore`. */
   readonly refusal?: string | undefined;

@@ -6,7 +6,10 @@ const maxNameBytes = 700;
 
 const position = { holds: isInteger, is: 'a position: a whole number, 0 or more' };
 
-/** @throws ClusterError `bad_options` */
+/**
+ * Validates the arguments of an append.
+ * @throws ClusterError `bad_options`
+ */
 export function checkName(name: string): void {
   if (typeof name !== 'string' || name === '')
     throw badOptions(`The name of a log must be a text; got ${shown(name)}.`);

@@ -1,7 +1,7 @@
 import { LogError } from '../errors.ts';
 
 /**
- * What one write stores: the values of one append, or of several that were made in one turn.
+ * The record that one write stores: the values of one append, or of several that were made in one tick.
  *
  *     version 1 │ writer 8 │ number 4 │ first position 8 │ count 4 │ length of each value 4 … │ values …
  */

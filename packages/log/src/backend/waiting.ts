@@ -7,7 +7,7 @@ export interface Bounds {
   readonly clock: Clock;
   /** Milliseconds; undefined: no bound. */
   readonly timeout?: number | undefined;
-  /** Counts the answers that others get. While it grows, this one may be waiting in line, and the time begins again. */
+  /** Counts the answers that others get. While it grows, this one may be queued, and the time begins again. */
   readonly answers?: { readonly count: number } | undefined;
   /** Each is aborted with the error that the wait ends in, or with the reason of a reader. */
   readonly signals?: readonly (AbortSignal | undefined)[];
@@ -42,7 +42,7 @@ export interface Patience extends Bounds {
 }
 
 /**
- * Tries again while the store is unavailable, until the time is up. `work` may have had its effect in an attempt that has failed.
+ * Retries `work` while the log store is unavailable, until the timeout. A failed attempt may have had its effect.
  * @throws LogError
  */
 export async function patiently<T>(work: (attempt: number) => Promise<T>, patience: Patience): Promise<T> {
@@ -59,7 +59,7 @@ export async function patiently<T>(work: (attempt: number) => Promise<T>, patien
       if (!isPassing(failure)) throw failure;
       // The last attempt may have had too little time to meet the cause.
       if (failure.cause instanceof BackendError) known = failure;
-      // The outage begins now: until then, it has waited in line. Only once, because others may be answered by another server.
+      // The outage begins now: until then, it was queued. Only once, because others may be answered by another server.
       if (attempt === 0 && answered !== answers?.count && isBreak(failure)) until = clock.now() + (timeout ?? Infinity);
       if (clock.now() + backoffDelay(backoff, attempt) >= until) throw known ?? failure;
       await backOff(attempt, patience);

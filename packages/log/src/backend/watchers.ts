@@ -1,4 +1,4 @@
-/** Who waits for appends to which log. */
+/** Tracks the followers that wait for appends, by log. */
 export class Watchers {
   readonly #all: Map<string, Set<() => void>> = new Map();
 

@@ -18,7 +18,7 @@ const likeEscaped = /^(?=[^\u0004]*\u0004)(?:[^\u0000-\u0004]|\u0004[\u0000-\u00
 const hashedLength = 701;
 const nothing = new Uint8Array(0);
 
-/** What stands for a log in keys: its name, as in released versions, unless that could give the keys of another log. */
+/** Returns the prefix that identifies a log in LMDB keys: its name, as in released versions, unless that could give the keys of another log. */
 export function keyOf(log: string): string {
   if (log.length < long || !(hasLoneSurrogate(log) || likePosition.test(log) || likeEscaped.test(log))) return log;
   return hash('sha256', Buffer.from(log, 'utf16le')).padEnd(hashedLength, '-');

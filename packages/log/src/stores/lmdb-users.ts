@@ -20,9 +20,9 @@ export function checkBeforeOpening(path: string, alone: boolean): void {
 }
 
 /**
- * Makes a store a user of its directory, until the returned function is called. One that is alone leaves an empty file with the id of
- * its process. That file counts only while LMDB knows the process as a reader, which the kernel ends with the process. Each store is a
- * reader before it looks at the others, so of two that come together, at least one sees the other.
+ * Registers a store as a user of its directory, until the returned function is called. A store with `alone` leaves an empty file
+ * with the id of its process. That file counts only while LMDB lists the process as a reader, which ends when the process dies.
+ * Each store becomes a reader before it checks for others, so if two open at once, at least one sees the other.
  * @throws BackendError `refused`
  */
 export function enter(connection: LmdbConnection, alone: boolean): () => void {

@@ -23,7 +23,7 @@ export interface LmdbLogsOptions extends LogSeams {
   readonly directory: string;
   /** Named in errors. Default `lmdb`. */
   readonly name?: string;
-  /** Whether an append has reached the disk when it is acknowledged. Default true; the appends of one turn share the write. */
+  /** Whether an append has reached the disk when it is acknowledged. Default true; the appends of one tick share the write. */
   readonly fsync?: boolean;
   /**
    * Whether this store has the directory for itself. Then an append needs one flush of the disk in place of two. It is
@@ -38,7 +38,7 @@ export interface LmdbLogs extends LogStore {
   names(): string[];
 }
 
-/** A page ends with so many records, or as soon as it has so many bytes: reading it blocks this process. */
+/** A page ends with this many records, or as soon as it has this many bytes: reading it blocks this process. */
 const [pageRecords, pageBytes] = [256, 4 * 1024 * 1024];
 /** A database tells of a write before others can read it, and its writer may be held up: followers look again after these ms. */
 const settleMs = [10, 50, 250, 1_000, 5_000];
@@ -47,8 +47,8 @@ const idleMs = 30_000;
 const nothing = new Uint8Array(0);
 
 /**
- * Logs in an embedded database on disk, which survive a crash of the process and a loss of power. Processes of one machine may share
- * it. Needs the package `lmdb`.
+ * Stores logs in an embedded database on disk, which survive a crash of the process and a loss of power. Processes of one machine
+ * may share it. Needs the package `lmdb`.
  * @throws ClusterError `bad_options`, also for a directory that is open to others, that a process with the same id uses in
  * another container or that cannot be shared because of `alone`, or if `lmdb` is not installed. LogError `full`.
  */
@@ -144,14 +144,14 @@ class LmdbBackend implements LateBackend {
     return this.#connection.hasLostLock();
   }
 
-  /** The database with all that other processes have acknowledged, also since this turn first read. */
+  /** The database with all that other processes have acknowledged, also since this tick first read. */
   #current(): LmdbConnection['database'] {
     this.checkFile();
     this.#database.resetReadTxn();
     return this.#database;
   }
 
-  /** Makes a conditional write depend on the log being the one that this turn reads. */
+  /** Makes a conditional write depend on the log being the one that this tick reads. */
   #inThisLife(log: string, write: () => Promise<boolean>): () => Promise<boolean> {
     const [database, key] = [this.#database, ['life', keyOf(log)]];
     const life = database.getEntry(key)?.version;
@@ -210,7 +210,7 @@ class LmdbBackend implements LateBackend {
         return after === 0 ? database.ifNoExists(['taken'], write) : database.ifVersion(['taken'], after, write);
       },
     );
-    // Otherwise this turn goes on to read what was there before.
+    // Otherwise this tick goes on to read what was there before.
     database.resetReadTxn();
   }
 

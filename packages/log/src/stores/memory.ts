@@ -17,7 +17,7 @@ export function memoryLogs(options: LogSeams & { readonly name?: string } = {}):
   return new BackedLogs({ ...options, name, reach: 'process', backend: new MemoryBackend() });
 }
 
-/** Records in arrays. */
+/** A log backend that keeps its records in arrays in memory. */
 export class MemoryBackend implements LogBackend {
   readonly #logs: Map<string, Kept[]> = new Map();
   /** Of each log, the head of the record that was trimmed last. */

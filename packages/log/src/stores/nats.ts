@@ -102,8 +102,9 @@ class SequenceIndex {
 }
 
 /**
- * Logs in a stream of NATS JetStream, a subject each. Needs `@nats-io/transport-node` and `@nats-io/jetstream`. An append is acknowledged
- * when the servers of the stream have it; each writes to its disk every two minutes unless its `sync_interval` says `always`.
+ * Stores logs in a stream of NATS JetStream, with one subject for each log. Needs `@nats-io/transport-node` and
+ * `@nats-io/jetstream`. An append is acknowledged when the servers of the stream have it; each writes to its disk every two
+ * minutes unless its `sync_interval` says `always`.
  * @throws ClusterError `bad_options`, also if a package is not installed, or for a stream that holds no logs or has too few replicas; LogError `unavailable`
  */
 export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore> {
@@ -163,7 +164,7 @@ class NatsBackend implements LogBackend {
   readonly #isOwner: Map<string, boolean> = new Map();
   /** Those of them for which the server has said so since it could last have lost its data. */
   readonly #claimed: Set<string> = new Set();
-  /** Set while looks go on. Reads wait for it, so that a look finds whatever has changed since any of them. */
+  /** Set while polling is active. Reads wait for it, so that a poll finds whatever has changed since any of them. */
   #firstLook: Promise<void> | undefined;
   #looking: Timer | undefined;
 
@@ -371,8 +372,8 @@ class NatsBackend implements LogBackend {
   }
 
   /**
-   * What tells of an append is lost while the route between two servers is broken, and no client notices. Nothing tells of a
-   * removal. So one request for all followers asks now and then whether the stream has changed since `known`.
+   * The notification of an append is lost while the route between two servers is broken, and no client notices. A removal has no
+   * notification. So one request for all followers asks now and then whether the stream has changed since `known`.
    */
   #lookLater(known: Stream | undefined): void {
     if (this.#firstLook) this.#looking = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(known));

@@ -3,8 +3,8 @@ import { systemEntropy } from '@muster/base';
 import type { Watchers } from '../backend/watchers.ts';
 
 /**
- * Lets those who follow one of Muster's own logs, such as a claim, tell each other of their appends. Other appends notify nobody, because
- * the commits that do take turns on the whole server.
+ * Sends PostgreSQL notifications about appends to Muster's internal logs, such as a lease, so that their followers wake at once.
+ * Other appends notify nobody, because PostgreSQL serialises notifying commits across the whole server.
  */
 export class Notices {
   readonly #connection: PostgresConnection;
@@ -38,7 +38,7 @@ export class Notices {
     return this.#connection.notifying([this.#self, ...parts].join('_'));
   }
 
-  /** A look has found another newest record, with this id in hexadecimal. Returns whether its followers know of it. */
+  /** A poll has found another newest record, with this id in hexadecimal. Returns whether its followers know of it. */
   hasTold(log: string, id: string | null | undefined): boolean {
     if (typeof id === 'string' && this.#announced.get(log) === id) return true;
     this.#announced.delete(log);

@@ -47,18 +47,18 @@ const table: Table = {
   bulky: 'record',
 };
 
-/** A page ends at so many records, or with the one that reaches so many bytes. */
+/** A page ends at this many records, or with the one that reaches this many bytes. */
 const page = { records: 512, bytes: 256 * 1024 };
 /** Rows that one statement trims or lists. */
 const rowsAtOnce = 2_000;
-/** Milliseconds between two looks at the followed logs: short after a change, then longer. */
+/** Milliseconds between two polls of the followed logs: short after a change, then longer. */
 const looks = { first: 10, max: 250 };
 /** The same while their appends come with notices. Only claims have those, and their readers also look when a renewal is late. */
 const noticedMs = 5_000;
 
 /**
- * Logs in a table of PostgreSQL, also behind a pooler in transaction mode. Needs the package `pg`. An acknowledged append is flushed, on
- * the server's synchronous standbys too.
+ * Stores logs in a table of PostgreSQL, also behind a pooler in transaction mode. Needs the package `pg`. An acknowledged append
+ * is flushed, on the server's synchronous standbys too.
  * @throws ClusterError `bad_options`, also if `pg` is not installed; LogError `unavailable` if nobody answers
  */
 export async function postgresLogs(options: PostgresLogsOptions): Promise<LogStore> {
@@ -79,9 +79,9 @@ class PostgresBackend implements LogBackend {
   readonly #clock: Clock;
   readonly #watchers = new Watchers();
   readonly #notices: Notices;
-  /** The id of the newest record of each followed log at the last look. */
+  /** The id of the newest record of each followed log at the last poll. */
   #looked = new Map<string, Row[number] | undefined>();
-  /** The next look, or the one that is under way. */
+  /** The next poll, or the one that is under way. */
   #look: Timer | undefined;
   #isLooking = false;
   #isClosed = false;
@@ -139,7 +139,7 @@ class PostgresBackend implements LogBackend {
         throw new LogError('conflict', { log, detail: `the entries up to ${from} were lost or removed` });
       const records = rows.flatMap(([, , , record]) => (record === null ? [] : [bytesOf(record)]));
       if (records.length === 0) return;
-      // Else a log that comes and goes between two looks would seem unchanged to a follower that has read it.
+      // Else a log that comes and goes between two polls would seem unchanged to a follower that has read it.
       if (this.#looked.get(log) === null) this.#looked.delete(log);
       yield records;
       if (rows.length < page.records && records.reduce((sum, { length }) => sum + length, 0) < page.bytes) return;

@@ -54,7 +54,7 @@ const small = { bytes: 64 * 1024, underWay: 32 };
 const large = { bytes: 512 * 1024, underWay: 4 };
 
 /**
- * Reads behind a position, up to 256 records or so many bytes: XRANGE knows no bytes. Answers with them, and with where to go on, if at all.
+ * Reads behind a position, up to 256 records or this many bytes: XRANGE knows no bytes. Answers with them, and with where to go on, if at all.
  * Given the id of the record that ended at the position, it answers with nothing if that was lost or replaced, rather than trimmed.
  */
 const page = redisScript(`
@@ -109,8 +109,9 @@ call('SET', KEYS[1], owner)
 return owner`);
 
 /**
- * Logs as streams of a Redis or Valkey: alone, with Sentinel or a cluster. Needs the package `@redis/client`. What an acknowledged append
- * survives is up to the server: `appendonly yes` with `appendfsync always` for a crash, `replicas` for the loss of its machine.
+ * Stores logs as streams of Redis or Valkey: one server, Sentinel or a cluster. Needs the package `@redis/client`. The durability
+ * of an acknowledged append depends on the server: `appendonly yes` with `appendfsync always` for a crash, `replicas` for the
+ * loss of its machine.
  * @throws ClusterError `bad_options`, also if `@redis/client` is not installed; LogError `unavailable` if nobody answers
  */
 export async function redisLogs(options: RedisLogsOptions = {}): Promise<LogStore> {

@@ -7,7 +7,7 @@ interface Model {
   trimmed: number;
 }
 
-/** Random operations on two handles of one log, each compared with what an array does. */
+/** Runs random operations on two handles of one log, and compares each with an array as the model. */
 export async function agreesWithArray(logs: readonly [Log, Log], seed: number): Promise<void> {
   const random = randomOf(seed);
   const model: Model = { values: [], trimmed: 0 };

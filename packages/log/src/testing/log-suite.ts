@@ -28,7 +28,7 @@ interface Rig {
 type Check = (sentence: string, body: (rig: Rig) => Promise<void>) => void;
 
 /**
- * What every log store has to do. A new one proves itself with
+ * The test suite that every log store must pass. Test a new one with
  *
  *     logSuite({ describe, it }, 'mine', { open: () => new MyLogs() });
  */
@@ -247,7 +247,7 @@ async function readAll(log: Log, after?: number, signal?: AbortSignal): Promise<
   return (await entriesOf(log, after, signal)).map(textOf);
 }
 
-/** Follows the log until there were so many entries. */
+/** Follows the log until it has seen `count` entries. */
 async function take(log: Log, count: number, after?: number, signal?: AbortSignal): Promise<string[]> {
   const found: string[] = [];
   for await (const entry of log.follow({ after, signal })) if (found.push(textOf(entry)) === count) break;

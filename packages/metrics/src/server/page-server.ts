@@ -28,6 +28,7 @@ export interface PageServerOptions extends PageAddress {
   readonly answer: (request: PageRequest) => Page;
 }
 
+/** A small HTTP server for the metrics and health pages of a process. */
 export interface PageServer {
   /** E.g. `http://127.0.0.1:7180`. */
   readonly address: string;

@@ -4,11 +4,11 @@ import type { IntervalHistogram } from 'node:perf_hooks';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { Registry } from '../registry.ts';
 
-/** Time between two looks at the event loop, in ms. A loop that is idle is woken up for each. */
+/** Time between two polls of the event loop, in ms. A loop that is idle is woken up for each. */
 const resolution = 20;
 
 /**
- * Adds what Prometheus clients show of any process, under the same names, so that known dashboards work. The event loop is
+ * Adds the standard process metrics of Prometheus clients, under the same names, so that known dashboards work. The event loop is
  * measured from the first scrape on, since that costs an idle process something.
  */
 export function observeProcess(registry: Registry): void {

@@ -28,7 +28,7 @@ export interface ChannelHandler {
   suspect?(silent: boolean): void;
   /** The peer is quiet: a heartbeat or an ack is missing. Called at each interval while that is so. */
   quiet?(): void;
-  /** The body queue has room again, and producers may continue. */
+  /** The body queue has capacity again, and producers may continue. */
   drained?(): void;
   /**
    * The link broke without a reason. Return true to keep the conversation for another link, see `move`. Without this
@@ -56,8 +56,8 @@ export interface ChannelOptions {
 }
 
 /**
- * A conversation over one link, or over several links in succession: messages as control and body traffic, numbered and
- * acked frames, and heartbeats. A message leaves through `send` and arrives through `#receive`.
+ * The message channel between two peers, over one link, or over several links in succession: messages as control and body
+ * traffic, numbered and acked frames, and heartbeats. A message leaves through `send` and arrives through `#receive`.
  *
  *     open ─close, abort─> closing ─the link has ended─> ended
  *       └─release, or the link has ended for good──────────^

@@ -16,7 +16,7 @@ interface Flow<T> {
   readonly key: number;
   first: T | undefined;
   last: T | undefined;
-  /** Bytes that it may send before others have their turn. */
+  /** Bytes that it may send before the next flow is served. */
   credit: number;
 }
 
@@ -29,14 +29,15 @@ export const fairness = {
 };
 
 /**
- * Serves flows in turns of so many bytes. Within a flow, the order stays. A flow that has just begun has its first turn
- * before older flows, so something small never waits for what is large, whatever its number (deficit round robin with
- * two lists, as in RFC 8290).
+ * Schedules outgoing messages fairly among flows, with a quantum of bytes for each. Within a flow, the order stays. A new flow is
+ * served before older flows, so a small message never waits for large ones, however many there are (deficit round robin with two
+ * lists, as in RFC 8290).
  *
- * What arrives while no flow waits shares one turn before them, in the order of arrival. So the many small replies of a quick link need no flow each.
+ * Messages that arrive while no flow waits share one quantum before the flows, in order of arrival. So the many small replies of
+ * a fast link need no flow each.
  */
 export class FairQueue<T extends FlowItem<T>> {
-  /** Bytes that each flow may send in its turn. */
+  /** The quantum: bytes that each flow may send in one round. */
   turn: number;
   readonly #flows: ShortLivedMap<number, Flow<T>> = new ShortLivedMap();
   readonly #fresh: Queue<Flow<T>> = new Queue();
@@ -79,7 +80,7 @@ export class FairQueue<T extends FlowItem<T>> {
     }
   }
 
-  /** So many bytes of the first entry of a flow have left. */
+  /** Records that this many bytes of a flow's first entry were sent. */
   spend(entry: T, bytes: number): void {
     const flow = this.#flowOf(entry);
     if (flow !== undefined && flow !== this.#shared) flow.credit -= bytes;

@@ -30,6 +30,7 @@ export interface Piece {
   readonly content: Reader;
 }
 
+/** A frame of a session as it travels over a link: its header fields and the pieces of messages in it. */
 export interface Frame {
   readonly traffic: Traffic;
   readonly lane: number;

@@ -12,7 +12,7 @@ interface Sample {
 /** The limit never falls below this. */
 const smallest = 4_096;
 
-/** Time between two looks at the way without a queue, in ms. */
+/** Time between two measurements of the delay without a queue, in ms. */
 const lookEvery = 10_000;
 
 /**
@@ -20,9 +20,9 @@ const lookEvery = 10_000;
  * of the link for `inFlightTime` and a quarter of the round trip. So the link is always busy, and a short message waits
  * only a moment.
  *
- * How long a frame has waited is the difference to the shortest time that one has taken to the peer, on the peer's
- * clock. What waits in the other direction therefore does not count. Since a busy link always has a queue, the limit is
- * lowered for one round from time to time, to see how long the way is without it.
+ * A frame's queueing delay is its one-way time minus the shortest one seen, on the peer's clock. So queues in the other direction
+ * do not count. Since a busy link always has a queue, the limit is lowered for one round from time to time, to measure the delay
+ * without the queue.
  */
 export class InFlightLimit {
   readonly #constants: Constants;

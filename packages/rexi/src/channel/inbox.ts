@@ -7,7 +7,7 @@ import type { Frame, Piece } from './frame.ts';
 import { badFrame, readFrame, tooLarge } from './frame.ts';
 import { mayBeLarge } from './large-messages.ts';
 
-/** Turns frames into messages, in order and once, and decides when to ack. */
+/** The receiving side of a channel: turns frames into messages, in order and exactly once, and decides when to ack. */
 export class Inbox {
   readonly #constants: Constants;
   /** The unfinished message of control traffic, and those of body traffic, one for each lane. */

@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../seams.ts';
 /** Heartbeats after whose time without a byte or an ack a peer is quiet. Acks are one interval late. */
 const quietAfter = 2;
 
-/** Judges the silence of a peer from times and byte counts. */
+/** Detects a dead or stalled peer from times and byte counts. */
 export class Liveness {
   readonly #constants: Constants;
   readonly #acks: boolean;

@@ -8,9 +8,9 @@ import { expectFits } from './large-messages.ts';
 const headBytes = 4_096;
 
 /**
- * A message as a peer in this process gets it. Packed arguments and results are not copied: neither side changes them, and user code
- * only sees what is unpacked from them. The receiver takes over the channel's hold on `largeMemory`, which also keeps large rows whole.
- * All others are written and read as for a socket, since their memory may be used again.
+ * Prepares a message for a peer in this process. Packed arguments and results are not copied: neither side changes them, and user
+ * code only sees their unpacked values. The receiver takes over the channel's hold on `largeMemory`, which also keeps large rows
+ * whole. Other messages are encoded and decoded as for a socket, since their memory may be reused.
  * @throws ClusterError `not_serializable` for a message that a socket would not carry
  */
 export function parcelOf(message: Message, supports: Supports, limit: number, largest: number): Message {

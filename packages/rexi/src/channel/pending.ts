@@ -5,7 +5,7 @@ import type { PieceWriter } from './piece-writer.ts';
 /** A message that is being split into frames. */
 export interface QueuedMessage extends FlowItem<QueuedMessage> {
   parts: readonly Uint8Array[];
-  /** What is released when the peer has read it: its payload in `largeMemory`, or its copy if it was borrowed. */
+  /** The memory to release when the peer has read it: its payload in `largeMemory`, or its copy if it was borrowed. */
   readonly memory: Uint8Array | undefined;
   sent: number;
   readonly atHandOver: (() => readonly Uint8Array[]) | undefined;

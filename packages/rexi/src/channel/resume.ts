@@ -9,7 +9,7 @@ import { badState } from './frame.ts';
 
 /** The answer to an attempt to resume a session. */
 export type ResumeAnswer =
-  /** The session continues: pass the link to the channel's `move` in this turn. */
+  /** The session continues: pass the link to the channel's `move` in this tick. */
   | { readonly is: 'resumed'; readonly read: number }
   | { readonly is: 'refused'; readonly refusal: SessionRefused }
   /** Unknown: try again with another link. */

@@ -9,7 +9,7 @@ import { Outbox, smallestFrame } from './outbox.ts';
 export interface SenderOptions extends OutboxOptions {
   readonly clock: Clock;
   readonly constants: Constants;
-  /** The body queue has room again. */
+  /** The body queue has capacity again. */
   readonly drained: () => void;
   /** The peer does not read, and a limit of control traffic is exceeded. */
   readonly overflowed: (reason: string) => void;
@@ -31,7 +31,7 @@ export class Sender {
   #isScheduled = false;
   /** Messages since the last scheduled flush. */
   #pushed = 0;
-  /** Whether the last flush sent one message. Then the next one is probably alone as well, and leaves before the end of the turn. */
+  /** Whether the last flush sent one message. Then the next one is probably alone as well, and leaves before the end of the tick. */
   #isCalm = true;
   #isFull = false;
   /** Acked body bytes that the link still counts as queued, since a socket counts a write until its last byte has left. */

@@ -1,6 +1,6 @@
 import type { AskChance } from './points.ts';
 
-/** Never fires outside test builds, whatever the clock. The bundler removes the code behind it. */
+/** The failpoint check of production builds: it never fires, and the bundler removes the code behind it. */
 export const chance: AskChance = () => false;
 
 /** Leaves the bytes alone outside test builds. */

@@ -32,7 +32,7 @@ export interface Issued {
 
 const { pki, md, asn1 } = forge;
 
-/** An authority for tests and small private clusters: its key is as safe as the file it lies in. */
+/** A certificate authority for tests and small private clusters. Its key is only as safe as its file. */
 export class Authority implements Issued {
   readonly cert: string;
   readonly key: string;
@@ -81,7 +81,7 @@ export class Authority implements Issued {
   }
 }
 
-/** What the other side may pin: the SPKI of the certificate's key. */
+/** Returns the value that a peer may pin: the SPKI of the certificate's key. */
 export function pinOfCertificate(cert: string): string {
   return pinOf(new X509Certificate(cert).publicKey);
 }

@@ -7,7 +7,7 @@ import { nonceBytes, type Transcript } from './transcript.ts';
 /** The listener's identity and nonce: `WWW-Authenticate`. */
 export type Challenge = Pick<Transcript, 'serverId' | 'serverIncarnation' | 'serverNonce'>;
 
-/** The client's identity and evidence: `Authorization`. */
+/** The content of the handshake's `Authorization` header: the client's identity and its proof. */
 export interface Claim {
   readonly about: Transcript;
   readonly shown: Evidence;

@@ -3,8 +3,8 @@ import type { Clock, ClusterError, Timer } from '@muster/base';
 type Complain = (why: ClusterError) => void;
 
 /**
- * Calls `look` every `ms` until the returned function is called, since whatever renews keys only writes files. `failed` hears once of each
- * reason why it throws.
+ * Polls key and certificate files: calls `look` every `ms` until the returned function is called. Tools that renew keys only
+ * write files, and send no signal. `failed` is called once for each distinct error.
  */
 export function followFiles(clock: Clock, ms: number, look: () => unknown, failed?: Complain): () => void {
   let last: ClusterError | undefined;

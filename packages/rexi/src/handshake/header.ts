@@ -14,7 +14,7 @@ export function writeParams(params: Readonly<Record<string, string>>): string {
   return `${scheme} ${pairs.join(', ')}`;
 }
 
-/** Reads the parameters of such a header. Undefined: it is invalid or contains a name twice. */
+/** Reads the parameters of a handshake header. Undefined: it is invalid or contains a name twice. */
 export function readParams(header: string): Map<string, string> | undefined {
   if (header.length > headerBytes || !header.startsWith(`${scheme} `)) return undefined;
   const params = new Map<string, string>();

@@ -9,7 +9,7 @@ import { followFiles } from './follow-files.ts';
 import { looksLikeRoleKey } from './role-key.ts';
 
 const minSecret = 16;
-/** Milliseconds between two looks at a file. */
+/** Milliseconds between two polls of a file. */
 const interval = 1_000;
 
 type SecretSource = Readonly<{ secret?: string | Uint8Array | undefined; secretFile?: string | undefined }>;
@@ -37,8 +37,8 @@ export function warnOfSecrets({ message, cause }: Error): void {
 }
 
 /**
- * The secrets that a process has now: one, or two while the cluster changes from one to the other. Both open links and page tokens; new ones
- * are made with the first. An operator may have role keys in their place. @internal
+ * The current cluster secrets of a process: one, or two while the cluster changes from one to the other. Both are accepted for
+ * links and page tokens; new ones use the first. An operator may have role keys instead. @internal
  */
 export class Keyring<Key extends Credential = Uint8Array> {
   #all: readonly Key[];

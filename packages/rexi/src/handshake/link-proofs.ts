@@ -14,8 +14,8 @@ export interface Opening {
 }
 
 /**
- * Keeps a link open for as long as its ends share a secret. Each end proves the secrets that it gets later. The other keeps these proofs, since it
- * may get the same secret later still.
+ * Keeps a link open during key rotation, for as long as its ends share a secret. Each end sends a proof for every secret that it
+ * gets later. The other end keeps these proofs, since it may get the same secret after that.
  */
 export class LinkProofs {
   readonly #keyring: Keyring<Credential> | undefined;

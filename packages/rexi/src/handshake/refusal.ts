@@ -50,7 +50,7 @@ export function sentence(text: string): string {
   return text.replaceAll(/[^\x20-\x7e]/g, '?').slice(0, sentenceLength);
 }
 
-/** The dialler's error after a refusal. `reason` and `text` come from the listener. */
+/** Builds the error that a dialler throws when the listener refuses its handshake. `reason` and `text` come from the listener. */
 export function refusalError(address: string, reason: string, text: string): ClusterError {
   const said = sentence(text) || `the reason was "${sentence(reason)}"`;
   return new ClusterError(codeOf(reason), `${address} refused the link: ${said}`, { detail: sentence(reason) });

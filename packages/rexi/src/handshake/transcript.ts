@@ -9,7 +9,7 @@ export const nonceBytes = 32;
 /** A listener proves itself with the key of this role, whatever it is called inside. */
 export const listenerRole: Role = 'worker';
 
-/** The data of a handshake. Both sides prove it. */
+/** The fields of a handshake that both sides sign with their proofs. */
 export interface Transcript {
   /** The role that the client wants. */
   readonly role: Role;

@@ -25,6 +25,7 @@ export interface Refused {
   readonly text: string;
 }
 
+/** The listener's decision about a handshake: accepted or refused. */
 export type Verdict = Accepted | Refused;
 
 /** A refusal with a reason for programs and a sentence for people. */

@@ -79,7 +79,7 @@ export class Writer implements FieldWriter {
     return tail === undefined || tail.length === 0 ? [head] : [head, tail];
   }
 
-  /** Other memory, with room for `size` more bytes of the message. */
+  /** Moves to a new buffer, with space for `size` more bytes of the message. */
   #move(size: number): void {
     const written = this.bytes.subarray(this.#start, this.#at);
     this.bytes = Buffer.allocUnsafeSlow(Math.max(slab, 2 * (written.length + size)));
@@ -231,7 +231,7 @@ export interface AddedField<T> extends Field<T | undefined> {
 
 /**
  * Adds a field to an existing message. It is undefined if the peer did not send it. It is written before the message
- * (PROTOCOL.md, section 4), so its place in the table does not matter.
+ * (PROTOCOL.md, section 4), so its position in the table does not matter.
  */
 export function added<T>(number: number, needs: Capability, field: Field<T>): AddedField<T> {
   const write = (): never => {

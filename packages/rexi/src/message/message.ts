@@ -1,6 +1,6 @@
 /**
- * Every message between two nodes, with units and limits; layouts.ts has their bytes. Counters belong to the incarnation that the link's
- * handshake has proved, so no message can name another client's job.
+ * Defines every message between two nodes, with units and limits; layouts.ts has their bytes. Counters belong to the incarnation
+ * that the link's handshake has proved, so no message can name another client's job.
  */
 
 /** Opens a session: a coordinator's first message to a worker. The numbers of its sessions there ascend. */
@@ -85,7 +85,10 @@ export interface Cast {
   readonly traced?: { readonly spans: Uint8Array; readonly baggage: string };
   /** The release that the coordinator expects. If it `isPinned`, a job that would begin on another ends with `unavailable` and the detail `release`. */
   readonly release?: { readonly name: string; readonly isPinned: boolean };
-  /** A job has asked for it, or an actor for a job. A node that is short of room for parents holds back only other casts. Absent: no. */
+  /**
+   * A job has asked for it, or an actor for a job. A node that is short of capacity for parents holds back only other casts.
+   * Absent: no.
+   */
   readonly isChild?: boolean;
   /** Its request has several shards, so a job may refuse work whose answers do not add up. Absent: no. */
   readonly overShards?: boolean;
@@ -210,7 +213,7 @@ export interface Exit {
   readonly counter: number;
   /** One of the exit codes. */
   readonly code: string;
-  /** Who killed it, which limit, which timeout; empty if the code is enough. */
+  /** Names the killer, limit or timeout; empty if the code is enough. */
   readonly detail: string;
   readonly message: string;
   /** The packed error of a job that threw or an actor that failed to start, otherwise empty. */

@@ -1,4 +1,7 @@
-/** What nodes tell observers of their recent past and of their parts. Times in milliseconds. */
+/**
+ * The types of the reports that nodes send to observers: their recent events and the state of their components. Times are in
+ * milliseconds.
+ */
 
 /**
  * `start`: a job was given to its executor. `parked`: a stream continues after it has waited for credit. `end`: nothing of a
@@ -23,7 +26,7 @@ export interface NodeEvent {
   readonly coordinator?: string | undefined;
   /** Why the job has ended without a value. Undefined: it has one. */
   readonly code?: string | undefined;
-  /** Who or what ended it early, or the message of its failure. */
+  /** The cause of its early end, or the message of its failure. */
   readonly cause?: string | undefined;
   /**
    * `end`: how long the job was in its executor. `parked`: how long it waited. `share`: how long the executor was busy with these jobs,

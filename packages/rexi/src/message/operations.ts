@@ -1,5 +1,6 @@
 /**
- * The names that a `request` may have: which roles may use each, and what its values look like. They are packed like values of users.
+ * The control operations that a `request` message may name: which roles may use each, and the types of its values. The values are
+ * packed like those of users.
  */
 import type { Trace } from '@muster/base';
 import type { FailedMessage, FailedOrder } from './failed-messages.ts';
@@ -292,7 +293,7 @@ export interface NodeFacts {
   readonly tombstones: number;
   /** Links that are open, by role. */
   readonly links: Readonly<Record<string, number>>;
-  /** Jobs that hold a place in a lane, and that wait for one. */
+  /** Jobs that hold a slot in a lane, and that wait for one. */
   readonly lanes: Readonly<Record<string, { readonly running: number; readonly waiting: number }>>;
   readonly objects: Readonly<Record<string, number>>;
   readonly holds: HoldFacts;
@@ -343,8 +344,8 @@ export interface JobFacts {
   /** What that calls itself; undefined while none of its links is open. */
   readonly name: string | undefined;
   /**
-   * `queued` and `placing` wait for a place, `sent` for their executor; `running`, `streaming`; `waiting` for its start,
-   * `parked` for credit, `resuming` for its place; `dying`.
+   * `queued` and `placing` wait for a slot, `sent` for their executor; `running`, `streaming`; `waiting` for its start, `parked`
+   * for credit, `resuming` for its slot; `dying`.
    */
   readonly state: string;
   /** Milliseconds since it was cast. */

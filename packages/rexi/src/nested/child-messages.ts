@@ -115,7 +115,7 @@ export type ChildAnswer = Noticed &
     | { readonly is: 'end'; readonly missing: readonly unknown[]; readonly stats: unknown; readonly plan?: unknown }
     | { readonly is: 'news'; readonly over: boolean }
     | { readonly is: 'error'; readonly error: unknown }
-    /** The answer is too large for a message. Its head and body have so many bytes, and wait under this number. */
+    /** The answer is too large for a message. Its head and body have this many bytes, and wait under this number. */
     | { readonly is: 'large'; readonly answer: number; readonly head: number; readonly body: number }
     /** A piece was taken, or the fetched bytes follow the head. */
     | { readonly is: 'piece' }

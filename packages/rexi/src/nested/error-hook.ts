@@ -51,8 +51,8 @@ function errorOf(text: string, codec: ValueCodec): ClusterError {
 }
 
 /**
- * Limits of what Muster gathers for one request of a job: all its parts, or all its answers. Each value in there has the
- * usual limits. These only bound the memory of the coordinator, and leave room for the lists and records around the values.
+ * Limits of the results that Muster gathers for one request of a job: all its parts, or all its answers. Each value in there has
+ * the usual limits. These only bound the memory of the coordinator, and leave room for the lists and records around the values.
  */
 const limits: ValueLimits = { ...valueLimits, bytes: 2 ** 30, items: 2 ** 26, depth: valueLimits.depth + 8 };
 

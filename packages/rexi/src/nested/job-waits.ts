@@ -12,8 +12,8 @@ export function onJobWaits(waits: JobWaits | undefined): void {
 }
 
 /**
- * The current code starts to wait for a cluster. If it is a job, others may use its slot until the returned function is
- * called, because it may wait for a job that needs a slot.
+ * Reports that the current code starts to wait for a cluster. If it is a job, other jobs may use its slot until the returned
+ * function is called, because it may wait for a job that needs a slot.
  */
 export const jobWaits: JobWaits = () => (globalThis as Global)[hookKey]?.() ?? nothing;
 

@@ -1,4 +1,5 @@
-// What a node and a coordinator say in `$wake` about the durable messages of an actor. See PROTOCOL.md, section 4.5.
+// The payloads of `$wake`, with which a node and a coordinator deliver the durable messages of an actor. See PROTOCOL.md, section
+// 4.5.
 import type { Carrier } from '@muster/base';
 
 /** The next messages of one sender for one receiver. */
@@ -45,7 +46,7 @@ export interface SubscriptionPlace {
 }
 
 /**
- * A row of the stream `$subscribe`, whose arguments are the place at which it resumes, if any. It is the next message, packed, or says where
- * the stream begins or continues. `first` is from `onSubscribe`.
+ * A row of the stream `$subscribe`, whose arguments are the position at which it resumes, if any. It is the next message, packed,
+ * or says where the stream begins or continues. `first` is from `onSubscribe`.
  */
 export type SubscriptionRow = Uint8Array | (SubscriptionPlace & { readonly first: readonly unknown[] });

@@ -1,6 +1,6 @@
 /*
- * The part of a job that runs from a queue. All other parts are objects. This one is a list that begins with `alone`, so that a node can tell
- * both from its first bytes, without decoding what a peer has sent.
+ * The part of a job that runs from a queue. All other parts are objects. This one is a list that begins with `alone`, so that a
+ * node can tell them apart by its first bytes, without decoding what a peer has sent.
  */
 
 /** What `ctx.queued` says to a job that runs from a queue. */

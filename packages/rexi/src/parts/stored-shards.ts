@@ -1,11 +1,12 @@
 /*
- * The part of a cast says what its job works on. A node tells these forms by their first bytes, and decodes none:
+ * The part of a cast says what its job works on. A node recognises these forms by their first bytes, and decodes none:
  *
  *   { id, term, … }   a shard                     this file
  *   [alone, …]        a job from a queue          queued-part.ts
  *   "batch"           several items of a map      batch-part.ts
  *
- * This file also has what nodes and coordinators share to keep a shard map and to move replicas (PROTOCOL.md, section 4.8).
+ * This file also has the messages with which nodes and coordinators store a shard map and move replicas (PROTOCOL.md, section
+ * 4.8).
  */
 
 /** The detail of `unavailable` if a node does not serve the shard of a cast. */

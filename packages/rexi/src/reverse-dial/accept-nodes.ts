@@ -59,7 +59,10 @@ const closedGrace = 1_000;
 /** Milliseconds after which the kernel probes a silent connection. It ends 10 s later. */
 export const probeAfter = 5_000;
 
-/** @throws ClusterError `bad_options` if the address cannot be used */
+/**
+ * Listens for nodes that dial this service because it cannot dial them, and keeps their connections until a link is needed.
+ * @throws ClusterError `bad_options` if the address cannot be used
+ */
 export async function acceptNodes(options: AcceptOptions): Promise<Entrance> {
   const { clock, limits } = options;
   const { unauthenticated: max, handshake: timeout, connections } = { ...wsDefaults, ...limits };
@@ -141,7 +144,7 @@ class ReverseListener {
     socket.write(`${writeGreeting(greeting)}\n`);
   }
 
-  /** An operator has proved his role. */
+  /** An operator has proved its role. */
   #pass(socket: Socket, question: Question): void {
     this.#unauthenticated.leave(socket);
     this.#sockets.add(socket);

@@ -11,7 +11,10 @@ const interval = 30_000;
 /** Maximum number of addresses per name. */
 const maxAddresses = 64;
 
-/** Keeps a connection open that waits at each address of a service. A name with several addresses may stand for several services. */
+/**
+ * The node's side of reverse dialling: keeps a standby connection open to each address of a service. A name with several
+ * addresses may stand for several services.
+ */
 export class DialledService implements ServiceDial {
   readonly #to: string;
   readonly #options: StandbyConnectionOptions;

@@ -9,7 +9,7 @@ import type { Credential } from '../seams.ts';
 import type { Socket } from 'node:net';
 
 /*
- * What both sides say on a connection that a node has opened, before the service uses it as if it had dialled the node:
+ * The greeting on a connection that a node has opened, before the service uses it as if it had dialled the node:
  *
  *     node                                               service
  *       | <- rexi-wait.1 tls NONCE ------------------------ |

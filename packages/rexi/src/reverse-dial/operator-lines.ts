@@ -10,7 +10,7 @@ import type { Socket } from 'node:net';
 import { hereLine, writeRefusal } from './greeting.ts';
 
 /*
- * Operators cannot reach nodes that dial services, so a service passes them on:
+ * Operators cannot reach nodes that dial services, so a service proxies their connections. The lines of that exchange:
  *
  *     operator                                           service
  *       | <- rexi-wait.1 tls NONCE ------------------------ |

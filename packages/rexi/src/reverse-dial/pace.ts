@@ -1,7 +1,7 @@
 import { backoff } from '../backoff.ts';
 import type { Entropy } from '../seams.ts';
 
-/** So many connections may be used within a second. A session takes two: one for the coordinator and one for its guardian. */
+/** This many connections may be used within a second. A session takes two: one for the coordinator and one for its guardian. */
 const maxUses = 8;
 const useWindow = 1_000;
 
@@ -11,7 +11,7 @@ const urgentFor = 10_000;
 /** Longest pause meanwhile, in ms. */
 const maxUrgent = 250;
 
-/** When a node opens its next connection to a service. */
+/** Decides how long a node waits before it opens its next connection to a service. */
 export class RedialBackoff {
   readonly #entropy: Entropy;
   #failures = 0;

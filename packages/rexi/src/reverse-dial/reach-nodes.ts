@@ -23,7 +23,7 @@ export interface ReachOptions {
   readonly secure: boolean;
 }
 
-/** Reaches nodes that nobody can dial through a service that they have dialled. */
+/** Connects to nodes that cannot be dialled, through a service that they have dialled. */
 export class ReachedNodes {
   readonly #options: ReachOptions;
   readonly #addressCache: AddressCache = new AddressCache();

@@ -21,8 +21,8 @@ interface Node<Connection> {
 }
 
 /**
- * The connections of all nodes that dial one service. A connection may have been cut without anybody noticing. So a connection is asked
- * before it is used, each one that arrives meanwhile is asked as well, and the first to answer is used.
+ * The service's pool of standby connections from all nodes that dial it. A connection may have been cut unnoticed. So each is
+ * probed before use, as is each one that arrives meanwhile, and the first to answer is used.
  */
 export class WaitingConnections<Connection extends WaitingConnection> {
   readonly #nodes: Map<string, Node<Connection>> = new Map();
@@ -49,7 +49,7 @@ export class WaitingConnections<Connection extends WaitingConnection> {
     this.#tidy(name, node);
   }
 
-  /** Calls `take` with the next connection that works. The returned function ends the wish. */
+  /** Calls `take` with the next connection that works. The returned function cancels the request. */
   want(name: string, take: (connection: Connection) => void): () => void {
     const node = this.#node(name);
     const request = { take };
@@ -61,7 +61,7 @@ export class WaitingConnections<Connection extends WaitingConnection> {
     };
   }
 
-  /** A connection that was asked works. The oldest wish gets it. If nobody needs it any more, it is closed. */
+  /** A probed connection works. The oldest request gets it. If nobody needs it any more, it is closed. */
   answered(name: string, connection: Connection): void {
     const node = this.#nodes.get(name);
     const [request] = node?.wishes ?? [];

@@ -20,7 +20,7 @@ export interface StandbyConnectionOptions
   readonly use: (socket: Socket) => void;
 }
 
-/** The connection that waits at one address. When it is used or has ended, another one is opened. */
+/** Keeps one spare connection from a node to one address of a service. When it is used or has ended, another one is opened. */
 export class StandbyConnection {
   readonly #to: string;
   readonly #options: StandbyConnectionOptions;

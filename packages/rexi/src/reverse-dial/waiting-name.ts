@@ -15,7 +15,7 @@ export function waitingAddress(id: string, scheme: Scheme): string {
   return `${scheme}://${host}${suffix}:80`;
 }
 
-/** The same without its scheme. */
+/** Like `waitingAddress`, without the scheme. */
 export function waitingName(id: string): string {
   return authorityOf(waitingAddress(id, 'ws'));
 }

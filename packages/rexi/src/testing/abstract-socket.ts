@@ -1,6 +1,6 @@
 import { os } from '@muster/base/os';
 
-/** What `connect` needs to reach the owner of a name of this machine. */
+/** Returns the path that `connect` needs to reach a unix socket of this machine by its name. */
 export function abstractSocket(name: string): { readonly path: string } {
   return { path: os.sockets.pathOf(name) };
 }

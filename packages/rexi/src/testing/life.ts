@@ -4,8 +4,8 @@ import { randomInt } from 'node:crypto';
 const edges = [32, 256, 512, 1_024, 4_096, 8_192, 16_384, 32_768, 65_536];
 
 /**
- * One long life of an object that keeps state between values. It draws more shapes, keys and sizes than any table holds, and repeats
- * its checks later, when tables and buffers have been used for other values.
+ * A long-running test of an object that keeps state between values. It draws more shapes, keys and sizes than any table holds,
+ * and repeats its checks later, when tables and buffers have been used for other values.
  */
 export class Life {
   #state: number;
@@ -17,7 +17,7 @@ export class Life {
     return Number(process.env['MUSTER_SEED'] ?? (process.env['CI'] ? 20_261_231 : randomInt(1, 2 ** 31)));
   }
 
-  /** Runs a life. A failure names its seed. */
+  /** Runs one long test. A failure names its seed. */
   static async run(live: (life: Life) => unknown): Promise<void> {
     const seed = Life.seed();
     const life = new Life(seed);

@@ -13,7 +13,7 @@ import type {
   Transport,
 } from '../seams.ts';
 
-/** What the link suite needs to test a transport. */
+/** The harness that the link suite needs to test a transport. */
 export interface LinkBench {
   readonly transport: Transport;
   readonly entropy: Entropy;

@@ -17,7 +17,7 @@ function withoutResets({ by, ...end }: LinkEnd): LinkEnd {
   return { ...end, by: by === 'reset' ? 'peer' : by };
 }
 
-/** Both sides are informed of every end exactly once. */
+/** Tests that both sides of a link are informed of every end exactly once. */
 export function endsSuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
   describe('the end', () => {
     it('by close reports code and reason to both sides, after the frames before it', async () => {

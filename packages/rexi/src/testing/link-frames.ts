@@ -1,6 +1,6 @@
 import { bytes, deaf, dial, listen, pair, type MakeBench, type TestWords } from './link-bench.ts';
 
-/** Frames arrive as they were sent. */
+/** Tests that frames arrive as they were sent. */
 export function framesSuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
   describe('frames', () => {
     it('arrive complete, in order and once, in both directions', async () => {

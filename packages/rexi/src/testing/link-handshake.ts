@@ -16,7 +16,7 @@ import {
   type TestWords,
 } from './link-bench.ts';
 
-/** Only peers that have proved their identity are accepted. All others get a reason. */
+/** Tests that a transport accepts only peers that have proved their identity, and gives all others a reason. */
 export function handshakeSuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
   describe('the handshake', () => {
     it('tells both sides the identity of the other', async () => {

@@ -6,7 +6,10 @@ import type { TlsOptions } from './tls-source.ts';
 
 const day = 86_400_000;
 
-/** When a certificate and its authority end, in seconds since 1970. Each is a path or PEM text; what cannot be read is left out. */
+/**
+ * Returns when a certificate and its authority expire, in seconds since 1970. Each is a path or PEM text; an unreadable one is
+ * left out.
+ */
 export function certificateEnds(tls: Pick<TlsOptions, 'ca' | 'cert'> | undefined, name = 'own'): [string, number][] {
   const [chain = [], trusted = []] = tls ? [tls.cert, tls.ca].map((one) => orUndefined(() => allIn(one))) : [];
   // While one authority replaces another, the file has both.

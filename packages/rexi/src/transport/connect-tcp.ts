@@ -21,9 +21,9 @@ export function prepareTcp(): void {
 }
 
 /**
- * Connects to `host:port`. A listener on loopback is bound to one address, and `localhost` is whichever of the two the resolver says
- * first; so both are tried, the one that was named first. `address`: the only address to try, instead of those of the host. `onread`: replaces
- * the stream of what is read.
+ * Connects to `host:port`. A listener on loopback is bound to one address, and `localhost` is the IPv4 or IPv6 address that the
+ * resolver returns first. So both are tried, in that order. `address`: the only address to try, instead of those of the host.
+ * `onread`: replaces the socket's readable stream.
  */
 export function connectTcp(to: string, address?: string, onread?: OnReadOpts): Socket {
   const reading = onread === undefined ? {} : { onread };

@@ -4,8 +4,8 @@ import type { Socket } from 'node:net';
 const { queueMicrotask } = globalThis;
 
 /**
- * Combines everything that one run of code sends into one write, right after it. The channel already waits for the end
- * of the turn, and waiting again would cost every message another turn.
+ * Combines everything that one synchronous run of code sends into one write, right after it. The channel already waits for the
+ * end of the tick, and waiting again would cost every message another tick.
  */
 export class Cork {
   readonly #socket: Socket;

@@ -4,9 +4,8 @@ import type { Clock, DialOptions, Link } from '../seams.ts';
 import { dialCancelled, dialTimeout } from './failure.ts';
 
 /**
- * Runs a dial with its timeout and its signal; the first to finish decides. The signal for `attempt` tells it to clean
- * up. If it still creates a link, the link is aborted. `attempt` calls `step` when it has come further, which restarts the
- * timeout.
+ * Runs a dial with its timeout and its signal; the first to finish decides. The signal for `attempt` tells it to clean up. If it
+ * still creates a link, the link is aborted. `attempt` calls `step` when it makes progress, which restarts the timeout.
  */
 export function race(
   clock: Clock,

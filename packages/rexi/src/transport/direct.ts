@@ -10,8 +10,8 @@ import { wsDefaults } from './ws-limits.ts';
 const host = '127.0.0.1';
 
 /**
- * The transport of one node and the coordinators in its process, which need neither sockets nor proofs. For commands, the node also
- * listens on a free port of loopback, whose code is loaded with the first connection. Nothing of it keeps the process alive.
+ * The transport of one node and the coordinators in its process, which need neither sockets nor proofs. For commands, the node
+ * also listens on a free port of loopback, whose code is loaded with the first connection. It does not keep the process alive.
  */
 export function directTransport(tools: { readonly clock: Clock; readonly entropy: Entropy }): Transport {
   let node: (ListenOptions & Pick<Listener, 'address'>) | undefined;
@@ -43,7 +43,10 @@ export function directTransport(tools: { readonly clock: Clock; readonly entropy
   };
 }
 
-/** The node reads at once, so that a job starts early. Its answers wait for a turn, or a loop of refused calls would starve all timers. */
+/**
+ * The node reads at once, so that a job starts early. Its answers wait for a tick, or a loop of refused calls would starve all
+ * timers.
+ */
 function linkTo(node: ListenOptions, identity: Identity, clock: Clock): Link {
   const near = new DirectLink(peerOf(node.identity, ownBuild), (run) => clock.soon(run));
   const far = new DirectLink(peerOf(identity, ownBuild), (run) => (clock.next ? clock.next(run) : clock.soon(run)));

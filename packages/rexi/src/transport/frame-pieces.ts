@@ -9,7 +9,7 @@ let memory = Buffer.allocUnsafeSlow(memoryBytes);
 
 /**
  * Returns frames with their headers, in few pieces. They are valid until the next call, or for longer after `keepPieces`.
- * `isBehind`: others wait before them, so that they get memory of their own, and no more than they need.
+ * `isBehind`: other frames are queued before them, so that they get memory of their own, and no more than they need.
  */
 export function piecesOf(frames: readonly (readonly Uint8Array[])[], isBehind: boolean): Uint8Array[] {
   let size = 0;

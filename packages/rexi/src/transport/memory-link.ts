@@ -28,8 +28,8 @@ export function memoryLinks(
 }
 
 /**
- * One end of a link in memory. It behaves like a socket: nothing arrives in the turn in which it was sent, a close
- * waits for earlier frames, a reset overtakes them, and unread data of a paused peer accumulates.
+ * One end of a link in memory. It behaves like a socket: nothing arrives in the tick in which it was sent, a close waits for
+ * earlier frames, a reset overtakes them, and unread data of a paused peer accumulates.
  */
 export class MemoryLink implements Link {
   readonly peer: Peer;

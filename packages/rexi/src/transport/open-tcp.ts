@@ -46,8 +46,8 @@ export interface TcpRun {
 }
 
 /**
- * Connects to an authority. If that is urgent, more attempts begin while the first one waits. Only the first one can fail.
- * `connect`: replaced in tests.
+ * Opens a TCP connection to `host:port`. If it is urgent, more attempts begin while the first one waits. Only the first one can
+ * fail. `connect`: replaced in tests.
  */
 export async function openTcp(
   authority: string,

@@ -1,14 +1,14 @@
 import type { Clock } from '../seams.ts';
 
-/** Maximum time for reading one link per turn of the event loop, in ms. */
+/** Maximum time for reading one link per tick of the event loop, in ms. */
 const maxMs = 20;
 
-/** The time counts once so many bytes have arrived. To watch a turn costs a tenth of a small call. */
+/** The time counts once this many bytes have arrived. Timing a tick costs a tenth of a small call. */
 const minWatched = 8_192;
 
 /**
- * Limits how long one link is read per turn of the event loop. Node reads a full socket 32 times before it runs timers.
- * While a coordinator casts thousands of jobs, the node's heartbeats would otherwise wait for megabytes of them.
+ * Limits how long one link is read per tick of the event loop. Node reads a full socket 32 times before it runs timers. While a
+ * coordinator casts thousands of jobs, the node's heartbeats would otherwise wait for megabytes of them.
  */
 export class LinkReadBudget {
   readonly #clock: Clock;
@@ -24,12 +24,12 @@ export class LinkReadBudget {
     this.#changed = changed;
   }
 
-  /** Whether reading must stop until the next turn. */
+  /** Whether reading must stop until the next tick. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** Handles so many bytes. Work that it leaves to promises counts with the next data. */
+  /** Handles this many bytes. Work that it leaves to promises counts with the next data. */
   handle(bytes: number, run: () => void): void {
     this.#bytes += bytes;
     if (this.#bytes < minWatched) return run();

@@ -59,7 +59,7 @@ export class TlsFront {
 }
 
 /**
- * Clients without a valid certificate are refused by the gate, which can explain the reason. A failed TLS handshake
+ * Clients without a valid certificate are refused by the handshake acceptor, which can explain the reason. A failed TLS handshake
  * could not.
  */
 const acceptAll: TlsServerOptions = { requestCert: true, rejectUnauthorized: false };

@@ -36,10 +36,10 @@ export interface TlsMaterial {
   readonly context: SecureContext;
 }
 
-/** Who shows a certificate. */
+/** The party that presents a certificate. */
 export type Holder = Pick<Party, 'id' | 'role'>;
 
-/** Reads the certificates of one side, and again when it is asked to. */
+/** Loads the TLS certificates of one side, and reloads them on request. */
 export class TlsSource {
   /** The pinned keys; undefined: any. */
   readonly pins: ReadonlySet<string> | undefined;
@@ -54,7 +54,7 @@ export class TlsSource {
   }
 
   /**
-   * The certificates as they are now, for somebody whom they have to name.
+   * Returns the current certificates, which must name `who`.
    * @throws ClusterError `bad_options` with `tlsCa`, `tlsCert` or `tlsKey` as its detail.
    */
   async read(who: Holder): Promise<TlsMaterial> {

@@ -197,7 +197,7 @@ export class UnixLink implements Link {
 
   /**
    * After a full read, more data is waiting, and Node reads on at once. The answers to all of it are sent in one write. Other reads are
-   * the last of their turn.
+   * the last of their tick.
    */
   #read(bytes: Buffer): void {
     if (bytes.length < fullRead) return this.#reader?.read(bytes);

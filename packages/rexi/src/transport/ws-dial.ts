@@ -29,7 +29,10 @@ export interface WsTools {
   readonly openWaiting?: OpenWaiting | undefined;
 }
 
-/** Dials. The first request only fetches the challenge. If the listener closes its connection, the second one needs another. */
+/**
+ * Dials a listener over WebSocket and performs the handshake. The first request only fetches the challenge. If the listener
+ * closes its connection, the second one needs another.
+ */
 export function wsDial(address: string, options: DialOptions, tools: WsTools): Promise<Link> {
   const { clock, addressCache, openWaiting } = tools;
   const { urgent = false } = options;

@@ -27,7 +27,7 @@ import { wsDefaults, type WsLimits } from './ws-limits.ts';
 import { maxHeaderSize, socketOptions } from './ws-options.ts';
 import { UnauthenticatedSockets } from './ws-lobby.ts';
 
-/** Between two looks at the files of certificates. */
+/** Time between two polls of the certificate files, in ms. */
 const renewalMs = 60_000;
 
 /**

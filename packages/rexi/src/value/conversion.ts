@@ -4,8 +4,8 @@ import { types } from 'node:util';
 let mode: boolean | undefined;
 
 /**
- * Says whether the values that `run` packs at once may change their form: instances become plain data. That suits what a job takes and gives.
- * It is off by default, since stored state must come back as it was. The outermost call decides.
+ * Sets whether class instances become plain data in the values that `run` packs synchronously. That suits the arguments and
+ * results of jobs. It is off by default, since stored state must come back as it was. The outermost call decides.
  */
 export function withConversion<T>(isOn: boolean, run: () => T): T {
   const outer = mode;

@@ -70,7 +70,9 @@ function fieldNames(error: object): string[] {
   ];
 }
 
-/** The other fields of an error, e.g. `status`, or the `errors` of a validation. Fields that cannot be read are left out. */
+/**
+ * Returns the custom fields of an error, e.g. `status`, or the `errors` of a validation. Fields that cannot be read are left out.
+ */
 export function* ownFields(error: object): Generator<[string, unknown]> {
   for (const name of fieldNames(error)) {
     if (common.has(name) || (name === 'errors' && errorClass(error) === 'AggregateError')) continue;

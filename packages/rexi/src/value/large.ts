@@ -2,7 +2,7 @@ import { guard } from './guard.ts';
 import { valueLimits } from './limits.ts';
 import { HEAVY } from './wire.ts';
 
-/** Whether only a reader with the capability `large-values` takes this packed value, which is known to be valid. */
+/** Whether this packed value needs a reader with the capability `large-values`. The value must be valid. */
 export function isLarge(packed: Uint8Array): boolean {
   // No byte counts as more items than that.
   if (packed.length * HEAVY <= valueLimits.items) return false;

@@ -22,7 +22,7 @@ async function loadNativeStrings(): Promise<void> {
   isLoading = false;
 }
 
-/** Whether files are being read for that decoder. Nobody waits for them, so they look like work that a job has left behind. */
+/** Whether the native string decoder is being loaded. Nobody awaits its file reads, so they look like leftovers of a job. */
 export function isLoadingNativeStrings(): boolean {
   return isLoading;
 }

@@ -77,8 +77,8 @@ const idForm = /^[A-Za-z0-9_-]{21}[AQgw]$/;
 const nameForm = /^[A-Za-z0-9_-]{1,32}$/;
 
 /**
- * A connector for a backend. The ID of an object is created before it is written, so a put that failed or was cancelled
- * can always be undone.
+ * Implements `Connector` on top of a `Backend`. The ID of an object is created before it is written, so a put that failed or was
+ * cancelled can always be undone.
  */
 export class BackendConnector implements Connector {
   readonly name: string;

@@ -98,7 +98,7 @@ export function settleEach<I, T>(
   });
 }
 
-/** Starts work at once or when it is its turn. Work that was cancelled before does not start. */
+/** Starts work at once or when a slot is free. Work that was cancelled before does not start. */
 type Limit = <T>(signal: AbortSignal, work: () => Promise<T>) => Promise<T>;
 
 /** Limits simultaneous calls to `width`, for backends that use scarce resources such as open files. */

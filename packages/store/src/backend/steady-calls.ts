@@ -48,8 +48,8 @@ class StallTimer {
 }
 
 /**
- * The calls of a backend with recovery, as far as it is supported: temporary errors are retried, missing requirements
- * are created again, and silent connections are replaced.
+ * Wraps the calls of a backend with recovery, as far as the backend supports it: retries temporary errors, recreates missing
+ * requirements, and replaces silent connections.
  */
 export class RetryingBackend implements BackendCalls {
   readonly #options: RetryingBackendOptions;

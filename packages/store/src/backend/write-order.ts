@@ -34,8 +34,9 @@ const longestPause = 120_000;
 const memory = 600_000;
 
 /**
- * Keeps the order of the sets and evictions of each object. A connection that was silent can deliver a write long after its caller has
- * left, and so undo newer ones that took another connection. These therefore wait for its answer, or until the network has had its turn.
+ * Keeps the order of the sets and evictions of each object. A connection that was silent can deliver a write long after its
+ * caller has left, and so undo newer ones that took another connection. Newer writes therefore wait for its answer, or until the
+ * network has had time to deliver it.
  */
 export class WriteOrder {
   readonly #options: WriteOrderOptions;

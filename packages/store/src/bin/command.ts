@@ -17,7 +17,7 @@ setFlagsFromString('--no-incremental-marking');
 /** Replaces what signals do. */
 type OnSignal = (end: () => void) => void;
 
-/** Executes the command line. */
+/** Runs the command `muster-objects` with the given arguments. */
 export async function run(onSignal: OnSignal): Promise<void> {
   try {
     await obey(onSignal);
@@ -34,7 +34,7 @@ async function obey(onSignal: OnSignal): Promise<void> {
   if (only === 'version') return console.log(ownBuild.version);
   if (only === 'owned') return serveOwner(onSignal);
   const server = await objectServer({ ...settings, secret: readSecretFile(secret), secretFile: secret });
-  // Node may hear only in the next turn of a signal that came while modules were loaded.
+  // A signal that came while modules were loaded may only be delivered in the next tick.
   await new Promise<void>((resolve) => systemClock.soon(resolve));
   onSignal(() => void server.close());
   exitAfter(server);

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { readPipes } from '@muster/base/os';
 
-/** What ends a server. The first process of a container loses these signals unless it listens for them. */
+/** The signals that stop the object server. The first process of a container loses them unless it listens for them. */
 const signals = ['SIGTERM', 'SIGINT'] as const;
 const exit = (): void => process.exit(0);
 

@@ -57,7 +57,10 @@ export interface ObjectsOptions extends Omit<ServerSettings, 'secret'> {
   readonly only: 'help' | 'version' | 'owned' | undefined;
 }
 
-/** Reads the command line. @throws ClusterError `bad_options` with an explanation */
+/**
+ * Parses the command line of `muster-objects`.
+ * @throws ClusterError `bad_options` with an explanation
+ */
 export function readOptions(argv: readonly string[]): ObjectsOptions {
   const values = readFlags(argv, flags);
   const { name: server, listen, advertise, plaintext, budget, largest, 'when-full': whenFull } = values;

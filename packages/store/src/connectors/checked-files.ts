@@ -5,9 +5,9 @@ const minSize = 65_536;
 const maxFiles = 4_096;
 
 /**
- * Files whose checksum was right and that have not changed since, so that each process checks a file only once. Only a
- * power failure loses bytes without a change, and it ends the process too. This is only true of local file systems: a
- * file server can fail alone.
+ * Remembers files whose checksum was right and that have not changed since, so that each process checks a file only once. Only a
+ * power failure loses bytes without a change, and it ends the process too. This is only true of local file systems: a file server
+ * can fail alone.
  */
 export class CheckedFiles {
   /** When each file last changed, in ms, by its inode. */

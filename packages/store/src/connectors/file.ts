@@ -50,9 +50,9 @@ const withoutTimes: ReadonlySet<unknown> = new Set(['EPERM', 'ENOSYS', 'ENOTSUP'
 const maxOpenFiles = 32;
 
 /**
- * Bytes as files of one directory, which any process of the machine may share. Files appear whole, by a rename, under the
- * hash of their id: who lists the directory learns no key. A disk or quota that is full refuses with `full`. Nothing bounds
- * the directory beside these; closing wipes nothing.
+ * Stores objects as files in one directory, which any process of the machine may share. Files appear atomically, by a rename, and
+ * are named by the hash of their id, so a listing reveals no key. A full disk or quota fails with `full`; nothing else limits the
+ * directory. Closing deletes nothing.
  * @throws ClusterError `bad_options`, also for a directory that is open to others.
  */
 export async function fileConnector(options: FileConnectorOptions): Promise<Connector> {
@@ -93,7 +93,9 @@ class FileBackend implements Backend {
   readonly #fsync: boolean;
   readonly #checksums: boolean;
   readonly #calls: FileCalls;
-  /** Whatever the connector's ids are made from: no other process may guess the name of an unfinished file. */
+  /**
+   * Uses the system's randomness, whatever the connector's ids use: no other process may guess the name of an unfinished file.
+   */
   readonly #unfinished = new IdSource(systemEntropy);
   readonly #limited = limitTo(maxOpenFiles);
   readonly #flushDirectory = sharedFlush(() => flush(this.#directory));
@@ -226,7 +228,7 @@ class FileBackend implements Backend {
     return prepare(this.#directory, this.#fsync);
   }
 
-  /** The rest of the process has too many files open, or Windows minds that somebody has this one open. */
+  /** The rest of the process has too many files open, or Windows refuses because another process has this one open. */
   isTemporary(error: unknown): boolean {
     const { code } = error as NodeJS.ErrnoException;
     return code === 'EMFILE' || code === 'ENFILE' || os.files.isBusy(error);
@@ -293,7 +295,7 @@ class FileBackend implements Backend {
   }
 }
 
-/** What is not there is undefined. */
+/** Resolves with undefined if the file does not exist. */
 async function orNothing<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;

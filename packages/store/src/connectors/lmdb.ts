@@ -17,16 +17,16 @@ export interface LmdbConnectorOptions extends ConnectorSeams {
   readonly name?: string;
   /** Most bytes of pages in use, above which a put is refused; checked by each process for itself. Default: the disk. */
   readonly budget?: number;
-  /** Whether a put has reached the disk when it returns. Default true; puts of one turn share the write. */
+  /** Whether a put has reached the disk when it returns. Default true; puts of one tick share the write. */
   readonly fsync?: boolean;
 }
 
 /**
- * Bytes in an embedded database on disk. Processes of one machine may share it. Needs the package `lmdb`. Reads
- * copy once out of the mapped file: there the bytes would change under their reader once the object has gone, unless a transaction
- * kept its pages, and with them all that go later, from being used again. Closing wipes nothing.
+ * Stores objects in an embedded database on disk. Processes of one machine may share it. Needs the package `lmdb`. A read copies
+ * the bytes out of the mapped file, because they could change once the object is removed. Keeping a transaction open instead
+ * would block the reuse of its pages and of all pages freed later. Closing deletes nothing.
  * @throws ClusterError `bad_options`, also for a directory that is open to others or that a process with the same id uses in
- * another container, or where `lmdb` is not installed. StoreError `full`.
+ * another container, or if `lmdb` is not installed. StoreError `full`.
  */
 export async function lmdbConnector(options: LmdbConnectorOptions): Promise<Connector> {
   checkConnector('lmdb', options, { directory: aText, budget: someBytes, fsync: aSwitch }, ['directory']);
@@ -52,7 +52,7 @@ export async function lmdbConnector(options: LmdbConnectorOptions): Promise<Conn
   });
 }
 
-/** Milliseconds between two looks whether the database was removed, while reads find their objects. */
+/** Milliseconds between two checks of whether the database was removed, while reads find their objects. */
 const lookEvery = 1_000;
 
 interface LmdbBackendOptions {

@@ -231,7 +231,7 @@ class MultiConnector implements Connector {
     await Promise.all(this.#open.map(({ connector }) => connector.close()));
   }
 
-  /** Uses the first connector that accepts the object and has room. */
+  /** Uses the first connector that accepts the object and has space. */
   async #put(bytes: Uint8Array, options: PutOptions): Promise<string> {
     this.#check(undefined);
     const { tags = [] } = options;

@@ -53,10 +53,11 @@ const chunksHeader = 'Muster-Chunks';
 const idForm = /^[A-Za-z0-9_-]{21}[AQgw]1?$/;
 
 /**
- * Bytes as messages of a JetStream stream, which is what the object and key-value stores of NATS are made of; unlike these it
- * leaves no marker of what was evicted. Needs `@nats-io/transport-node` and `@nats-io/jetstream`. Objects above 1 MiB are
- * several messages, and are there when the last was acknowledged. A stream at its bound refuses with `full`.
- * @throws ClusterError `bad_options`, also where a package is not installed, or for a stream that is none of ours or has too few replicas; StoreError `lost`.
+ * Stores objects as messages of a JetStream stream. The object and key-value stores of NATS do the same, but this leaves no
+ * marker for an evicted object. Needs `@nats-io/transport-node` and `@nats-io/jetstream`. An object above 1 MiB takes several
+ * messages, and exists once the last is acknowledged. A stream at its limit fails with `full`.
+ * @throws ClusterError `bad_options`, also if a package is not installed, or for a stream that is not Muster's or has too few
+ * replicas; StoreError `lost`.
  */
 export async function natsConnector(options: NatsConnectorOptions = {}): Promise<Connector> {
   checkConnector('nats', options, rules);
@@ -173,7 +174,7 @@ class NatsBackend implements Backend {
     return isNew ? send() : this.#order.run('set', id, signal, send);
   }
 
-  /** What tells of the chunks comes last: with it the object is there. */
+  /** The message that describes the chunks is published last, so that the object appears atomically. */
   async #publish(id: string, bytes: Uint8Array, signal: AbortSignal, isNew: boolean): Promise<unknown> {
     if (this.#replicas.isDue) await this.#replicas.run();
     signal.throwIfAborted();

@@ -33,9 +33,9 @@ const table: Table = {
 const largest = 128 * 2 ** 20;
 
 /**
- * Bytes in a table of PostgreSQL, also behind a pooler in transaction mode. Needs the package `pg`. An acknowledged object is flushed, on
- * the server's synchronous standbys too.
- * @throws ClusterError `bad_options`, also where `pg` is not installed, StoreError `lost` where nobody answers.
+ * Stores objects in a table of PostgreSQL, also behind a pooler in transaction mode. Needs the package `pg`. An acknowledged
+ * object is flushed, on the server's synchronous standbys too.
+ * @throws ClusterError `bad_options`, also if `pg` is not installed; StoreError `lost` if no server answers.
  */
 export async function postgresConnector(options: PostgresConnectorOptions): Promise<Connector> {
   checkConnector('postgres', options ?? {}, postgresRules, ['url']);

@@ -29,10 +29,10 @@ const largest = 512 * 2 ** 20;
 const linger = 600_000;
 
 /**
- * Bytes in a Redis or Valkey, alone, with Sentinel or a cluster. Needs the package `@redis/client`. Commands of one turn leave together,
- * each with its own reply; keys are neither listed nor flushed. A server at its `maxmemory` without a policy that evicts
- * refuses with `full`; with one that does, objects may go `missing`.
- * @throws ClusterError `bad_options`, also where `@redis/client` is not installed, StoreError `lost` where nobody answers.
+ * Stores objects in Redis or Valkey: one server, Sentinel or a cluster. Needs the package `@redis/client`. Commands of one tick
+ * are pipelined; keys are neither listed nor flushed. A server at its `maxmemory` fails with `full` if it has no eviction policy.
+ * With one, objects may go `missing`.
+ * @throws ClusterError `bad_options`, also if `@redis/client` is not installed; StoreError `lost` if no server answers.
  */
 export async function redisConnector(options: RedisConnectorOptions = {}): Promise<Connector> {
   checkConnector('redis', options, rules);

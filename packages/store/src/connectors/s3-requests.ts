@@ -53,15 +53,15 @@ const temporaryCodes = new Set([
 ]);
 interface S3RequestsOptions {
   readonly client: AwsClient;
-  /** What paths are appended to. */
+  /** The base URL to which paths are appended. */
   readonly address: string;
   readonly clock: Clock;
   readonly entropy: Entropy;
 }
 
 /**
- * Signs and sends requests, follows redirects and retries temporary errors. Every request of the connector may be sent twice: what
- * it writes has an id of its own.
+ * Signs and sends requests, follows redirects and retries temporary errors. Every request of the connector may be sent twice:
+ * each object that it writes has a unique id.
  */
 export class S3Requests {
   readonly #options: S3RequestsOptions;

@@ -48,10 +48,10 @@ const mostParts = 10_000;
 const patient = new AbortController().signal;
 
 /**
- * Bytes in a bucket of any S3-compatible store. Needs the package `aws4fetch`. Objects above 8 MiB are sent in parts; an upload
- * that fails is aborted. Nothing is listed, and nothing outside of `prefix` is touched: the bucket needs a rule that ends the parts
- * of a process that died (`AbortIncompleteMultipartUpload`), which the guide "Which connector" gives.
- * @throws ClusterError `bad_options` for options that are missing, or where `aws4fetch` is not installed.
+ * Stores objects in a bucket of any S3-compatible store. Needs the package `aws4fetch`. Objects above 8 MiB are sent in parts; an
+ * upload that fails is aborted. Nothing is listed, and nothing outside of `prefix` is touched. The bucket needs a rule that
+ * removes the parts left by a dead process (`AbortIncompleteMultipartUpload`), which the guide "Which connector" gives.
+ * @throws ClusterError `bad_options` for options that are missing, or if `aws4fetch` is not installed.
  */
 export async function s3Connector(options: S3ConnectorOptions): Promise<Connector> {
   checkConnector('S3', options, rules, ['endpoint', 'bucket', 'accessKeyId', 'secretAccessKey']);
@@ -73,7 +73,7 @@ export async function s3Connector(options: S3ConnectorOptions): Promise<Connecto
   });
 }
 
-/** The codes of errors that mean that there is no room; the statuses 413 and 507 do as well. */
+/** The codes of errors that mean that there is no space; the statuses 413 and 507 do as well. */
 const fullCode = /QuotaExceeded|StorageFull/;
 
 class S3Backend implements Backend {

@@ -1,4 +1,7 @@
-/** Lets concurrent callers share a flush. One that has begun may miss a caller's change, so those who come meanwhile share the next. */
+/**
+ * Lets concurrent callers share a flush. A running flush may miss a caller's change, so callers that arrive meanwhile share the
+ * next one.
+ */
 export function sharedFlush(flush: () => Promise<void>): () => Promise<void> {
   let last: Promise<unknown> = Promise.resolve();
   let next: Promise<void> | undefined;

@@ -56,8 +56,8 @@ const inThreads: FileCalls = {
 };
 
 /**
- * Returns how to close files in a directory, and how to set their times. Local file systems only update their tables then,
- * which takes less time than to ask another thread. Others may wait for a server.
+ * Returns how to close files in a directory, and how to set their times. Local file systems only update their tables then, which
+ * is faster than using the thread pool. Other file systems may wait for a server.
  */
 export async function callsFor(directory: string): Promise<FileCalls> {
   const { type } = await statfs(directory);

@@ -4,6 +4,8 @@ import { messageOf } from '@muster/base';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
 /*
+ * Lets a thread block on a lazy value while a worker thread fetches it.
+ *
  *     the thread that waits                        the thread that fetches
  *       | -- {number, ask} ------------------------> |
  *       |    Atomics.wait on the signal              |  read(ask)

@@ -14,7 +14,7 @@ export interface ObjectPort {
    * Does nothing after the end. `left` is called when the message is being sent; new requests may overtake it before.
    */
   send(message: ObjectAsk, left?: () => void): void;
-  /** Set once, in the turn in which the port was created. A port that has ended reports that then. */
+  /** Set once, in the tick in which the port was created. A port that has ended reports that then. */
   handle(handler: ObjectPortHandler): void;
   /** The port is no longer used, so a link that exists only for objects may be closed. */
   close(): void;

@@ -76,7 +76,7 @@ export class ObjectReceiver implements AskingMachine<Uint8Array> {
   }
 
   /**
-   * The place for the bytes of the next chunk, so that they can be read directly into it. Undefined: they are needed
+   * The target buffer for the bytes of the next chunk, so that they can be read directly into it. Undefined: they are needed
    * separately, or do not belong here.
    */
   place(offset: number, length: number): Uint8Array | undefined {
@@ -126,7 +126,7 @@ export class ObjectReceiver implements AskingMachine<Uint8Array> {
 
   #put(state: Filling, bytes: Uint8Array): void {
     this.#makeRoom(state, state.at + bytes.length);
-    // These bytes were already read into their place.
+    // These bytes were already read into their target buffer.
     if (bytes.buffer !== state.buffer.buffer) state.buffer.set(bytes, state.at);
   }
 

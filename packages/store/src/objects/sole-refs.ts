@@ -3,7 +3,7 @@ import { ValueCodec } from '@muster/rexi';
 import { ObjectRef, refHook, type Resolver } from '../object-ref.ts';
 import { looksLikeObjectKey, maxKeyBytes, soleMark } from './object-key.ts';
 
-/** A packed reference has at most so many bytes. */
+/** A packed reference has at most this many bytes. */
 const maxPacked = maxKeyBytes + 32;
 
 /** Hears what becomes of references. Each is exposed or collected at most once. */
@@ -25,8 +25,8 @@ export function passingSole(refs: RefHook): RefHook {
 }
 
 /**
- * References to objects whose key nobody else knows. Such an object is dropped when its reference is collected. Whatever sends, stores or
- * prints a reference reads its key, and the object then stays.
+ * Tracks references that hold the only copy of their object's key, and drops the object when its reference is garbage collected.
+ * Sending, storing or printing a reference reads its key, and the object then stays.
  */
 export class FinalizedRefs {
   /** For codecs of replies. */

@@ -4,25 +4,25 @@ import { CloseCode, defaults } from '@muster/rexi';
 import type { StoreError } from '../errors.ts';
 
 /*
- * One object, from the node that holds it to whoever asks. The asking side numbers its transfers; ids are its own.
+ * The protocol that transfers one object from the node that holds it to a client. The client chooses the id of each transfer.
  *
  *     asking                                        holding
  *       get {id, object, credit} ---------------->    looks it up
  *       <-------------------------- head {id, size}   or end {missing | evicted | lost}
  *       <----------------- chunk {id, offset, bytes}  in order, at most `credit` bytes ahead of the last ack
  *       ack {id, bytes} ------------------------->    as soon as half the credit has been consumed
- *       <----------------- chunk {id, offset, bytes}  the last one ends the transfer: nobody says so
+ *       <----------------- chunk {id, offset, bytes}  the last one ends the transfer: no end follows
  *
  *       end {id, cancelled} --------------------->    at any time; what is under way is ignored
  *
- * A get with a credit of 0 is a question. It stays open after its head until the asking side ends it:
+ * A get with a credit of 0 is a probe. It stays open after its head until the asking side ends it:
  *
  *       get {id, object, credit: 0} ------------->
  *       <-------------------------- head {id, size}   it exists
  *       end {id, cancelled} --------------------->    that was all
  *
  *       get {id, object, credit: 0} ------------->
- *       end {id, drop} -------------------------->    wanted: that it goes
+ *       end {id, drop} -------------------------->    asks to drop the object
  *       <-------------------- end {id, dropped | foreign}
  */
 
@@ -33,8 +33,8 @@ export type ObjectAsk = ObjectGet | ObjectAck | ObjectEnd;
 export type ObjectAnswer = ObjectHead | ObjectChunk | ObjectEnd;
 
 /**
- * The size of a full chunk in bytes: with the headers of frame (7), piece (5) and message (11), it fills one frame. A
- * chunk in two frames would have to be assembled before it can be copied to its place.
+ * The size of a full chunk in bytes: with the headers of frame (7), piece (5) and message (11), it fills one frame. A chunk in
+ * two frames would have to be assembled before it can be copied to its target buffer.
  * @param frame Maximum frame size of the link in bytes.
  */
 export function chunkFor(frame: number): number {

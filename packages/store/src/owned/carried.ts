@@ -1,7 +1,7 @@
 /** How an object is held: owned or borrowed. */
 export type Held = 'owned' | 'lent';
 
-/** A transferred hold. Whoever decodes it, holds the object. */
+/** The encoded form of an `Owned` or `Borrowed` in transit. The process that decodes it holds the object. */
 export interface Carried {
   readonly held: Held;
   readonly token: string;

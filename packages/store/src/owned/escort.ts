@@ -4,11 +4,12 @@ import { parseCarried } from './carried.ts';
 import type { HoldToken } from './holding.ts';
 
 /*
- * A job releases the owned and borrowed objects that it was given. So they go to one job at a time: they are in one message of
- * one open request, whose next attempt starts only when the last one is dead, and has neither released them nor passed them on.
+ * Keeps the owned and borrowed objects of a request from expiring in transit. A job releases the owned and borrowed objects that
+ * it was given. So they go to one job at a time: they are in one message of one open request, whose next attempt starts only when
+ * the last one is dead, and has neither released them nor passed them on.
  */
 
-/** The escorts of open requests, by the texts of their objects. */
+/** The pins of open requests, by the texts of their objects. */
 const open = new Map<string, TransferPin>();
 
 /** Accompanies the owned and borrowed objects of one message. While its request is open, they do not expire. @internal */

@@ -2,8 +2,8 @@ import { TransferPin } from './escort.ts';
 import { sentToJob, type HoldToken } from './holding.ts';
 
 /*
- * Encoding an owned or borrowed object ends its hold here at once, so that the sender cannot drop what is on its way. If
- * the message never leaves, the hold must come back.
+ * Hands owned and borrowed objects over in messages. Encoding an owned or borrowed object ends its hold here at once, so that the
+ * sender cannot drop what is on its way. If the message never leaves, the hold must come back.
  */
 
 /** What becomes of the objects of a message that never leaves. `release` is for a sender that has ended. */
@@ -71,12 +71,12 @@ export function repeatable<T extends object>(encode: () => T): T | undefined {
     if (escortOf(message) === undefined) return message;
     takeBack(message);
   } catch {
-    // Whoever sends it meets the same error.
+    // The sender gets the same error.
   }
   return undefined;
 }
 
-/** The escort of a result of `handOver`. Undefined: it has no owned or borrowed object. @internal */
+/** The pin of a result of `handOver`. Undefined: it has no owned or borrowed object. @internal */
 export function escortOf(message: object): TransferPin | undefined {
   return inMessages?.get(message)?.pin;
 }

@@ -1,6 +1,6 @@
 /*
- * Two holders of one token would release it under each other. So a text that is decoded twice, as when an object is twice in
- * a value, gives the same holder.
+ * Keeps one holder for each token in this process. Two holders of one token would release it under each other. So a text that is
+ * decoded twice, as when an object is twice in a value, gives the same holder.
  */
 
 interface Holder {

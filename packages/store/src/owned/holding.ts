@@ -241,7 +241,7 @@ function unfit(why: string): ClusterError {
   return new ClusterError('not_serializable', why);
 }
 
-/** `<token>.<key>`: printable text under 150 bytes. Whoever has it, holds the object. */
+/** `<token>.<key>`: printable text under 150 bytes. Any process that has it holds the object. */
 export function formatTicket(key: string, token: string): string {
   return `${token}.${key}`;
 }

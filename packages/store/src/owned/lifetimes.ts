@@ -73,7 +73,7 @@ export class Scope implements AsyncDisposable, Disposable {
  * the process alive.
  */
 export class Lease implements AsyncDisposable, Disposable {
-  /** Whoever has this ID can extend, fill and end the lease, see `Owners.joinLease`. */
+  /** Any process with this ID can extend, fill and end the lease, see `Owners.joinLease`. */
   readonly id: string;
   readonly #ground: Ground;
 

@@ -1,6 +1,6 @@
 import { warn } from '@muster/base';
 
-/** Prints a warning. This frees nothing. */
+/** Warns that an owned or borrowed object has leaked. This frees nothing. */
 export function warnOfLeak(key: string): void {
   warn(`${key} was held and never let go: use drop(), giveBack() or "await using".`, 'MusterLeak');
 }

@@ -10,8 +10,8 @@ import { Renewal } from './renewal.ts';
 /*
  *     future 1 ──> { items, next: future 2 } ──> { items, next: future 3 } ──> { items }
  *
- * Each part of a topic is a future, whose value names the next: who follows waits at the server, and misses nothing however
- * late he comes. All parts go with one lease, which the sender extends while it lives.
+ * Each part of a topic is a future, whose value names the next: a follower waits at the server, and misses nothing however late
+ * it starts. All parts share one lease, which the sender extends while it lives.
  */
 interface Part<T> {
   readonly items: readonly T[];

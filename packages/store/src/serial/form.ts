@@ -34,7 +34,7 @@ export const Tag = {
 const version = 1;
 const magic = Buffer.from([0xc1, 0x4d, 0x53, version]);
 
-/** Creates a buffer with a header and room for a body of `length` bytes, which is uninitialised. */
+/** Creates a buffer with a header and space for a body of `length` bytes, which is uninitialised. */
 export function withHeader(tag: number, argument: number, length: number): Buffer {
   const bytes = Buffer.allocUnsafeSlow(headerBytes + length);
   bytes.set(magic);

@@ -13,6 +13,7 @@ const version = 2;
 const magic = Buffer.from([0xc1, 0x4d, 0x53, version, 0, 0, 0, 0]);
 const sealBytes = headerBytes + 8;
 
+/** Adds a seal to a stored value: a header with its length and CRC-32, which reveals damage. */
 export function sealed(object: Uint8Array): Uint8Array {
   if (isRaw(object)) return object;
   const whole = Buffer.allocUnsafeSlow(sealBytes + object.length);

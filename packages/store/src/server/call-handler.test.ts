@@ -6,7 +6,7 @@ import { pattern } from '../testing/pattern.ts';
 import type { ServerAnswer } from './calls.ts';
 import { CallHandler } from './call-handler.ts';
 
-/** With room for a million bytes, and a disk that may be slow. */
+/** With space for a million bytes, and a disk that may be slow. */
 function setup(disk: Promise<void> = Promise.resolve()) {
   const clock = virtualClock();
   const spill = new MemoryConnector();

@@ -31,16 +31,16 @@ export interface CallHandlerOptions extends ObjectServerCoreOptions {
   readonly hold?: (holder: string, ms: number) => void;
 }
 
-/** The result of one attempt to make room: done, or wait for an object that is still arriving. */
+/** The result of one attempt to free memory: done, or wait for an object that is still arriving. */
 type Turn<T> = { readonly done: T } | { readonly arrival: Promise<void> };
 
-/** Handles calls for all connections: connects the keeper to the clock, the disk and other servers. */
+/** Handles calls for all connections: connects the server's core to the clock, the disk and other servers. */
 export class CallHandler {
   readonly #core: ObjectServerCore;
   readonly #options: CallHandlerOptions;
   #alarm: { readonly at: number; readonly timer: Timer } | undefined;
   #closed = false;
-  /** Puts that must make room first run one after the other. */
+  /** Puts that must free memory first run one after the other. */
   #turn: Promise<void> = Promise.resolve();
   /** Reserved bytes of arriving objects. */
   #coming = 0;
@@ -97,7 +97,7 @@ export class CallHandler {
     }
   }
 
-  /** Reserves room for an arriving object until it is complete or cancelled. @throws StoreError `full` */
+  /** Reserves memory for an arriving object until it is complete or cancelled. @throws StoreError `full` */
   reserve(size: number, signal: AbortSignal): Promise<Reserved> | Reserved {
     if (this.#options.whenFull !== 'spill') return this.#core.reserve(size);
     return this.#whenRoom(size, signal, () => {
@@ -131,7 +131,7 @@ export class CallHandler {
     return Buffer.from(JSON.stringify((await this.#options.hello?.()) ?? {}));
   }
 
-  /** At once where it fits, as what room was made for does. */
+  /** Stores the object at once if it fits, which it does if memory was reserved for it. */
   #putWithRoom(
     call: Extract<ServerCall, { op: 'put' | 'update' }>,
     leaving: () => AbortSignal,
@@ -140,7 +140,9 @@ export class CallHandler {
     return this.#core.fits(length) ? this.#perform(call) : this.#whenRoom(length, leaving(), () => this.#perform(call));
   }
 
-  /** What is on its way cannot go to the disk before it is here: where there is no room beside it, that is waited for. */
+  /**
+   * An object that is still arriving cannot be spilled. If there is no free memory beside it, this waits until it is complete.
+   */
   async #whenRoom<T>(size: number, signal: AbortSignal, work: () => T): Promise<T> {
     for (;;) {
       const turn = await this.#inTurn(size, signal, work);
@@ -149,13 +151,13 @@ export class CallHandler {
     }
   }
 
-  /** One after the other: the room that one has made is not taken by another. */
+  /** Runs serially, so that one put does not take the memory that another has freed. */
   #inTurn<T>(size: number, signal: AbortSignal, work: () => T): Promise<Turn<T>> {
     const turn = this.#turn.then(async (): Promise<Turn<T>> => {
       for (;;) {
         if (this.#closed) throw new StoreError('server_gone');
         if (signal.aborted) throw new StoreError('cancelled');
-        // Asked again after each round, since what fits without making room is kept meanwhile.
+        // Checked again after each round, since objects that fit without eviction are stored meanwhile.
         if (this.#core.fits(size)) return { done: work() };
         const lack = this.#core.lack(size);
         if (lack > 0 && lack <= this.#coming) return { arrival: this.#arrival(signal) };

@@ -2,8 +2,8 @@ import type { Held } from '../objects/pieces.ts';
 import type { Terms } from './keeper.ts';
 
 /*
- * Everything that an object server can be asked for. Ids, leases and tokens are 22 characters of base64url, 128 random bits,
- * made by who asks; times are milliseconds from the moment in which the server reads the call.
+ * Defines every call of an object server. Ids, leases and tokens are 128 random bits as 22 characters of base64url, created by
+ * the client. Times are milliseconds from the moment when the server reads the call.
  */
 
 /** Stores an object, or sets the value of a future. `full`, `settled`; `evicted`: its lease has ended. */

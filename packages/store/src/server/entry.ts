@@ -12,7 +12,7 @@ export type Content =
 export type Waiter = (settled: Settled) => void;
 export type Settled = { readonly ok: true } | { readonly ok: false; readonly error: StoreError };
 
-/** Until when somebody holds; undefined: until he says so. Milliseconds of the server's clock. */
+/** A hold on an object, and when it expires, in milliseconds of the server's clock. Undefined: it lasts until it is released. */
 export interface Hold {
   until: number | undefined;
 }
@@ -66,7 +66,10 @@ export function lend(entry: KeptObject, token: string, borrow: Borrow): void {
   entry.borrows.set(token, borrow);
 }
 
-/** Its owner, or who has borrowed it to change it. @throws StoreError `not_owner` or `borrowed` */
+/**
+ * Checks that the caller may change an object: it must be the owner, or have borrowed the object for changes.
+ * @throws StoreError `not_owner` or `borrowed`
+ */
 export function checkMayChange(entry: KeptObject, token: string): void {
   if (entry.borrows.get(token)?.mutable) return;
   checkOwner(entry, token);

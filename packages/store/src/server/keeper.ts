@@ -24,7 +24,7 @@ export interface Terms {
   readonly lease?: string | undefined;
 }
 
-/** Room that is kept free. */
+/** Memory that is reserved for an arriving object. */
 export interface Reserved {
   /** It is not needed any more, or its object takes it now. */
   release(): void;
@@ -50,9 +50,9 @@ type Due =
   | { readonly is: 'lease'; readonly lease: string };
 
 /**
- * The object server as far as it decides: objects and futures, who owns them, who has borrowed them, and when they go. It
- * is told the time, and answers at once. Ids and tokens are made by those who ask, 128 random bits each: what was asked and
- * not answered can be undone, and who knows an id may read it.
+ * The object server's pure state machine: objects and futures, their owners and borrowers, and when they expire. It gets the time
+ * as an argument, and answers synchronously. Clients create ids and tokens, 128 random bits each. So a call without an answer can
+ * be undone, and knowing an id grants read access.
  */
 export class ObjectServerCore {
   readonly #entries = new Map<string, KeptObject>();
@@ -79,25 +79,28 @@ export class ObjectServerCore {
     return this.#due.size;
   }
 
-  /** Whether there is room for so many bytes without anybody having to go. */
+  /** Whether `size` bytes fit without evicting anything. */
   fits(size: number): boolean {
     return this.#evictor.used + size + entryCost <= this.#evictor.budget;
   }
 
-  /** Bytes that are missing for so many, were all to go that may; none where it is 0 or less. */
+  /** The bytes that would still be missing for `size` if all evictable objects were removed. 0 or less: none. */
   lack(size: number): number {
     return this.#evictor.lack(size + entryCost);
   }
 
   /**
-   * Who has to go before so many bytes fit: to be spilled, or, where that is the policy, evicted by `put` itself.
+   * The objects that must be removed before `size` bytes fit. They are spilled, or evicted by `put` itself if that is the policy.
    * @throws StoreError `full`
    */
   victims(size: number): readonly string[] {
     return this.#evictor.victims(size + entryCost);
   }
 
-  /** Keeps room free for an object that is on its way. To be released once. @throws StoreError `full` */
+  /**
+   * Reserves memory for an arriving object. Release it once.
+   * @throws StoreError `full`
+   */
   reserve(size: number): Reserved {
     const cost = size + entryCost;
     this.#makeRoom(size);
@@ -181,7 +184,10 @@ export class ObjectServerCore {
     this.#remove(entry);
   }
 
-  /** What nobody owns is owned from now on. @throws StoreError `not_owner` where somebody does, `missing` or `evicted` */
+  /**
+   * Sets the owner of an object that has none.
+   * @throws StoreError `not_owner` if it has an owner, `missing` or `evicted`
+   */
   own(id: string, token: string, ms: number | undefined, now: number): void {
     const entry = this.#entry(id);
     if (entry.owner || entry.doomed) throw new StoreError('not_owner', { detail: 'it has an owner already' });
@@ -334,7 +340,7 @@ export class ObjectServerCore {
     else this.#setOwner(entry, owner, ownerMs, now);
   }
 
-  /** Under `spill` the shell has made room before, or there is none. */
+  /** With the policy `spill`, the call handler has freed memory before, or none can be freed. */
   #makeRoom(size: number): void {
     const victims = this.#evictor.victims(size + entryCost);
     if (victims.length > 0 && this.#evictor.whenFull === 'spill') throw new StoreError('full');
@@ -355,7 +361,7 @@ export class ObjectServerCore {
     this.#weigh(entry);
   }
 
-  /** Whether it may go when room is wanted. */
+  /** Updates whether the object may be evicted when memory is needed. */
   #weigh(entry: KeptObject): void {
     const { id, content, owner, lease, doomed, size } = entry;
     const isSpillable = this.#evictor.whenFull === 'spill' && size > 0;

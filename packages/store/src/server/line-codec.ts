@@ -23,7 +23,7 @@ const responseHead = 6;
 const slab = 65_536;
 /** Larger data is sent without copying. */
 const alone = 4_096;
-/** The first data of a turn goes through the socket, up to this size: a single small object does not need the detour. */
+/** The first data of a tick goes through the socket, up to this size: a single small object does not need the detour. */
 const direct = 16_384;
 
 /** Combines messages into frames. */
@@ -57,7 +57,7 @@ export class Batch {
     else this.#other(encodeMessage(message));
   }
 
-  /** From now on, large data uses this shared memory if there is room. */
+  /** From now on, large data uses this shared memory if there is space. */
   share(ring: RingWriter): void {
     this.#ring = ring;
   }
@@ -100,7 +100,7 @@ export class Batch {
     this.#tail(tail);
   }
 
-  /** Reserves room for a message's size and head, and for a small tail. Returns the position of the head. */
+  /** Reserves space for a message's size and head, and for a small tail. Returns the position of the head. */
   #head(head: number, tail: Uint8Array): number {
     const { length } = tail;
     const isLarge = length >= alone && this.#direct + length > direct;
@@ -194,7 +194,7 @@ class SharedMessages {
     this.#each = each;
   }
 
-  /** @throws ProtocolError if there are not so many shared bytes */
+  /** @throws ProtocolError if the shared memory has fewer bytes */
   add(head: Buffer, length: number, ring: RingReader): void {
     ring.check(this.#length + length);
     this.#length += length;

@@ -25,15 +25,15 @@ const ring = 0;
 /** The peer is informed after this number of shared bytes, so that it can read them while more are written. */
 const enough = 65_536;
 /**
- * Maximum number of chunks that wait for room in shared memory. Further ones use the socket, and the peer is not read
+ * Maximum number of chunks that wait for space in shared memory. Further ones use the socket, and the peer is not read
  * until it has accepted them.
  */
 const mostWaiting = 1_024;
 
 /**
- * The message exchange with an object server over one link. Unlike between nodes, messages have no priorities, and it
- * ends with its link. Messages of one turn are sent together. With shared memory, large data goes there, and chunks of
- * objects wait for room while other messages overtake them.
+ * The message exchange with an object server over one link. Unlike between nodes, messages have no priorities, and it ends with
+ * its link. Messages of one tick are sent together. With shared memory, large data goes there, and chunks of objects wait for
+ * free space while other messages overtake them.
  */
 export class ServerChannel {
   readonly #link: Link;
@@ -44,7 +44,7 @@ export class ServerChannel {
   #writer: RingWriter | undefined;
   #reader: RingReader | undefined;
   readonly #shared: SharedTails;
-  /** Chunks that wait for room. */
+  /** Chunks that wait for space. */
   readonly #waiting: ObjectChunk[] = [];
   #isFlushing = false;
   #isPaused = false;

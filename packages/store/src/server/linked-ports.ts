@@ -26,7 +26,7 @@ export interface LinkedPortsOptions {
   /** Shares memory with servers on this machine. Default: only the socket is used. */
   readonly memory?: MemorySharing | undefined;
   /**
-   * A clock whose `soon` is a turn of the event loop. With it, the client polls for fast answers. Default: it sleeps.
+   * A clock whose `soon` is a tick of the event loop. With it, the client polls for fast answers. Default: it sleeps.
    */
   readonly turns?: Clock | undefined;
 }

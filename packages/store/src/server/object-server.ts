@@ -52,7 +52,7 @@ export interface ServerSeams {
   readonly user: number;
   /** Shares memory with clients on this machine. Default: only the socket is used. */
   readonly memory?: MemorySharing | undefined;
-  /** A clock whose `soon` is a turn of the event loop. With it, the server polls for fast calls. Default: it sleeps. */
+  /** A clock whose `soon` is a tick of the event loop. With it, the server polls for fast calls. Default: it sleeps. */
   readonly turns?: Clock | undefined;
 }
 

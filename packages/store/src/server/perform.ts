@@ -1,16 +1,16 @@
 import type { ServerAnswer, ServerCall } from './calls.ts';
 import type { ObjectServerCore } from './keeper.ts';
 
-/**
- * Calls that the keeper handles synchronously. The others wait, copy bytes between servers, or concern the server
- * itself.
- */
+/** Calls that the core handles synchronously. The others wait, copy bytes between servers, or concern the server itself. */
 export type CoreCall = Exclude<
   ServerCall,
   { readonly op: 'wait' | 'copy' | 'hold' | 'hello' | 'stats' | 'memory' | 'share' | 'get' | 'clone' }
 >;
 
-/** Applies a call to a keeper. @throws StoreError */
+/**
+ * Applies a call to the object server's core, and returns its answer.
+ * @throws StoreError
+ */
 export function perform(core: ObjectServerCore, call: CoreCall, now: number): ServerAnswer {
   switch (call.op) {
     case 'put':

@@ -46,7 +46,7 @@ export class MemoryEvictor {
   }
 
   /**
-   * The objects to remove for `cost` more bytes, in order. Empty: there is enough room.
+   * The objects to remove for `cost` more bytes, in order. Empty: there is enough space.
    * @throws StoreError `full` if that would not be enough; then nothing is removed
    */
   victims(cost: number): string[] {

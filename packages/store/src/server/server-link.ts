@@ -36,7 +36,7 @@ interface Open {
   sender?: ObjectSender;
 }
 
-/** An arriving object. Chunks that arrive before room was made wait, at most one credit's worth. */
+/** An arriving object. Chunks that arrive before memory was reserved wait, at most one credit's worth. */
 interface Upload {
   readonly call: ServerCall;
   readonly size: number;
@@ -210,7 +210,7 @@ export class ServerLink {
     this.#perform(id, { ...call, bytes: into.end() } as ServerCall);
   }
 
-  /** Releases the reserved room, which the object uses now. */
+  /** Releases the reserved memory, which the object uses now. */
   #uploaded(open: Open): void {
     if (open.upload === undefined) return;
     this.#uploads -= 1;

@@ -27,8 +27,8 @@ export type FirstWord =
   | { readonly is: 'failed'; readonly message: string; readonly detail?: string | undefined };
 
 /**
- * The C library is to keep so many bytes of objects that have gone for those that come, instead of giving them back at once: to get them anew
- * from the kernel, page by page, takes as long as to fill them.
+ * Makes the C library keep this many bytes of freed objects for new ones, instead of returning them at once. Getting them from
+ * the kernel again, page by page, takes as long as filling them.
  */
 const allocator = {
   MALLOC_MMAP_THRESHOLD_: `${32 * 2 ** 20}`,
@@ -42,10 +42,10 @@ const main = fileURLToPath(new URL('../bin/muster-objects.js', import.meta.url))
 const patience = 10_000;
 
 /**
- * The object server of that name and user on this machine; started, where there is none yet, as a process of its own that
- * ends with this one. Of many that start it at once one succeeds, and the others find it. Its settings are those of who
- * started it.
- * @throws ClusterError `bad_options`, `unauthorized` where it has another secret, `unreachable` where it does not answer.
+ * Connects to this user's object server with that name on this machine. If there is none, starts it as a separate process that
+ * ends with this one. If several callers start it at once, one succeeds and the others find it. It has the settings of the caller
+ * that started it.
+ * @throws ClusterError `bad_options`, `unauthorized` if it has another secret, `unreachable` if it does not answer.
  */
 export async function startObjectServer(settings: ServerSettings): Promise<StartedServer> {
   refuseUnknown(settings, ofServers, 'startObjectServer');

@@ -37,9 +37,7 @@ interface Asked {
   receiver?: ObjectReceiver;
 }
 
-/**
- * Maximum number of open calls, in addition to waits, because cancelled ones use a place at the server for a moment.
- */
+/** Maximum number of open calls, in addition to waits, because cancelled ones use a slot at the server for a moment. */
 const places = 512;
 const waits = mostOpen / 2 - places;
 const uploads = mostUploads / 2;

@@ -18,14 +18,14 @@ import { whole } from '../objects/pieces.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
 
 /*
- * How calls travel: as the requests of a line, each under the name of its call, with its fields as the value. Answers
- * are responses, but large bytes come, and go, in chunks with credit, under the number of their request.
+ * The wire format of the object server. A call is a request on a `ServerChannel`, named after the call, with its fields as the
+ * value. Answers are responses. Large bytes travel in chunks with credit, in both directions, under the id of their request.
  *
  *     client                                        server
  *       request {id, put, bytes} --------------->     up to `inline` bytes travel in the request
  *       <------------------------- response {id}
  *
- *       request {id, put, size} ----------------->    room is made, and nothing allocated that was not granted
+ *       request {id, put, size} ----------------->    the server evicts first, and allocates only what it grants
  *       chunk {id, offset, bytes} --------------->    at once, up to `uploadCredit` ahead of what is acked
  *       <---------------------- ack {id, bytes}
  *       <------------------------- response {id}

@@ -21,7 +21,7 @@ type Open = () => Promise<Connector> | Connector;
 export interface SuiteOptions {
   /** Opens a connector to an empty store. The suite closes it. */
   readonly open: Open;
-  /** The same with room for 64 KiB but not for 1 MiB. Leave it out if the room cannot be limited. */
+  /** The same with space for 64 KiB but not for 1 MiB. Leave it out if the space cannot be limited. */
   readonly openSmall?: Open | undefined;
   /** Opens a connector from the result of `config()`. Default: `openConnector`, which knows all registered kinds. */
   readonly reopen?: ((config: ConnectorConfig) => Promise<Connector> | Connector) | undefined;

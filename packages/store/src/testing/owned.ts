@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import type { CallOptions, Capabilities, Connector, ObjectStat, PutOptions, Reply } from '../connector.ts';
 
-/** A connector with a Map of the objects that it must have. Whoever puts an object owns it until it is evicted. */
+/**
+ * A connector under test, with a Map of the objects that it must have. The test owns each object that it puts until it evicts it.
+ */
 export class Owned {
   readonly inner: Connector;
   readonly objects: Map<string, Uint8Array> = new Map();

@@ -1,7 +1,7 @@
 /** The 256 runs of 256 bytes that a pattern consists of. To copy them is ten times as fast as to compute each byte. */
 const runs: Uint8Array[] = [];
 
-/** Bytes that differ between all positions, however far apart. */
+/** Returns test bytes that differ between all positions, however far apart. */
 export function pattern(size: number): Uint8Array {
   const bytes = new Uint8Array(size);
   for (let at = 0; at < size; at += 256) {

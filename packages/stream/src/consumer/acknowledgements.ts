@@ -8,7 +8,7 @@ interface Batch {
   readonly reject: (error: unknown) => void;
 }
 
-/** Acknowledges deliveries in batches: those that come while one batch is under way leave together with the next. */
+/** Acknowledges deliveries in batches: those that arrive while one batch is in flight go into the next. */
 export class Acknowledgements {
   readonly #acknowledge: (deliveries: readonly Delivery[]) => Promise<void>;
   #next: Batch | undefined;
@@ -28,7 +28,7 @@ export class Acknowledgements {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    // Those of the same turn belong together.
+    // Those of the same tick belong together.
     await Promise.resolve();
     while (this.#next) {
       const { deliveries, resolve, reject } = this.#next;

@@ -55,8 +55,8 @@ const maxCopies = 8;
 const gone: ReadonlySet<string> = new Set(['missing', 'evicted', 'server_gone', 'corrupt']);
 
 /**
- * Copies events to the dead-letter topic. The value is stored again: other groups may still need the object of the event, and it goes
- * with the last of them.
+ * Copies events to the dead-letter topic. The value is stored again: other groups may still need the object of the event, and it
+ * is removed after the last of them.
  */
 export class DeadLetters {
   readonly #options: DeadLettersOptions;

@@ -27,7 +27,10 @@ const letterPatience = 5_000;
 /** Milliseconds for which `close` waits for decisions, which are repeated for as long as a server is away. */
 const closePatience = 10_000;
 
-/** Carries out what was decided about events. Each call resolves when the event system knows, and ends with `close` at the latest. */
+/**
+ * Sends a consumer's acks, retries and dead letters to the event system. Each call resolves when the event system has confirmed
+ * it, or at `close` at the latest.
+ */
 export class Settlements {
   readonly #options: SettlementsOptions;
   readonly #acknowledgements: Acknowledgements;

@@ -38,10 +38,13 @@ export interface EventFetcherOptions<T> {
 
 /** Milliseconds for which a careful consumer keeps a user waiting who asks for a further event. */
 const carefulPatience = 5_000;
-/** A retried event that is overdue by so many milliseconds has gone to another member. */
+/** A retried event that is overdue by this many milliseconds has gone to another member. */
 const placeMs = 600_000;
 
-/** A user who waits for nothing else would starve timers and sockets. They get a turn after so many events, if so many ms have passed. */
+/**
+ * A user who waits for nothing else would starve timers and sockets. The fetcher yields to the event loop after this many events,
+ * if this many ms have passed.
+ */
 const turn = { events: 16, ms: 20 };
 
 const handed: EventState = { is: 'handed' };
@@ -57,7 +60,7 @@ export class EventFetcher<T> {
   /** Events that were fetched, and the first that the user has not got. */
   #ready: StreamEvent<T>[] = [];
   #at = 0;
-  /** Events that take room in the window, and those of them that the user has. */
+  /** Events that count towards the window, and those of them that the user has. */
   #held = 0;
   #handed = 0;
   /** Calls of `receive` that are not answered. */
@@ -85,7 +88,7 @@ export class EventFetcher<T> {
   /** Events whose backoff has passed in this consumer. */
   readonly waited: WeakSet<StreamEvent<T>> = new WeakSet();
   #taken = 0;
-  /** When the rest of the process has last got a turn. Undefined while it gets one. */
+  /** When the fetcher last yielded to the event loop. Undefined while it yields. */
   #turned: number | undefined = 0;
   /** Calls of `receive` that wait for something to change. */
   readonly #waiting = new Set<() => void>();
@@ -171,12 +174,12 @@ export class EventFetcher<T> {
     return this.#concurrency.beforeEnd(change, this.#handed, isFull);
   }
 
-  /** The next events, whose values may be fetched before their turn. The value of a suspect may be what kills a process. */
+  /** The next events, whose values may be fetched in advance. The value of a suspect may be what kills a process. */
   upcoming(count: number): StreamEvent<T>[] {
     return this.#ready.slice(this.#at, this.#at + count).filter((event) => !isSuspect(event));
   }
 
-  /** Records the one decision about an event. It keeps its room in the window until `release`. */
+  /** Records the one decision about an event. It counts towards the window until `release`. */
   settle(event: StreamEvent<T>, stored: Promise<void>, as: Decision): void {
     if (event.state.is === 'handed') {
       this.#handed -= 1;
@@ -330,7 +333,7 @@ export class EventFetcher<T> {
     this.#waiting.clear();
   }
 
-  /** Reads while there is room in the window. */
+  /** Reads while there is capacity in the window. */
   #read(): void {
     if (this.#reading || this.#returning > 0 || this.#end || this.#stop) return;
     const window = this.#options.window();

@@ -5,7 +5,7 @@ interface Retry<T> {
   readonly error: unknown;
 }
 
-/** Retries that have not come again, and that no other consumer will make. */
+/** Tracks retried events that were not redelivered yet, and that only this consumer can handle. */
 export class PendingRetries<T> {
   readonly #isBroadcast: boolean;
   /** By message and place in it. */

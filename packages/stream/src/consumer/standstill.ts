@@ -14,8 +14,9 @@ const patience = {
 };
 
 /**
- * A user who asks for an event while holding others may be handling them side by side. Then the end must wait, since they may be retried.
- * Or the user collects a batch, and decides nothing before the end is told. Only earlier decisions show which it is.
+ * Detects whether a user who asks for an event while holding others handles them concurrently or collects a batch. In the first
+ * case the end of the topic must wait, since they may be retried. In the second, the user settles nothing before the end is
+ * reported. Only earlier settlements show which case it is.
  */
 export class ConcurrencyDetector {
   readonly #topic: string;
@@ -77,7 +78,7 @@ export class ConcurrencyDetector {
     return false;
   }
 
-  /** Who has the events that are left of a topic that its producers have ended. */
+  /** If the producers have ended the topic, tells whether its remaining events are here or with other consumers. */
   async #rest(handed: number): Promise<'open' | 'here' | 'elsewhere'> {
     try {
       if (!(await this.#subscription.hasEnded?.())) return 'open';

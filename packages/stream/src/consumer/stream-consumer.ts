@@ -79,9 +79,9 @@ export interface StreamConsumerOptions {
    */
   readonly filter?: ((metadata: unknown) => boolean) | undefined;
   /**
-   * Most events that this consumer has at a time without having acknowledged them. It fetches ahead until it has so many. Default 256,
-   * but a member of a group then fetches only what it handles in 100 ms, so that the members share the work. `dispatch` with `key` or a higher
-   * `concurrency` may go beyond the default, but not beyond a window that is set.
+   * The maximum number of events that this consumer has at a time without having acknowledged them. It fetches ahead up to that
+   * number. Default 256, but a member of a group then fetches only what it handles in 100 ms, so that the members share the work.
+   * `dispatch` with `key` or a higher `concurrency` may go beyond the default, but not beyond a window that is set.
    */
   readonly window?: number | undefined;
   /** How often an event is tried before it goes to the dead letters. Default 5. */
@@ -143,7 +143,7 @@ const retryRules: Rules<RetryOptions> = {
 };
 
 const defaultWindow = 256;
-/** Values that are fetched before it is their turn. */
+/** The number of values that are prefetched. */
 const fetchedAhead = 4;
 /** Milliseconds for which `close` waits for the subscription, which should end within 5 s. */
 const closePatience = 6_000;
@@ -151,7 +151,7 @@ const closePatience = 6_000;
 const loopPatience = 1_000;
 /** Milliseconds for which a loop that is left waits until its events are handed back. */
 const leavePatience = 5_000;
-/** So many events that fail in a row look like an outage. */
+/** This many events that fail in a row look like an outage. */
 const outageAfter = 3;
 /** Why an event is among the dead letters that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
@@ -172,7 +172,7 @@ export interface Controls<T> {
   excuses(error: unknown): boolean;
   /** Says that a dispatch takes the events, until the returned function is called. Limits the window; a default one grows to `jobs`. */
   enter(jobs: number, maxWindow: number): () => void;
-  /** Allows so many events beyond the window, unless the user has chosen its size. */
+  /** Allows this many events beyond the window, unless the user has chosen its size. */
   widen(count: number): void;
   /** Makes `close` wait for this work, within its 10 s for decisions. */
   expect(work: Promise<unknown>): void;

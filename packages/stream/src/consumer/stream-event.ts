@@ -9,7 +9,7 @@ export interface RetryOptions {
   readonly error?: unknown;
 }
 
-/** What has arrived together, and is acknowledged when each of its events is. */
+/** Events that have arrived in one message, which is acknowledged when each of its events is. */
 export interface Arrival {
   readonly delivery: Delivery;
   readonly frame: Frame;
@@ -49,7 +49,7 @@ export class StreamEvent<T> {
   readonly cameWith: number;
   /** @internal */
   readonly arrival: Arrival;
-  /** @internal Its place in what has arrived. */
+  /** @internal Its index in its message. */
   readonly at: number;
   /** @internal */
   state: EventState = fetched;
@@ -129,7 +129,7 @@ export class StreamEvent<T> {
     return this.#handler.retry(this, options);
   }
 
-  /** Moves the event to the dead letters at once, because no further attempt can succeed. They say that there were so many `attempts`. */
+  /** Moves the event to the dead letters at once, because no further attempt can succeed. The dead letter records `attempts`. */
   reject(error: unknown, attempts: number = this.attempt): Promise<void> {
     return this.#handler.reject(this, error, attempts);
   }

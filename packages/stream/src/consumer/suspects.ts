@@ -20,7 +20,8 @@ export interface PoisonIsolationOptions {
 }
 
 /**
- * Runs events alone whose last consumer has vanished, so that another crash counts only against the event that has caused it.
+ * Isolates possible poison events: runs an event alone if its last consumer has vanished, so that another crash counts only
+ * against the event that has caused it.
  *
  * A user who collects a batch asks for more before settling anything, and slow events would stop all others. So the waiting is bounded.
  * Afterwards suspects run beside others, and a crash does not count against them. Each restart settles the first of them, so an event

@@ -68,7 +68,7 @@ export interface DispatchOptions<T, Args, Result> {
    */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
   /**
-   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room or a deployment is under way, do not count; the death of
+   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has space or a deployment is under way, do not count; the death of
    * the job's process does. Default 5.
    *
    * They are counted in memory, so a restart forgets them.
@@ -411,7 +411,7 @@ function discard(result: unknown): void {
 
 /** A generator or a stream has only begun when its job returns it. */
 async function readToEnd(result: unknown, signal: AbortSignal): Promise<void> {
-  // A look at a lazy value would fetch it.
+  // Inspecting a lazy value would fetch it.
   if (types.isProxy(result) || !isUnread(result)) return;
   let rows = result as AsyncIterable<unknown>;
   try {

@@ -6,7 +6,7 @@ export class LookAhead {
   #events = 0;
   #bytes = 0;
 
-  /** An event of so many bytes begins to wait for its key. */
+  /** An event of this many bytes begins to wait for its key. */
   add(bytes: number): void {
     this.#events += 1;
     this.#bytes += bytes;

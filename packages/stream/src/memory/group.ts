@@ -17,7 +17,7 @@ export interface StoredMessage extends Delivery {
   readonly came: number;
 }
 
-/** How far a group has read, and what it has not acknowledged. */
+/** A consumer group in memory: its read position and its unacknowledged messages. */
 export class Group {
   /** The last position that it was given. */
   cursor: number;

@@ -26,7 +26,7 @@ export interface MemoryEventsOptions {
 
 /** Bytes of the largest message. Nothing is copied, so this only keeps mistakes away. */
 const largest = 2 ** 30;
-/** Publishes after which timers and signals get a turn. A sender of full batches waits for nothing else. */
+/** Publishes after which the loop yields to timers and signals. A sender of full batches waits for nothing else. */
 const inARow = 64;
 
 /**
@@ -38,7 +38,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   readonly largest: number = largest;
   readonly #clock: Clock;
   readonly #topics = new Map<string, Topic>();
-  /** Who waits for something to change, by topic. */
+  /** The callers that wait for a change, by topic. */
   readonly #waiting = new Map<Topic, Set<() => void>>();
   /** The readers that remove objects whose `keep` is over. */
   readonly #removers = new Map<Topic, Map<object, (deliveries: readonly Delivery[]) => void>>();

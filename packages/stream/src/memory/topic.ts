@@ -4,13 +4,13 @@ import type { Delivery, Draft, Message } from '../events.ts';
 import { Group } from './group.ts';
 
 /**
- * The messages of one topic, its groups and its producers. Decides everything and waits for nothing: `MemoryEvents` does. An entry is
+ * The messages of one topic, its groups and its producers. It is synchronous; `MemoryEvents` does the waiting. An entry is
  * deleted when no group needs it and its `keep` is over. One that comes while nobody reads waits for the first group.
  */
 export class Topic {
   /** A reader without a group has a group under a symbol. */
   readonly groups: Map<string | symbol, Group> = new Map();
-  /** Room for so many entries. */
+  /** The maximum number of entries. */
   behind = 10_000;
   /** Deleted entries whose objects wait for a reader that removes them. */
   readonly spent: Delivery[] = [];

@@ -4,7 +4,7 @@ import type { TopicLayout } from './places.ts';
 /** One delivery of a message. */
 export interface Sent {
   readonly place: number;
-  /** When the server has stored it. This tells it from a message that has got its place after a loss of data. */
+  /** When the server has stored it. This tells it from a message that has got its sequence number after a loss of data. */
   readonly time: number;
   /** How often the server has delivered it to this group, for whatever reason. */
   readonly deliveries: number;
@@ -35,7 +35,10 @@ export function judge(
   };
 }
 
-/** The notes of a group. JetStream counts every delivery, so attempts are counted here. A first delivery needs no note. */
+/**
+ * Stores the attempt counts of a group's events in JetStream. JetStream counts every delivery, also those that are no attempt. A
+ * first delivery needs no note.
+ */
 export class Attempts {
   readonly #nats: Nats;
   readonly #layout: TopicLayout;
@@ -80,7 +83,7 @@ export class Attempts {
       if (step === 'begun') this.#stored.set(place, sequence);
       else this.#stored.delete(place);
     } catch (error) {
-      // A full server gets room only if its consumers go on.
+      // A full server gets space only if its consumers go on.
       if ((error as { code?: unknown }).code !== 'overloaded') throw error;
       this.#nats.warn(`NATS is full, so each consumer of "${this.#topic}" counts attempts by itself.`);
     }

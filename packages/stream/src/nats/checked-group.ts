@@ -7,7 +7,10 @@ export interface Kept extends JetStreamOptions {
   readonly storage?: 'file' | 'memory' | undefined;
 }
 
-/** An operator may have made or edited the consumer of a group. @throws ClusterError `bad_options` */
+/**
+ * Validates the JetStream consumer of a group, which an operator may have created or edited.
+ * @throws ClusterError `bad_options`
+ */
 export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo, kept: Kept): ConsumerInfo {
   const [setting, which] = [
     lossySettingOf(consumer.config, kept),

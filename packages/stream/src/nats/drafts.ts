@@ -1,7 +1,8 @@
 /**
- * A reader removes the objects of a producer that seems dead, but that producer may live and publish their events. No clock can rule that
- * out. So each side first writes, and then reads what the other one writes: the reader marks the drafts and then looks for their events,
- * and the producer publishes and then looks for marks. At least one of them sees the other.
+ * Records a producer's staged values (drafts) in JetStream, and removes those of dead producers. A reader removes the objects of
+ * a producer that seems dead, but that producer may live and publish their events. No clock can rule that out. So each side first
+ * writes, and then reads what the other one writes: the reader marks the drafts and then looks for their events, and the producer
+ * publishes and then looks for marks. At least one of them sees the other.
  */
 import { reasonOf } from '@muster/backends';
 import { isAnswer } from '@muster/backends/nats';
@@ -138,10 +139,10 @@ async function mark(layout: TopicLayout, topic: string, drafts: readonly Found[]
     return await whichOf(drafts, (record) => layout.recordAgain(record));
   } catch (error) {
     if (!isFull(error)) throw error;
-    // A full account or server gets room when readers go on.
+    // A full account or server gets space when readers go on.
     if (!isAnswer(error, 'notStored')) return [];
   }
-  // The stream is full, perhaps of these drafts. A missing record is a mark too, and makes room.
+  // The stream is full, perhaps of these drafts. A missing record is a mark too, and makes space.
   const dropped = await whichOf(drafts, ({ seq }) => layout.dropRecord(seq));
   await layout.recordOnce(topic, marking);
   return dropped;

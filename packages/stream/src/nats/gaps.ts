@@ -4,14 +4,15 @@ export interface Delivered {
   readonly stream_seq: number;
 }
 
-/** After so many deliveries in a row, a reader takes itself for the only member of its group again. */
+/** After so many deliveries in a row, a reader assumes that it is the only member of its group again. */
 const alone = 1_000;
-/** Places that one gap has at most. */
+/** The maximum number of sequence numbers in one gap. */
 const widest = 100_000;
 
 /**
- * Finds the messages that were on their way to a reader when its connection broke. The server sends them again only after `ackWait`,
- * behind later ones. It does not say who has a message, so only a reader that has had its group for itself can tell.
+ * Finds the messages that were on their way to a reader when its connection broke. The server sends them again only after
+ * `ackWait`, behind later ones. It does not say who has a message, so only a reader that was the only member of its group can
+ * tell.
  */
 export class Gaps {
   #last: Delivered | undefined;
@@ -52,7 +53,7 @@ export class Gaps {
     this.#since ??= [];
   }
 
-  /** Returns the places among which the lost messages are. */
+  /** Returns the sequence numbers among which the lost messages are. */
   close(now: Delivered): number[] {
     const [last = now, since = [], expected] = [this.#last, this.#since, this.#expected];
     [this.#last, this.#since, this.#expected] = [now, undefined, 0];

@@ -25,7 +25,7 @@ export function requestsTo({ layout, topic, group }: Consumer): string {
   return `$JS.API.CONSUMER.MSG.NEXT.${layout.stream(topic)}.${layout.group(topic, group)}`;
 }
 
-/** The subject on which a consumer takes answers about a place. */
+/** The subject on which a consumer takes acks for a sequence number. */
 export function replyTo({ layout, topic, group }: Consumer, place: number, count: number): string {
   return `$JS.ACK.${layout.stream(topic)}.${layout.group(topic, group)}.1.${place}.${count}.0.0`;
 }
@@ -57,7 +57,10 @@ export async function nakInTime(nats: Nats, all: readonly Held[], ms: number, no
   if (early[0]?.status !== 'fulfilled') await answer().catch(nats.warnOfRefusal);
 }
 
-/** Leaves out messages that the server has lost. It would count their acknowledgements for those that have their places now. */
+/**
+ * Leaves out messages that the server has lost. It would count their acknowledgements for those that have their sequence numbers
+ * now.
+ */
 export async function inPlace(
   layout: TopicLayout,
   topic: string,

@@ -42,13 +42,13 @@ const rules: Rules<JetStreamEventsOptions> = {
 /** A topic as this process knows it. */
 interface Known {
   readonly behind: number;
-  /** So many messages fit before the stream must be looked at again. */
+  /** The number of messages that fit before the stream must be checked again. */
   room: number;
-  /** Its stream at the last look. */
+  /** Its stream at the last poll. */
   stream: StreamInfo;
   /** How often the connection had been lost by then. */
   losses: number;
-  /** When its room was found. */
+  /** When its free space was measured. */
   looked: number;
   /** No consumer is beyond the end of the stream, and the server cannot have restarted since that was found. */
   isWhole?: boolean;
@@ -63,7 +63,7 @@ const dropsAll = ({ state, config }: StreamInfo): boolean =>
 interface Progress {
   /** The messages that the server has not confirmed. */
   left: readonly Message[];
-  /** The place of the last one that it has, and when its stream was made. */
+  /** The sequence number of the last one that it has, and when its stream was made. */
   last: number;
   created: string;
   /** Those with objects, until it is known whether a reader will get them. */
@@ -76,7 +76,7 @@ interface Opened {
   /** When the stream was made. */
   created: string;
   readonly groups: Set<string>;
-  /** The groups at the last look. Their consumers may be away when the server loses them. */
+  /** The groups at the last poll. Their consumers may be away when the server loses them. */
   seen: readonly ConsumerConfig[];
   keep: OpenOptions['keep'];
   readonly producers: Map<string, Living>;
@@ -400,7 +400,7 @@ class JetStream implements Topics {
     return objects.map(() => true);
   }
 
-  /** The server drops the messages of a stream that is no log while it has no consumer. One may have come since the last look. */
+  /** The server drops the messages of a stream that is no log while it has no consumer. One may have come since the last poll. */
   async #mustKeep(topic: string, known: Known): Promise<void> {
     if (!dropsAll(known.stream)) return;
     known.stream = await this.#haveTopic(topic);
@@ -484,7 +484,7 @@ class JetStream implements Topics {
     return fillLostEnd({ nats: this.#nats, layout: this.#layout, topic, known }, stream);
   }
 
-  /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */
+  /** Waits until messages fit. Half of the space is left to other producers, which may check at the same time. */
   async #room(topic: string, known: Known, { signal, onFull }: PublishOptions): Promise<void> {
     const { clock } = this.#nats;
     if (known.losses !== this.#losses) known.isWhole = false;

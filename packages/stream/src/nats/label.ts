@@ -1,6 +1,6 @@
 import type { Keep } from '../brokers.ts';
 
-/** What Muster notes at the end of the description of a stream or consumer, where it is exactly as safe as they are. */
+/** Muster's metadata at the end of the description of a stream or consumer, where it is exactly as durable as they are. */
 export interface Label {
   /** The encoded name that owns a token which other names have too. */
   readonly owner?: string | undefined;

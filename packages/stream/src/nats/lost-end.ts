@@ -18,8 +18,8 @@ interface Topic {
 }
 
 /**
- * After a power cut, a stream may lack its newest messages while its consumers remember them. They would skip the events that get these
- * places, so fillers take them first. Any number of producers may do this at once.
+ * After a power cut, a stream may lack its newest messages while its consumers remember them. They would skip the events that get
+ * these sequence numbers, so fillers take them first. Any number of producers may do this at once.
  */
 export async function fillLostEnd(at: Topic, stream: StreamInfo): Promise<void> {
   const { nats, layout, topic } = at;

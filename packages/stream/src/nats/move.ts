@@ -19,7 +19,7 @@ const origin = 'Place';
 const longestWait = 2_000;
 
 /**
- * Gives a topic the retention `limits`, which nats-server 2.9 cannot change in place:
+ * Migrates a topic to the retention `limits`, which nats-server 2.9 cannot change in place:
  *
  *     take the subjects from the old stream, so that it accepts nothing
  *     copy its messages, and then the plan, to PREFIX-moving-TOPIC

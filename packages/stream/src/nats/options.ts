@@ -1,6 +1,7 @@
 import type { NatsOptions } from '@muster/backends';
 import type { Clock } from '@muster/base';
 
+/** The options that both NATS event systems take. */
 export interface NatsEventsOptions extends NatsOptions {
   /** Named in errors. Default `nats`. */
   readonly name?: string | undefined;

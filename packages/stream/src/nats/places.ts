@@ -81,7 +81,7 @@ interface Forgotten {
 }
 
 /**
- * What a topic is in JetStream.
+ * Maps a topic to JetStream's streams, consumers and subjects.
  *
  *     stream PREFIX-events-TOPIC        subjects PREFIX.events.TOPIC.value and .object; see `Trimmer`
  *                                       PREFIX.events.TOPIC.filler: no event; see `fillLostEnd`
@@ -94,7 +94,7 @@ interface Forgotten {
  *                                       PREFIX.producers.TOPIC.=spent.PLACE: an object whose event a producer has deleted
  *                                       PREFIX.producers.TOPIC.=latest.of.NAME: the last producer that has come with this name
  *                                       PREFIX.producers.TOPIC.=attempts.GROUP.PLACE: see `Attempts`
- *                                       PREFIX.producers.=clock: written to learn the server's time, or whether it has room
+ *                                       PREFIX.producers.=clock: written to learn the server's time, or whether it has space
  *                                       PREFIX.producers.=owner.TOPIC and .TOPIC.GROUP: see `KeyOwners`. It decides between
  *                                       names that come at once; afterwards the `Label` of the stream or consumer does
  */
@@ -140,7 +140,7 @@ export class TopicLayout {
         this.asked<ConsumerInfo | StreamInfo>(({ streams, consumers }) =>
           group === undefined ? streams.info(stream(token)) : consumers.info(this.stream(topic), token),
         );
-      // A name that has a place of its own stays there, whatever has become of the owner.
+      // A name that has a key of its own keeps it, whatever has become of the owner.
       if (await find(`=_${name}`)) return '';
       const token = tokenOf(group ?? topic);
       const found = await find(token);
@@ -333,9 +333,9 @@ export class TopicLayout {
   }
 
   /**
-   * Resolves with the places of the messages. All leave in one turn, on one connection: if that breaks, the server has the
-   * first of them and misses the rest, so that the same batch can be sent again and keeps its order. But a leader that
-   * comes in that moment stores only the rest.
+   * Resolves with the sequence numbers of the messages. All leave in one tick, on one connection: if that breaks, the server has
+   * the first of them and misses the rest, so that the same batch can be sent again and keeps its order. But a leader that comes
+   * in that moment stores only the rest.
    */
   publish(
     topic: string,
@@ -357,7 +357,7 @@ export class TopicLayout {
     );
   }
 
-  /** Stores messages that are no events. Resolves with their places. */
+  /** Stores messages that are no events. Resolves with their sequence numbers. */
   fill(topic: string, length: number, stream: StreamInfo): Promise<readonly number[]> {
     const subject = `${this.#nats.prefix}.events.${this.#token(topic)}.filler`;
     const padding = this.#paddingOf(topic).fit(stream);
@@ -398,8 +398,8 @@ export class TopicLayout {
   }
 
   /**
-   * The messages that a consumer has not delivered; too many if some of them were deleted. Its leader counts only those that its own
-   * replica of the stream has, which may lag. So that none is left takes the word of the stream's leader.
+   * The messages that a consumer has not delivered; too many if some of them were deleted. Its leader counts only those that its
+   * own replica of the stream has, which may lag. So only the stream's leader can confirm that none is left.
    */
   async undelivered(topic: string, { num_pending: pending, delivered }: ConsumerInfo): Promise<number> {
     if (pending > 0) return pending;
@@ -420,7 +420,7 @@ export class TopicLayout {
     return this.asked(({ streams }) => streams.info(this.stream(topic)));
   }
 
-  /** The state of a stream, with the places behind its first message that were deleted. */
+  /** The state of a stream, with the sequence numbers behind its first message that were deleted. */
   async deletions(topic: string): Promise<{ readonly first_seq: number; readonly deleted?: readonly number[] }> {
     const info = await this.asked(({ streams }) => streams.info(this.stream(topic), { deleted_details: true }));
     if (info && hasLeader(info)) return info.state;
@@ -446,7 +446,7 @@ export class TopicLayout {
     return this.#found((connection) => consumersOf(connection, this.stream(topic)));
   }
 
-  /** The first message from a place on that names an object, according to the leader. */
+  /** The first message from a sequence number on that names an object, according to the leader. */
   async nextObject(topic: string, from: number): Promise<Stored | undefined> {
     const ask = { seq: from, next_by_subj: this.subject(topic, true) };
     const found = await this.asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
@@ -485,12 +485,15 @@ export class TopicLayout {
     });
   }
 
-  /** Whether a stream that is no log still has the message at a place: some group has not acknowledged it. Only its leader knows. */
+  /**
+   * Whether a stream that is no log still has the message at a sequence number: some group has not acknowledged it. Only its
+   * leader knows.
+   */
   async has(topic: string, place: number): Promise<boolean> {
     return (await this.timeAt(topic, place)) !== undefined;
   }
 
-  /** When the message at a place was stored, according to the leader. */
+  /** When the message at a sequence number was stored, according to the leader. */
   async timeAt(topic: string, place: number): Promise<number | undefined> {
     return (await this.message(topic, place))?.time.getTime();
   }

@@ -27,8 +27,8 @@ const unnamed = '=';
 const over = '=over';
 
 /**
- * Which producers keep a topic open. The record of one that was succeeded stays for an hour unless it has left: its drafts would count
- * as abandoned without it, and it may only be slow.
+ * Tracks in JetStream which producers keep a topic open. The record of one that has a successor stays for an hour unless it has
+ * left: its drafts would count as abandoned without it, and it may only be slow.
  */
 export class Producers {
   readonly #layout: TopicLayout;
@@ -37,7 +37,7 @@ export class Producers {
   #missed = 0;
   /** The last such time. */
   #looked = 0;
-  /** For each producer that has only its anchor, the time of the server since which it has had room for its record. */
+  /** For each producer that has only its anchor, the time of the server since which it has had space for its record. */
   readonly #lostAt = new Map<string, number>();
 
   constructor(layout: TopicLayout, topic: string) {
@@ -122,7 +122,9 @@ export class Producers {
     return some.some(({ record }) => now - record.time.getTime() < producerTimes.life);
   }
 
-  /** Each name is looked up once. While a successor registers, two looks could each find that the other producer is the latest. */
+  /**
+   * Each name is looked up once. While a successor registers, two lookups could each find that the other producer is the latest.
+   */
   async #candidates(listed: readonly string[]): Promise<Candidate[]> {
     const all = await this.#registered(listed);
     const latest = new Map<string | undefined, StoredMsg | undefined>();
@@ -137,7 +139,7 @@ export class Producers {
     if (latest === undefined || latest.string() === producer) return false;
     if (name !== unnamed) return true;
     if (hasLeft || latest.seq < record.seq) return false;
-    // A server without room for a sign of life tells no time. Consumers must go on, since they make room.
+    // A server without space for a sign of life tells no time. Consumers must go on, since they make space.
     const room = Buffer.byteLength(record.subject) + record.data.length;
     const now = await this.#layout.serverTime(room).catch((error: unknown) => {
       this.#missed = 0; // The producer cannot be heard either, so its grace begins again.

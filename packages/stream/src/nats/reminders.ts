@@ -23,16 +23,16 @@ export interface RedeliveryOptions {
 /** Milliseconds for which a reader that closes waits at most for messages that are on their way. */
 const lingering = 1_000;
 
-/** Has the server send those messages again that nobody has. By itself it would do so after `ackWait`, behind later ones. */
+/** Asks the server to redeliver lost messages at once. By itself it would do so after `ackWait`, behind later ones. */
 export class Redelivery {
   readonly #options: RedeliveryOptions;
-  /** The consumer has made at least so many deliveries, to all its readers. */
+  /** The consumer has made at least this many deliveries, to all its readers. */
   count = 0;
   /** The consumer may have another leader than when messages were given back. */
   #mayBeNew = true;
   /** The count of a first delivery that may have overtaken them. */
   #overtaker: number | undefined;
-  /** The places that this reader has given back, while nobody can have got them again. */
+  /** The sequence numbers that this reader has given back, while nobody can have got them again. */
   readonly #back = new Set<number>();
   /** Those of them of which a leader knows, and those that a first delivery has overtaken since. */
   readonly #awaited = new Set<number>();

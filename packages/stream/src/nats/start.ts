@@ -7,13 +7,13 @@ export interface StartFacts {
   /** The consumer has replicas, or may get some. */
   readonly mayBeCopied: boolean;
   state(): Promise<{ readonly first_seq: number; readonly last_seq: number }>;
-  /** When the first message from a place on was stored. */
+  /** When the first message from a sequence number on was stored. */
   timeFrom(place: number): Promise<number | undefined>;
 }
 
 type Start = Pick<ConsumerConfig, 'deliver_policy' | 'opt_start_seq'>;
 
-/** Where a new consumer begins. */
+/** Returns the position at which a new JetStream consumer starts. */
 export async function startOf(from: From, stream: StartFacts): Promise<Start> {
   if (from === 'oldest') return { deliver_policy: 'all' };
   // Each replica decides by itself what is new. One that comes later, as with a new disk, would skip all that waits.

@@ -1,11 +1,11 @@
 import { ClusterError } from '@muster/base';
 import type { TopicLayout } from './places.ts';
 
-/** How far a reader without a group has come. The server forgets that if it does not hear the reader for a minute. */
+/** The position of a reader without a group. The server forgets it if the reader is silent for a minute. */
 export class ReaderCursor {
   /** The last place that was delivered. */
   #last: number;
-  /** The places that were delivered and not acknowledged. */
+  /** The sequence numbers that were delivered and not acknowledged. */
   readonly #open = new Set<number>();
   #wasAway = false;
 

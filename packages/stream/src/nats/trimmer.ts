@@ -43,7 +43,7 @@ export class Trimmer {
   readonly #done = new Map<number, Stored | undefined>();
   /** Objects whose messages were being deleted when a pass failed. */
   readonly #doubtful = new Map<number, Stored>();
-  /** When the stream was made to which these places belong. */
+  /** The creation time of the stream to which these sequence numbers belong. */
   #created: string | undefined;
   /** Messages before this place were gone at the last pass. */
   #first = 0;
@@ -103,7 +103,7 @@ export class Trimmer {
     return [...taken.filter(({ place }) => !recorded.has(place)), ...spent].sort((a, b) => a.place - b.place);
   }
 
-  /** The server was away. It may have lost acknowledgements, or given the same places to other messages. */
+  /** The server was away. It may have lost acknowledgements, or given the same sequence numbers to other messages. */
   forget(): void {
     this.#done.clear();
   }
@@ -128,7 +128,7 @@ export class Trimmer {
 
   /**
    * Leaves the objects to the readers. Returns how many messages the slowest consumer has not acknowledged, or wait for the first group, if known.
-   * @throws ClusterError `unauthorized`, because a full topic would never get room
+   * @throws ClusterError `unauthorized`, because a full topic would never get space
    */
   async leave(): Promise<number | undefined> {
     const survey = await this.#pass(undefined);
@@ -199,7 +199,7 @@ export class Trimmer {
     return survey;
   }
 
-  /** The server has made the stream anew, and gives the same places to other messages. */
+  /** The server has made the stream anew, and gives the same sequence numbers to other messages. */
   #beginAnew(): void {
     this.forget();
     this.#spared = this.#options.cameAfter === undefined ? Infinity : 0;

@@ -30,7 +30,7 @@ export interface AggregationOptions {
   /** Of the values together. Infinity: they are not measured. */
   readonly bytes: number;
   sizeOf(value: unknown): number;
-  /** Milliseconds after the first value. 0: at the end of the turn. */
+  /** Milliseconds after the first value. 0: at the end of the tick. */
   readonly ms: number;
   readonly clock: Clock;
   /** Makes an event of the values, and sends it. */

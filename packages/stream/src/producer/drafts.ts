@@ -15,14 +15,15 @@ export interface StagedValuesOptions {
 }
 
 /**
- * Stores values, and records the key of each one before, until its event is published. If the producer dies in between, consumers remove
- * the object. Numbers of drafts are used again, so the event system has no more of them than objects were under way at a time.
+ * Stores values, and records the key of each one before, until its event is published. If the producer dies in between, consumers
+ * remove the object. Such a record is a draft. Draft numbers are reused, so the event system holds no more drafts than there were
+ * objects in flight at once.
  */
 export class StagedValues {
   readonly #options: StagedValuesOptions;
   readonly #taken = new Set<number>();
   readonly #free: number[] = [];
-  /** Those of one turn, which travel together. */
+  /** Those of one tick, which travel together. */
   #next: { readonly drafts: Draft[]; readonly recorded: Promise<void> } | undefined;
   #timer: Timer | undefined;
 

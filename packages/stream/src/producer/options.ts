@@ -19,7 +19,7 @@ export interface StreamProducerOptions extends TopicSettings {
   readonly stores?: Readonly<Record<string, Store>> | undefined;
   /** Bytes up to which a value is sent inside its event; larger ones go to the store. Default 16,384. */
   readonly inlineUpTo?: number | undefined;
-  /** Events leave together: when there are `count` (1,000) or `bytes` (1 MiB) of them, or `ms` after the first (0, the end of the turn). */
+  /** Events leave together: when there are `count` (1,000) or `bytes` (1 MiB) of them, or `ms` after the first (0, the end of the tick). */
   readonly batch?: Partial<Batch> | undefined;
   /** Size limit of the events of a topic that wait to be published, in bytes. Default 64 MiB. */
   readonly room?: number | undefined;
@@ -87,7 +87,10 @@ const batchRules: Rules<Batch> = {
 const aLimit: Rule = { holds: (value) => typeof value === 'number' && value >= 0, is: 'a number that is 0 or more' };
 const keepRules: Rules<NonNullable<TopicSettings['keep']>> = { ms: aLimit, bytes: aLimit };
 
-/** A copy of the options, which are read again for each topic. @throws ClusterError `bad_options` */
+/**
+ * Validates a producer's options and returns a copy of them, since they are read again for each topic. @throws ClusterError
+ * `bad_options`
+ */
 export function checked(options: StreamProducerOptions): StreamProducerOptions {
   checkOptions(options, rules, { of: 'a StreamProducer' });
   const { publisher, batch = {}, keep, groups, stores } = options;

@@ -6,7 +6,7 @@ import { cancelledBy } from '../stopping.ts';
 export interface Batch {
   readonly count: number;
   readonly bytes: number;
-  /** Milliseconds after its first event. 0: at the end of the turn. */
+  /** Milliseconds after its first event. 0: at the end of the tick. */
   readonly ms: number;
 }
 
@@ -25,7 +25,7 @@ export interface OutboxOptions {
 interface UnpublishedEvent {
   /** Undefined until its value is in the store; null if it could not be stored, was withdrawn, or has left. */
   event: PackedEvent | undefined | null;
-  /** What it takes of the room. */
+  /** The bytes that it takes of the outbox's capacity. */
   bytes: number;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
@@ -34,8 +34,8 @@ interface UnpublishedEvent {
 }
 
 /**
- * The events of one topic on their way out: in the order in which they were sent, and one batch at a time. What is sent while a batch
- * is under way leaves with the next, so that batches grow with the load.
+ * Queues the outgoing events of one topic, and publishes them in order, one batch at a time. Events that are sent while a batch
+ * is in flight go into the next, so batches grow with the load.
  */
 export class Outbox {
   readonly #options: OutboxOptions;
@@ -47,7 +47,7 @@ export class Outbox {
   #flight: { readonly events: readonly UnpublishedEvent[]; wanted: number; readonly stop: AbortController } | undefined;
   /** Senders wait while there are events, and the clock's timers do not keep their process alive. */
   #release: (() => void) | undefined;
-  /** So many of the first events leave without waiting for others. */
+  /** This many of the first events leave without waiting for others. */
   #urgent = 0;
 
   constructor(options: OutboxOptions) {
@@ -131,7 +131,7 @@ export class Outbox {
     if (at >= 0 && length > 1) this.#waiting.splice(at, 1);
   }
 
-  /** It keeps its place in the list until its turn, but no room. */
+  /** It stays in the list until it is reached, but frees its capacity. */
   #drop(waiting: UnpublishedEvent, error: unknown): void {
     if (waiting.event) this.#options.discard?.(waiting.event);
     this.#bytes -= waiting.bytes;

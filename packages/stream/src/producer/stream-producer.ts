@@ -47,7 +47,9 @@ interface ClosingOptions {
 const sendRules: Rules<SendOptions> = { metadata: anything, id: anything, signal: aSignal };
 const closingRules: Rules<ClosingOptions> = { signal: aSignal };
 
-/** Milliseconds for which `close` waits at least for the next accepted event, and at most for the word that it has left. */
+/**
+ * Milliseconds for which `close` waits at least for the next accepted event, and at most for the confirmation that it has left.
+ */
 const closePatience = 5_000;
 
 const refs = refHook(unbound);
@@ -316,7 +318,7 @@ export class StreamProducer implements AsyncDisposable {
       await this.#publish(name, sending, events, signal);
     };
     const { aggregate } = this.#options;
-    // What is aggregated has waited already.
+    // Aggregated values have waited already.
     const batch = aggregate ? { ...this.#batch, count: 1_000, ms: 0 } : this.#batch;
     const outbox = new Outbox({ batch, room, clock: this.#clock, publish, discard });
     whenAborted(stop.signal, () => outbox.abort(stop.signal.reason));
@@ -482,7 +484,7 @@ export class StreamProducer implements AsyncDisposable {
   ): Promise<readonly Message[]> {
     let calls = 0;
     const { patience = 60_000 } = this.#options;
-    // Only a reader makes room, and none may ever come. The events behind these would each wait as long.
+    // Only a reader makes space, and none may ever come. The events behind these would each wait as long.
     const giveUp = (): void => sending.outbox.abort(nobodyReads(topic, patience));
     let unread: Timer | undefined;
     const stopWaiting = (): void => {
@@ -515,7 +517,7 @@ export class StreamProducer implements AsyncDisposable {
   #retrying<T>(call: (answered: () => void) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { patience = 60_000, entropy = systemEntropy } = this.#options;
     const [clock, backoff] = [this.#clock, { first: 50, max: 2_000 }];
-    // From the first failure on: until then the call may have waited for room.
+    // From the first failure on: until then the call may have waited for space.
     let deadline: number | undefined;
     let failures = 0;
     const answered = (): void => void ([deadline, failures] = [undefined, 0]);

@@ -25,9 +25,9 @@ const times = {
   life: 30_000,
   /** Between two signs of life. */
   beat: 8_000,
-  /** Between two looks for events that are due again, and for the end. */
+  /** Between two polls for events that are due again, and for the end. */
   look: 500,
-  /** The first look after the last event, which is often followed by the end. The next ones come twice as late each. */
+  /** The first poll after the last event, which is often followed by the end. The next ones come twice as late each. */
   firstLook: 50,
   /** The same after the end, while some events are not acknowledged. */
   lastLook: 50,
@@ -75,7 +75,7 @@ export class RedisReader implements Subscription {
   /** Milliseconds without a new event after which this reader looks. */
   #emptyReads = 0;
   #beat: Timer | undefined;
-  /** What this reader has, by position. */
+  /** The events that this reader holds, by position. */
   readonly #held = new Map<string, { readonly isPlain: boolean }>();
   /** An answer was lost: the server may count events as this reader's that have never arrived. */
   #mayMiss = false;
@@ -98,7 +98,7 @@ export class RedisReader implements Subscription {
     if (joined === 2) this.#left.push(...deliveriesIn(await connection.run(scripts.sweep, this.#keys)));
   }
 
-  /** Ends without a word to the server. */
+  /** Ends without telling the server. */
   abandon(): void {
     this.#isClosed = true;
     this.#beat?.cancel();
@@ -218,7 +218,7 @@ export class RedisReader implements Subscription {
     });
   }
 
-  /** What is due again, else what is new. Undefined: the topic is over. */
+  /** Returns events that are due again, or else new ones. Undefined: the topic is over. */
   async #look(most: number): Promise<readonly Found[] | undefined> {
     const { connection, blocking, key, group, consumer } = this.#options;
     if (this.#mayMiss) await this.#handBackMissed();
@@ -310,7 +310,7 @@ export class RedisReader implements Subscription {
   }
 }
 
-/** The parts leave in one turn, in their order. */
+/** The parts leave in one tick, in their order. */
 function inParts<T>(all: readonly Delivery[], call: (some: readonly Delivery[]) => Promise<T>): Promise<T[]> {
   const { perCall } = scripts;
   const length = Math.ceil(all.length / perCall);

@@ -35,7 +35,7 @@ interface Opened {
   /** The arguments of `scripts.open` before the groups. */
   readonly settings: readonly string[];
   readonly groups: readonly string[];
-  /** The groups of the topic at the last look. Their consumers may be away when the server loses them. */
+  /** The groups of the topic at the last poll. Their consumers may be away when the server loses them. */
   seen: readonly string[];
   beat: Timer | undefined;
 }

@@ -365,10 +365,11 @@ call('ZADD', key('drafts'), now() + ARGV[2], ARGV[1])
 `);
 
 /**
- * producer, number of the first message, milliseconds for which it is known, how many groups it has named (-1: it has not opened the
- * topic), their names; then m, or o and the number of its draft, and the bytes of each. Answers how many were accepted, how many groups there are, and
- * 1 if the object of the next one was removed. It stops before that one: if this answer is lost, the next attempt
- * must not take it for accepted. Answers with nothing if the server has lost the producer or a named group.
+ * The Lua script that publishes messages. Arguments: producer, number of the first message, milliseconds for which it is known,
+ * how many groups it has named (-1: it has not opened the topic), their names; then m, or o and the number of its draft, and the
+ * bytes of each. Answers how many were accepted, how many groups there are, and 1 if the object of the next one was removed. It
+ * stops before that one: if this answer is lost, the next attempt must not take it for accepted. Answers with nothing if the
+ * server has lost the producer or a named group.
  */
 export const publish: Script = script(`
 local last = key('last:' .. ARGV[1])

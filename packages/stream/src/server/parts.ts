@@ -1,4 +1,4 @@
-/** Messages as one object: the length of each (u32, little-endian) before its bytes. */
+/** Joins messages into one object: the length of each (u32, little-endian) before its bytes. */
 export function joined(messages: readonly Uint8Array[]): Buffer {
   const object = Buffer.allocUnsafeSlow(messages.reduce((sum, { length }) => sum + 4 + length, 0));
   let at = 0;

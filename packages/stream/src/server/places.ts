@@ -2,8 +2,9 @@ import { encodeName, hasLoneSurrogate } from '@muster/base';
 import { StoreError, type ServerConnector } from '@muster/store';
 
 /*
- * The object server has no topics. A topic is a row of objects whose keys follow from its name and their number: each publisher puts its
- * messages at the first number that was never used, and readers wait for the next one.
+ * Maps a topic to numbered objects on an object server. The object server has no topics. A topic is a row of objects whose keys
+ * follow from its name and their number: each publisher puts its messages at the first number that was never used, and readers
+ * wait for the next one.
  *
  *     TOPIC/1 (expired)   TOPIC/2   TOPIC/3   TOPIC/4 (to come)        TOPIC/end: 4
  *

@@ -6,7 +6,7 @@ import { bytesOf, messages, take } from './messages.ts';
 
 const producer = 'one';
 
-/** What holds for every event system. */
+/** The tests that every event system must pass. */
 export function broadcastChecks(check: Check): void {
   check('delivers in order what is published after the subscription', async ({ publisher, subscriber }, topic) => {
     const subscription = await subscriber.subscribe(topic);

@@ -4,7 +4,7 @@ import { acknowledge, bytesOf, durable, messages, take } from './messages.ts';
 
 const producer = 'one';
 
-/** What holds for event systems that store messages. */
+/** The tests for event systems that store messages. */
 export function durableChecks(check: Check): void {
   sharesAmongGroups(check);
   retries(check);

@@ -22,7 +22,7 @@ export interface EventsSuiteOptions {
 let topics = 0;
 
 /**
- * What every event system has to do. A new one proves itself with
+ * The test suite that every event system must pass. Test a new one with
  *
  *     eventsSuite({ describe, it }, 'mine', { open: () => ({ publisher, subscriber }), isDurable: false });
  */

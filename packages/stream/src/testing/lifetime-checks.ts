@@ -15,7 +15,7 @@ const frameOf = (key: string): Uint8Array => {
   return encodeFrame({ producer, first: 1, isEnd: false, events: [event] });
 };
 
-/** How long the objects behind messages live. */
+/** Tests how long the objects behind messages live. */
 export function lifetimeChecks(check: Check): void {
   check(
     'tells the last reader, and no other, that an object is to be removed',

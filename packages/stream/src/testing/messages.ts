@@ -23,7 +23,7 @@ export function bytesOf(all: readonly Pick<Message, 'bytes'>[]): number[] {
   return all.map(({ bytes }) => bytes[0] ?? -1);
 }
 
-/** Reads until there are so many. */
+/** Reads until there are this many. */
 export async function take(subscription: Subscription, count: number): Promise<Delivery[]> {
   const found: Delivery[] = [];
   while (found.length < count) {

@@ -110,7 +110,7 @@ export class Model {
   accepted(n: number): void {
     this.#event(n).fate = 'accepted';
     const { groups, behind, places } = this.#settings;
-    // Producers that look at the same moment each find the same room.
+    // Producers that look at the same moment each find the same space.
     for (const name of this.#hasBrokerFailed ? [] : groups)
       this.expect(this.owed(name).length <= behind * places, `Backpressure: ${name} is more than ${behind} behind.`);
   }

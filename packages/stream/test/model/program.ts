@@ -26,7 +26,7 @@ export interface Reading {
   readonly from: 'new' | 'oldest' | 'time' | 'position';
   readonly by: 'receive' | 'loop' | 'values' | 'dispatch' | 'dispatch with keys';
   readonly window: number | undefined;
-  /** After so many events it keeps the next one until it is stopped. */
+  /** After this many events it keeps the next one until it is stopped. */
   readonly stallsAfter: number;
 }
 

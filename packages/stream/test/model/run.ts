@@ -117,7 +117,7 @@ class Run {
   async #run(): Promise<void> {
     for (const place of [0, 1]) await (this.#places[place] = this.#sender(place));
     for (const step of this.#program.steps) {
-      // In a turn of its own, so that no step comes between a decision and its call.
+      // In a tick of its own, so that no step comes between a decision and its call.
       await sleep(0, undefined, { signal: this.#over.signal });
       this.#log(JSON.stringify(step));
       await this.#take(step);

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
+// The command `muster-chaos`: runs fault scenarios on clusters of real processes, and reports the results.
 import { badUsage, commaList, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
 import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- a command's own process: its output, its exit status and its clock */
+// The command `muster-differ`: runs random programs on a cluster and in plain JavaScript, and reports differences.
 import { badUsage, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
 import { closeLabs } from '../chaos/lab/chaos-lab.ts';
 import { Differ } from '../differ/differ.ts';

@@ -1,5 +1,6 @@
 #!/usr/bin/env -S node --conditions=@muster/failpoints
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
+// The command `muster-sim`: runs the deterministic simulation for a range of seeds, and reports violations.
 import { badUsage, choice, group, helpText, option, readFlags, toggle } from '@muster/base/cli';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';

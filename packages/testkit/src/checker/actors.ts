@@ -4,7 +4,7 @@ import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** The key of an actor in one life of a node. */
+/** The key of an actor in one incarnation of a node. */
 function actorOf(event: HistoryEvent): string {
   return `${String(event['life'])} ${event.ref ?? String(event['actor'])}`;
 }
@@ -92,7 +92,7 @@ const noEnds: ReadonlySet<unknown> = new Set(['unlinked', 'none', 'unreachable']
 /** Time in ms for a linked actor to finish its message and stop. */
 const together = 5_000;
 
-/** Two linked actors end together. Without faults, the instance of the other actor ends soon. */
+/** Invariant: two linked actors end together. Without faults, the instance of the other actor ends soon. */
 export function linkedActorsEndTogether(historyIndex: HistoryIndex): Finding[] {
   const lives = historyIndex.among('actor-begun', 'actor-gone');
   return historyIndex.named('link-told').flatMap((event) => {

@@ -24,7 +24,10 @@ export function accountsAnswer(historyIndex: HistoryIndex): Finding[] {
   }));
 }
 
-/** Each transfer has one debit, and at most one credit of the same amount. Without the credit, its money is still under way. */
+/**
+ * Invariant: each transfer has one debit, and at most one credit of the same amount. Without the credit, its money is still under
+ * way.
+ */
 export function moneyIsConserved(historyIndex: HistoryIndex): Finding[] {
   return [...(booksOf(historyIndex) ?? [])].flatMap(([id, bookings]) => {
     const [debit = 0, credit = -debit, more] = bookings.map(({ amount }) => amount).sort((a, b) => a - b);

@@ -2,7 +2,7 @@ import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** An uncaught error is reported to the job that started the work, or to none. */
+/** Invariant: an uncaught error is reported to the job that started the work, or to none. */
 export function errorsReachTheirOwnJob(historyIndex: HistoryIndex): Finding[] {
   return historyIndex
     .among('job-blamed')

@@ -81,7 +81,9 @@ function hasReason(historyIndex: HistoryIndex, { incarnation, node }: JobStory, 
   return ended || failed || !historyIndex.calm([node, `x ${node}`], over - 2_000, over);
 }
 
-/** A session ends only for a reason. A short stall of its coordinator is none, because the guardian renews the lease. */
+/**
+ * Invariant: a session ends only for a reason. A short stall of its coordinator is none, because the guardian renews the lease.
+ */
 export function noNeedlessEnd(historyIndex: HistoryIndex): Finding[] {
   const closing = msOf(historyIndex.named('ending')[0]) || Infinity;
   const sides = [...historyIndex.named('session-down'), ...historyIndex.named('session-ended')];

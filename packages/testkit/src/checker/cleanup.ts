@@ -55,8 +55,8 @@ export function containersEndSoon(historyIndex: HistoryIndex): Finding[] {
 }
 
 /**
- * If a living coordinator has given up a session, no job of it is left after its bound, even if the node has never read a
- * kill.
+ * Invariant: if a living coordinator has given up a session, no job of it is left after its bound, even if the node has never
+ * read a kill.
  */
 export function downEnds(historyIndex: HistoryIndex): Finding[] {
   const bound = surelyDeadAfter(historyIndex.constants);

@@ -17,7 +17,7 @@ interface Stream {
   starved: number | undefined;
 }
 
-/** If a reader has read everything and the job has another row, the reader gets it. */
+/** Invariant: if a reader has read everything and the job has another row, the reader gets it. */
 export function awaitedRowsArrive(historyIndex: HistoryIndex): Finding[] {
   const findings: Finding[] = [];
   const streams = new Map<string, Stream>();

@@ -26,7 +26,7 @@ export function recordedOnce(historyIndex: HistoryIndex): Finding[] {
     .map((event) => ({ at: msOf(event), what: `${event.ref} is in the log twice.` }));
 }
 
-/** If there are several instances of a durable actor, only the one that started last can write. */
+/** Invariant: if there are several instances of a durable actor, only the one that started last can write. */
 export function newestLifeWrites(historyIndex: HistoryIndex): Finding[] {
   const owners = new Map<unknown, string>();
   return historyIndex.named('log-entry').flatMap((event) => {

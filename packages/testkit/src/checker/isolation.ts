@@ -41,7 +41,7 @@ interface WaitingClient {
   readonly served: Map<string, number>;
 }
 
-/** Clients with the same priority take turns in a lane. None gets two slots while another one waits. */
+/** Invariant: clients with the same priority take turns in a lane. None gets two slots while another one waits. */
 export function clientsTakeTurns(historyIndex: HistoryIndex): Finding[] {
   const lanes = new Map<string, Map<unknown, WaitingClient>>();
   return historyIndex.among('slot-wanted', 'slot-given', 'slot-left').flatMap((event) => {

@@ -14,7 +14,7 @@ function nameOf(event: HistoryEvent): string {
   return String(event['lane'] ?? event['died']);
 }
 
-/** The key of a lane in one life of a node. */
+/** The key of a lane in one incarnation of a node. */
 function laneOf(event: HistoryEvent): string {
   return `${String(event['life'])} ${nameOf(event)}`;
 }
@@ -45,7 +45,7 @@ export function laneRespectsItsLimit(historyIndex: HistoryIndex): Finding[] {
   });
 }
 
-/** No job starts in a lane that is down. */
+/** Invariant: no job starts in a lane that is down. */
 export function downLaneStartsNothing(historyIndex: HistoryIndex): Finding[] {
   const down = new Set<string>();
   return historyIndex.among('job-begun', 'lane-down', 'lane-up').flatMap((event) => {

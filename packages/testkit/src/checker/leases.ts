@@ -3,7 +3,7 @@ import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** A session with an expired lease is over. It cannot be renewed. */
+/** Invariant: a session with an expired lease is over. It cannot be renewed. */
 export function noRenewalAfterExpiry(historyIndex: HistoryIndex): Finding[] {
   const ends = new Map<string, number>();
   return historyIndex.named('renewed').flatMap((event) => {

@@ -2,7 +2,7 @@ import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** A session has one link. The old link is destroyed before the session is resumed over another one. */
+/** Invariant: a session has one link. The old link is destroyed before the session is resumed over another one. */
 export function oneLinkPerSession(historyIndex: HistoryIndex): Finding[] {
   return historyIndex.named('session-resumed').flatMap((event) => {
     const links = Number(event['links'] ?? 1);

@@ -55,7 +55,7 @@ export function listedNodesWork(historyIndex: HistoryIndex): Finding[] {
   });
 }
 
-/** A guardian keeps a node that its coordinator has forgotten until no lease can exist there. */
+/** Invariant: a guardian keeps a node that its coordinator has forgotten until no lease can exist there. */
 export function guardiansKeepForgottenNodes(historyIndex: HistoryIndex): Finding[] {
   return historyIndex.named('guardian-forgotten').flatMap((event) => {
     const at = msOf(event);

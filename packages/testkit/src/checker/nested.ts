@@ -5,9 +5,9 @@ import type { HistoryIndex, JobStory } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 /**
- * No child outlives its parent. Without faults, the coordinator kills the child as soon as it learns of the parent's end. If a
- * node is lost, that takes the bound of a lost session, and the child's session may be lost afterwards. Faults of the coordinator
- * are not judged here, because its guardian and the leases then end both jobs.
+ * Invariant: no child outlives its parent. Without faults, the coordinator kills the child as soon as it learns of the parent's
+ * end. If a node is lost, that takes the bound of a lost session, and the child's session may be lost afterwards. Faults of the
+ * coordinator are not judged here, because its guardian and the leases then end both jobs.
  */
 export function noChildOutlivesItsParent(historyIndex: HistoryIndex): Finding[] {
   return [...historyIndex.jobs.values()].flatMap((child) => {

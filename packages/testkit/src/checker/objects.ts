@@ -21,7 +21,7 @@ function madeIn(historyIndex: HistoryIndex): ReadonlyMap<string, Made> {
   return new Map(all.map((made) => [made.key, made]));
 }
 
-/** A read returns the bytes that were put, or reports that the object is missing. */
+/** Invariant: a read returns the bytes that were put, or reports that the object is missing. */
 export function objectsAreAsPut(historyIndex: HistoryIndex): Finding[] {
   const made = madeIn(historyIndex);
   return historyIndex.named('object-told').flatMap((event) => {

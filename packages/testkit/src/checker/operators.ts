@@ -2,7 +2,7 @@ import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** Observers cannot change anything: no node carries out their orders. */
+/** Invariant: observers cannot change anything, and no node carries out their commands. */
 export function observersChangeNothing(historyIndex: HistoryIndex): Finding[] {
   return [...historyIndex.named('operator'), ...historyIndex.named('operator-told')].flatMap((event) => {
     const did =

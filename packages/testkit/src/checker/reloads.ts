@@ -19,7 +19,7 @@ export function removedJobsDoNotStart(historyIndex: HistoryIndex): Finding[] {
   });
 }
 
-/** Coordinators learn which jobs a node has loaded. */
+/** Invariant: coordinators learn which jobs a node has loaded. */
 export function reloadsAreAnnounced(historyIndex: HistoryIndex): Finding[] {
   return historyIndex.named('jobs-known').flatMap((event) => {
     const { node = '', known, has } = event;

@@ -37,8 +37,8 @@ function follow(
 }
 
 /**
- * The rows of each part are a prefix of the rows of one of its jobs: in order, without gaps and repetitions. If the request is
- * complete, they are all of them.
+ * Invariant: the rows of each part are a prefix of the rows of one of its jobs: in order, without gaps and repetitions. If the
+ * request is complete, they are all of them.
  */
 export function rowsArePrefix(historyIndex: HistoryIndex): Finding[] {
   return follow(historyIndex, (request, event) => {

@@ -4,7 +4,7 @@ import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** No hash of a ring is answered for twice. If the request is complete, each one was answered for. */
+/** Invariant: no hash of a ring is answered for twice. If the request is complete, each one was answered for. */
 export function hashesAnsweredOnce(historyIndex: HistoryIndex): Finding[] {
   const covers = new Map<unknown, Set<number>>();
   return historyIndex.events.flatMap((event) => {

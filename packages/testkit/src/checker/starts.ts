@@ -3,7 +3,7 @@ import type { HistoryIndex } from './chronicle.ts';
 import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
-/** A reference starts at most once, across all nodes, incarnations and reconnects. */
+/** Invariant: a reference starts at most once, across all nodes, incarnations and reconnects. */
 export function startsOnce({ jobs }: HistoryIndex): Finding[] {
   return [...jobs.values()]
     .filter(({ begun }) => begun.length > 1)

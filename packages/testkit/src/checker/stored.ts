@@ -10,7 +10,7 @@ const reasons: Readonly<Record<string, string>> = {
   timeout: 'store-slow',
 };
 
-/** A store returns what was put into it, or an error that has a cause. */
+/** Invariant: a store returns what was put into it, or an error that has a cause. */
 export function storedIsAsPut(historyIndex: HistoryIndex): Finding[] {
   const sizes = new Map<unknown, unknown>();
   const dropped = new Set<unknown>();

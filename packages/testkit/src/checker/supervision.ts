@@ -6,7 +6,7 @@ import type { Finding } from './violation.ts';
 /** Maximum delay of a timer, in ms. */
 const settles = 100;
 
-/** The key of one start of a child, in one life of the process. */
+/** The key of one start of a child, in one incarnation of the process. */
 function runOf(event: HistoryEvent): string {
   return [event['life'], event['of'], event['child'], event['run']].map(String).join(' ');
 }
@@ -44,7 +44,7 @@ class SupervisorChildren {
   }
 }
 
-/** Children stop in reverse order of their start. Each is asked to stop only after the later ones have ended. */
+/** Invariant: children stop in reverse order of their start. Each is asked to stop only after the later ones have ended. */
 export function stopsInReverse(historyIndex: HistoryIndex): Finding[] {
   const supervisors = new SupervisorChildren();
   return historyIndex.among('child-up', 'child-gone', 'child-asked').flatMap((event) => {

@@ -22,7 +22,7 @@ class StuckError extends Error {
 /** How often a busy machine gets more time. */
 const most = 6;
 
-/** Decides when a program is stuck. */
+/** Detects that a test program is stuck. */
 export class StuckDetector {
   /** The messages of all errors. They are not compared, but help to understand a difference. */
   readonly said: Set<string> = new Set();

@@ -37,8 +37,8 @@ interface Begun {
 type Part = Pick<JobContext, 'shard' | 'part' | 'node'> & { readonly id: number | string };
 
 /**
- * A cluster in plain JavaScript: one process, one step after the other, and nothing that can get lost. It defines the expected results
- * of a real cluster.
+ * The reference model of a cluster in plain JavaScript: one process, one step after the other, and nothing that can get lost. It
+ * defines the expected results of a real cluster.
  */
 export class PlainWorld implements World {
   readonly #jobs: Readonly<Record<string, unknown>>;

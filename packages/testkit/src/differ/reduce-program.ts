@@ -77,7 +77,7 @@ function* smallerLists(list: readonly Tree[]): Generator<Tree> {
   for (const [at, inner] of list.entries()) for (const less of smaller(inner)) yield list.with(at, less);
 }
 
-/** Reduces a program as long as it still fails. */
+/** Shrinks a program as long as it still fails. */
 export async function reduceProgram(program: Program, fails: (program: Program) => Promise<boolean>): Promise<Program> {
   let left = most;
   let smallest = program;

@@ -3,7 +3,7 @@ import type { StuckDetector } from './outcome.ts';
 import type { Over, Target } from './program.ts';
 import type { Keeping, World } from './world.ts';
 
-/** The world in which a program runs, and its stores. */
+/** The cluster or model in which a program runs, and its stores. */
 export interface Scene {
   readonly world: World;
   readonly keeping: Keeping;

@@ -148,6 +148,7 @@ export const plainKinds: readonly Kind[] = (Object.keys(kinds) as Kind[]).filter
   (kind) => !immobileKinds.includes(kind),
 );
 
+/** Builds a test value from its specification. */
 export function make([kind, size]: Spec): unknown {
   return kinds[kind](size);
 }

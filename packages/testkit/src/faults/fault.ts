@@ -20,7 +20,7 @@ export type Fault = { readonly at: number } & (
     }
   | { readonly kind: 'lose-node'; readonly node: string; readonly down: number }
   | { readonly kind: 'stall-coordinator'; readonly ms: number; readonly first: 'timers' | 'sockets' }
-  /** In the turn in which it gives up a session, whenever that is. */
+  /** In the tick in which it gives up a session, whenever that is. */
   | { readonly kind: 'stall-when-down'; readonly ms: number; readonly first: 'timers' | 'sockets' }
   | { readonly kind: 'stop-guardian'; readonly ms: number }
   | { readonly kind: 'stop-coordinator-machine'; readonly ms: number }
@@ -42,7 +42,7 @@ export type Fault = { readonly at: number } & (
     }
   /**
    * Cuts off one process from a node, including its later connections. Others are not affected. `in turn`: first the
-   * coordinator, then its guardian from the turn in which the session is given up.
+   * coordinator, then its guardian from the tick in which the session is given up.
    */
   | { readonly kind: 'cut-off'; readonly node: string; readonly who: CutOff; readonly ms: number }
   | { readonly kind: 'swizzle'; readonly ms: number; readonly which: number }

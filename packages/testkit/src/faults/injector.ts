@@ -176,7 +176,7 @@ export class Injector {
     this.#kill(fault, process, fault.node, fault.down);
   }
 
-  /** Kills it now, or after this number of further frames in the middle of a turn. Then it only counts if that happens. */
+  /** Kills it now, or after this number of further frames in the middle of a tick. Then it only counts if that happens. */
   #kill(
     fault: FaultOf<'kill-coordinator' | 'kill-rival' | 'kill-guardian' | 'kill-agent'>,
     process: SimProcess,

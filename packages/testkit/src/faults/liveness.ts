@@ -7,7 +7,10 @@ import { brokenForGood } from './injector.ts';
 const canaries = 50;
 const canaryPatience = 1_000;
 
-/** Heals a core of the cluster, and breaks the rest permanently. Two leases later, fifty requests to the core must succeed. */
+/**
+ * Checks liveness. Heals a core of the cluster, and breaks the rest permanently. Two leases later, fifty requests to the core
+ * must succeed.
+ */
 export async function demandLife(world: World, injector: Injector): Promise<void> {
   const random = world.random.fork('core');
   const some = random.shuffled(world.nodes);

@@ -10,7 +10,7 @@ const ailments: Readonly<Record<Ailing, Ailment>> = {
   'store-slow': 'slow',
 };
 
-/** Disturbs the stores for a while. It only counts if an operation was affected. */
+/** Injects faults into the stores for a while. It only counts if an operation was affected. */
 export function hurtStores(world: World, recorder: FaultRecorder, fault: FaultOf<Ailing>): void {
   let isFelt = false;
   const felt = (): void => {

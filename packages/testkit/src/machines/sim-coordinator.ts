@@ -13,7 +13,7 @@ export interface SimCoordinatorOptions extends Pick<ConnectOptions, 'shards' | '
   readonly nodes: readonly string[] | ((process: SimProcess) => NodeSource);
 }
 
-/** One life of a coordinator's process, with its guardians. */
+/** One incarnation of a coordinator's process, with its guardians. */
 export class SimCoordinator {
   /** The number of the life, from 1. */
   readonly life: number;
@@ -65,7 +65,7 @@ export class SimCoordinator {
     return this.guardians.findLast(({ process }) => !process.isDead);
   }
 
-  /** Calls `run` once, in the turn in which it gives up a session. Default: with any node. The returned function cancels this. */
+  /** Calls `run` once, in the tick in which it gives up a session. Default: with any node. The returned function cancels this. */
   onceDown(node: string | undefined, run: () => void): () => void {
     const one = { node, run };
     this.#onceDown.add(one);

@@ -16,7 +16,7 @@ export interface WitnessOptions {
   readonly scripts: Readonly<Record<string, Script>>;
 }
 
-/** Records jobs and actors where they run. */
+/** Records the events of jobs and actors in the history, at the node where they run. */
 export function witnessOf({ alive, waiting, note, life, scripts }: WitnessOptions): JobWitness {
   const manners = new Map(Object.values(scripts).flatMap(({ actor }) => (actor ? [[actor.kind, actor.rules]] : [])));
   const actorBegun = ({ ref, id, job }: Task): void => {

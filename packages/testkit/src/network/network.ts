@@ -41,7 +41,7 @@ interface CutOff {
   readonly asking: (() => void)[];
 }
 
-/** Time in ns between two looks at connections that are not idle. */
+/** Time in ns between two polls of connections that are not idle. */
 const lookAgain = 5e6;
 
 /** A network of machines: the real handshake over simulated paths, and connections with all kinds of faults. */

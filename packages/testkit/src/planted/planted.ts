@@ -142,7 +142,10 @@ export const plantedBugs: readonly Planted[] = [
   ...bugsOfMembers,
 ];
 
-/** @throws Error for an unknown name. */
+/**
+ * Returns a planted bug by its name. Planted bugs prove that the simulation's checks find real mistakes.
+ * @throws Error for an unknown name.
+ */
 export function plantedBug(name: string): Planted {
   const bug = plantedBugs.find((one) => one.name === name);
   if (bug !== undefined) return bug;

@@ -12,7 +12,7 @@ const expected: Readonly<Record<Kind, readonly string[]>> = {
   left: ['cancelled'],
 };
 
-/** Maximum number of open requests in one life of the process. */
+/** Maximum number of open requests in one incarnation of the process. */
 const most = 8;
 
 /** Requests jobs that request other jobs, which wait for them or end before them in all possible ways. */

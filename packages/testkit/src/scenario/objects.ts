@@ -4,7 +4,7 @@ import { Caller } from './request.ts';
 import { stored } from './stored.ts';
 import { repeat, type Life } from './workload.ts';
 
-/** An object that a life of the coordinator knows. */
+/** An object that an incarnation of the coordinator knows. */
 export interface KnownObject {
   readonly of: ObjectRef<string>;
   /** The job that created it. */
@@ -27,7 +27,7 @@ export function objects(life: Life): void {
 class Objects {
   readonly #life: Life;
   readonly #caller: Caller;
-  /** Each life has another incarnation, and nobody owns the objects of an earlier one. */
+  /** Nobody owns the objects of an earlier incarnation. */
   readonly #known: KnownObject[];
 
   constructor(life: Life) {

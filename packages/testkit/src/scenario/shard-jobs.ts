@@ -34,7 +34,7 @@ const answers = ({ ref }: ScriptCall, ms: number): Step[] => [
   { do: 'end', value: ref },
 ];
 
-/** Jobs for overlapping shards, and jobs that several replicas run. */
+/** Simulated jobs for overlapping shards, and jobs that several replicas run. */
 export const shardJobs: Readonly<Record<string, Script>> = {
   places: { stream: true, steps: places },
   placesOn: { stream: true, resumable: true, ranged: true, steps: places },

@@ -8,7 +8,7 @@ import { repeat, type Life } from './workload.ts';
 
 const kinds = { cover: 4, quorum: 2, hedged: 3, alone: 2, reshard: 1 };
 
-/** Maximum number of open requests in one life of the process. */
+/** Maximum number of open requests in one incarnation of the process. */
 const most = 12;
 
 /** Covers rings whose overlapping shards change meanwhile, and asks several replicas or a single one. */

@@ -10,7 +10,7 @@ const most = 24;
 /** Timeout of a get in ms, shorter than the answer of a slow store. */
 const timeout = 500;
 
-/** Puts, gets and drops values in a store beside the cluster. Later lives of the process read them too. */
+/** Puts, gets and drops values in a store beside the cluster. Later incarnations of the process read them too. */
 export function stored(life: Life): void {
   repeat(life, 800, () => void use(life, life.random.weighed(kinds)));
 }

@@ -6,7 +6,7 @@ import type { SimRow } from './sim-row.ts';
 import type { Asked, Reading } from './request.ts';
 import { Caller } from './request.ts';
 
-/** What the users of a coordinator do in one life of its process. Everything that it starts ends with the process. */
+/** The actions of a coordinator's users in one incarnation of its process. Everything that it starts ends with the process. */
 export type Scenario = (life: Life) => void;
 
 export interface Life {
@@ -35,7 +35,7 @@ export function repeat(life: Life, every: number, act: () => void): void {
   });
 }
 
-/** Maximum number of open requests in one life of the process. */
+/** Maximum number of open requests in one incarnation of the process. */
 const most = 16;
 
 const kinds = {
@@ -132,6 +132,7 @@ export function streams(life: Life): void {
   }).goOn();
 }
 
+/** The callers of one simulated run, which make the requests of its scenario. */
 class Workload {
   readonly #life: Life;
   readonly #caller: Caller;
@@ -205,7 +206,7 @@ class Workload {
     await this.#caller.call(asked, () => coordinator.cluster.call(job, args, { ...timeout, ...signal, ...node }));
   }
 
-  /** Sends many small calls in one turn, whose casts share messages. */
+  /** Sends many small calls in one tick, whose casts share messages. */
   async #fanOut(): Promise<void> {
     const { coordinator, random } = this.#life;
     const all = Array.from({ length: 2 + random.int(6) }, () =>

@@ -46,6 +46,7 @@ export async function replay(order: SeedOrder, faults?: readonly Fault[]): Promi
   }
 }
 
+/** Runs the simulation for one seed, and reports its violations. */
 export async function runSeed(order: SeedOrder): Promise<SeedReport> {
   const { seed, mode, twice = false } = order;
   const { events, simulated, fired, failpoints, violations, history } = await replay(order);

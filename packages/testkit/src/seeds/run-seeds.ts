@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads';
 import type { SeedOrder, SeedReport } from './run-seed.ts';
 import { runSeed } from './run-seed.ts';
 
-/** Size of the young generation in MiB. Almost no object survives its turn, so a large one saves the garbage collector work. */
+/** Size of the young generation in MiB. Almost no object survives its tick, so a large one saves the garbage collector work. */
 const maxYoungGenerationSizeMb = 192;
 
 /** Threads that run seeds. They are reused, because warm code is several times as fast. */
@@ -46,7 +46,7 @@ export class SeedThreads implements AsyncDisposable {
   }
 }
 
-/** Runs orders in this number of threads, and yields each report when it is ready. 0: in this thread. */
+/** Runs seeds in this number of threads, and yields each report when it is ready. 0: in this thread. */
 export async function* runSeeds(
   orders: Iterable<SeedOrder>,
   threads: number,

@@ -9,7 +9,7 @@ export interface Failure {
   seeds: number;
 }
 
-/** The total of a run over many seeds. */
+/** Sums the results of many seeds. */
 export class Tally {
   seeds = 0;
   failed = 0;

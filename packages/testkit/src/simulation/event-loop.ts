@@ -16,8 +16,8 @@ interface Alarm extends Pending {
 const endless = 200_000;
 
 /**
- * Number of simulated events per turn of the real event loop. Node runs all microtasks between two callbacks of
- * `setImmediate`, as the code under test expects between two events. With many callbacks per turn, one costs 0.1 µs instead
+ * Number of simulated events per tick of the real event loop. Node runs all microtasks between two callbacks of
+ * `setImmediate`, as the code under test expects between two events. With many callbacks per tick, one costs 0.1 µs instead
  * of 1 µs.
  */
 const perTurn = 128;

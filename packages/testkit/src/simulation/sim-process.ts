@@ -115,7 +115,7 @@ export class SimProcess {
     for (const told of this.#mourners.splice(0)) this.#loop.soon(told);
   }
 
-  /** Kills it in the middle of a turn, after this number of further frames. */
+  /** Kills it in the middle of a tick, after this number of further frames. */
   killAfter(frames: number): void {
     this.#fuse = frames;
   }
@@ -136,7 +136,7 @@ export class SimProcess {
     this.#held.delete(held);
   }
 
-  /** The kernel calls `told` when the process is dead, but never in the turn in which it died. */
+  /** The kernel calls `told` when the process is dead, but never in the tick in which it died. */
   whenDead(told: () => void): void {
     if (this.state === 'dead') this.#loop.soon(told);
     else this.#mourners.push(told);

@@ -24,7 +24,10 @@ const jobs = (): (() => void) => guardiansKillJobByJob();
 const jobsOnce = (): (() => void) => guardiansKillJobByJob({ saysOnce: true });
 const releasedFirst = (): (() => void) => guardiansKillJobByJob({ killsOnRelease: false });
 
-/** The model of clean-up, with its names: no fence, no lease, then without one rule at a time. `P` stands for all of the former. */
+/**
+ * The protocol variants of the formal model of clean-up, under its names: no fence, no lease, then without one rule at a time.
+ * `P` stands for all of the former.
+ */
 export const variantsOfCleanup: readonly Variant[] = [
   {
     name: 'CRASH_COORD',

@@ -12,7 +12,7 @@ const clean = { claim: 'clean', rules: ['oneLinkPerSession'], faults: lost } as 
 const barred = { claim: 'barred', rules: ['noOrphans', 'orphansEndAtOnce', 'downEnds', 'nothingLeft'] } as const;
 const goesOn = { claim: 'goes_on', rules: ['coreLives'], mode: 'liveness' } as const;
 
-/** The model of a session that moves from link to link, with its names. */
+/** The protocol variants of the formal model of session resumption, under its names. */
 export const variantsOfResumption: readonly Variant[] = [
   { name: 'FORGET', ...noGap, outcome: 'fails', take: without('frame-forgotten-on-resume') },
   { name: 'FROM_ACK', ...once, outcome: 'fails', take: without('frame-sent-twice-on-resume') },

@@ -126,7 +126,7 @@ const variantsOfSessions: readonly Variant[] = [
   { name: 'RESEND NO_COUNTER', ...once, outcome: 'fails', faults: loss, take: without('no-counter') },
 ];
 
-/** The tables of the models, with their names. */
+/** All protocol variants of the formal models, under the models' names. */
 export const variants: readonly Variant[] = [...variantsOfCleanup, ...variantsOfSessions, ...variantsOfResumption];
 
 /** Their variants without a simulation. */

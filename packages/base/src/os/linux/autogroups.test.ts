@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Autogroups } from './autogroups.ts';
 
-/** A kernel that takes one change in each turn of the timers. */
+/** A kernel that takes one change in each tick of the timers. */
 function kernel(): { groups: Autogroups; set: number[][]; ended: Set<number>; pass(turns: number): number } {
   const [set, ended, timers] = [[] as number[][], new Set<number>(), [] as (() => void)[]];
   let isOpen = true;

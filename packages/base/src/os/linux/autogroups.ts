@@ -1,9 +1,12 @@
 import type { Clock } from '../../seams.ts';
 
-/** Without CAP_SYS_ADMIN, Linux refuses to change an autogroup for so many milliseconds after any has changed on the machine. */
+/** Without CAP_SYS_ADMIN, Linux refuses to change an autogroup for this many milliseconds after any has changed on the machine. */
 const pauseMs = 100;
 
-/** Sets the niceness of sessions. Those that Linux refuses for now follow one after the other. Other errors are ignored. */
+/**
+ * Sets the niceness of sessions (Linux autogroups). If Linux rate-limits a change, it is queued and retried. Other errors are
+ * ignored.
+ */
 export class Autogroups {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #write: (pid: number, niceness: number) => void;
@@ -21,7 +24,7 @@ export class Autogroups {
     try {
       this.#write(pid, niceness);
     } catch (error) {
-      // Only a process that was killed gets 0, and it must not take the turn of one that lives.
+      // Only a process that was killed gets 0, and it must not delay the change of a living one.
       if ((error as NodeJS.ErrnoException).code !== 'EAGAIN' || niceness === 0) return;
       this.#refused.set(pid, niceness);
       if (!this.#isWaiting) this.#clock.after(pauseMs, () => this.#setRefused());

@@ -1,5 +1,6 @@
 import { flushOpened, type Files } from '../files.ts';
 
+/** The file operations of Linux. */
 export const files: Files = {
   flush: (path) => flushOpened(path, 'r'),
   writesThrough: true,

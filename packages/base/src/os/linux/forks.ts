@@ -6,10 +6,10 @@ export class Forks {
   readonly #own: ReadonlySet<string> = new Set(threadsOfAll());
   /** The state when it was last idle: how many processes it has waited for, and its number of threads. */
   #base: { reaped: string; threads: string } = { reaped: '', threads: '' };
-  /** The machine's newest PID at the last look that found none. */
+  /** The machine's newest PID at the last poll that found none. */
   #newest: string | undefined;
 
-  /** What has ended so far does not count. This opens the files that stay open. */
+  /** Ignores children that have ended so far. This opens the files that stay open. */
   settle(): void {
     children.read();
     this.#base = readStat();
@@ -19,7 +19,7 @@ export class Forks {
     // The kernel counts.
   }
 
-  /** Whether the process has had children since the last look. One that has ended may have left others. */
+  /** Whether the process has had children since the last poll. One that has ended may have left others. */
   happened(isKept: (pid: number) => boolean, keepsThreads: boolean): boolean {
     // Read first, because processes that start meanwhile have a higher number.
     const newest = lastPid.read();

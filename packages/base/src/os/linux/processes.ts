@@ -16,7 +16,7 @@ import {
 import { findDescendants, killOwnTree, TreeKiller } from './tree-killer.ts';
 import { UsageMeter } from './usage-meter.ts';
 
-/** Linux tells everything in /proc, at once. */
+/** Lists, measures and kills processes on Linux, with synchronous reads of /proc. */
 export function linuxProcesses(): Processes {
   return {
     abilities: () => ({
@@ -91,7 +91,7 @@ function marked(variable: string, ending: string): ProcessTree[] {
   });
 }
 
-/** The kernel adds so many thousandths of all memory to the size of a process, so this outweighs any difference. */
+/** The kernel adds this many thousandths of all memory to the size of a process, so this outweighs any difference. */
 const maxOomScore = 1_000;
 
 /** Its programs inherit it. A score above that of this process needs no privilege. */

@@ -7,7 +7,7 @@ const pathLength = 108;
 const filled = (name: string): string =>
   `\0${name}${'\0'.repeat(Math.max(0, pathLength - 1 - Buffer.byteLength(name)))}`;
 
-/** Names in the abstract namespace: no file, and the kernel frees them. */
+/** Local sockets on Linux, in the abstract namespace: they need no file, and the kernel frees their names. */
 export const sockets: Sockets = {
   pathOf: filled,
   listen: (server, name) => listenAt(server, filled(name)),

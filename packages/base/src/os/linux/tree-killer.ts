@@ -77,7 +77,7 @@ export class TreeKiller {
   }
 
   /**
-   * At once, since a busy process takes processor time from all that follows. Only a single kill first looks whether there are
+   * At once, since a busy process takes processor time from all that follows. Only a single kill first checks whether there are
    * descendants. Afterwards it is mostly too late for that, and a search of all processes would delay the next job.
    */
   #killCgroup(pending: Kill): void {
@@ -93,7 +93,7 @@ export class TreeKiller {
     if (this.#pendingKills.size > 0) this.#schedule();
   }
 
-  /** All kills of one turn share one search. */
+  /** All kills of one tick share one search. */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -126,7 +126,7 @@ export class TreeKiller {
     for (const pending of this.#pendingKills) if (!pending.isKilled && this.#killIfAlone(pending)) killed.push(pending);
     // Dying needs processor time too. Those that are not killed yet take it from this process, so they come first.
     for (const { tree } of killed) renice(tree.pid, 0);
-    // Both decisions share one look. Otherwise a leader that dies between them would cause a needless search.
+    // Both decisions share one scan. Otherwise a leader that dies between them would cause a needless search.
     const dying = new Set([...this.#pendingKills].filter(isDying));
     for (const pending of this.#pendingKills)
       if (pending.hadNoDescendants && !dying.has(pending) && isEmpty(pending.tree.group)) this.#finish(pending);

@@ -1,5 +1,5 @@
 import type { Files } from '../files.ts';
 import { files as linux } from '../linux/files.ts';
 
-/** O_DSYNC only hands the bytes to the drive. */
+/** The file operations of macOS, where O_DSYNC only hands the bytes to the drive. */
 export const files: Files = { ...linux, writesThrough: false };

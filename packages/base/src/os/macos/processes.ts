@@ -9,7 +9,7 @@ import { findTree, knownFrom, leadsGroup, noteOf, wasThere } from './trees.ts';
 
 const sampleMs = 500;
 
-/** macOS has process groups, and `ps` for everything else. */
+/** Lists, measures and kills processes on macOS, with process groups and `ps`. */
 export function macosProcesses(): Processes {
   const ps = new Ps();
   const samples = new Samples(ps);
@@ -131,7 +131,7 @@ const [firstPause, lastPause] = [20, 1_000];
 /** A group is killed after this time in ms, even if `ps` has not yet told who the children are. */
 const maxListingMs = 500;
 
-/** After so many failures of `ps`, the end of the group has to do. */
+/** After this many failures of `ps`, the end of the group must suffice. */
 const maxFailures = 8;
 
 /** Lists the descendants while their parents live, kills them, and looks again until none is left. All kills share the searches. */

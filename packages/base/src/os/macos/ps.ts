@@ -1,4 +1,4 @@
-/** The table of processes, from `ps`. One run takes tens of milliseconds, so callers share them. */
+/** Reads the process table from `ps`. One run takes tens of milliseconds, so callers share them. */
 import type { SpawnSyncReturns } from 'node:child_process';
 
 /** A running process. */

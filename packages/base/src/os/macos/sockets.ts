@@ -102,7 +102,7 @@ async function listenLocked(server: Server, path: string, unlock: () => void): P
 
 let swept: Promise<void> | undefined;
 
-/** Socket files in a private directory, each beside a file that its owner has locked. */
+/** Local sockets on macOS: files in a private directory, each beside a file that its owner has locked. */
 export const sockets: Sockets = {
   pathOf: (name) => `${directory()}/${digestOf(name)}`,
   async listen(server, name) {

@@ -1,4 +1,4 @@
-/** Which processes of a table belong to a tree. */
+/** Finds the processes of a table that belong to a process tree. */
 import type { ProcessTree } from '../processes.ts';
 import type { Row } from './ps.ts';
 

@@ -5,6 +5,7 @@ import { flushOpened, type Files } from '../files.ts';
 /** Windows replaces no file that is open, and opens none that was removed while it is open. Virus scanners open each new file. */
 const busy: ReadonlySet<unknown> = new Set(['EPERM', 'EBUSY', 'EACCES']);
 
+/** The file operations of Windows. */
 export const files: Files = {
   // Only a handle that may write can flush, also that of a directory.
   flush: (path) => flushOpened(path, 'r+'),

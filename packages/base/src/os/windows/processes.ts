@@ -31,16 +31,16 @@ interface Adopted {
   hasExited: boolean;
 }
 
-/** The pause between two looks at a dying tree in ms. It doubles from the first value to the last. */
+/** The pause between two polls of a dying tree in ms. It doubles from the first value to the last. */
 const [firstPause, lastPause] = [2, 100];
 
 /** Windows has no signal for this. */
 const reloadEvent = 'muster:reload';
 
 /**
- * On Windows the agent puts each executor into a job object, which no descendant can leave. It holds the only lasting handle, so the
- * kernel kills them all when the agent dies. Without the addon, there is only the job object of libuv: the children of a Node process
- * die with it, unless they are detached.
+ * Lists, measures and kills processes on Windows. The agent puts each executor into a job object, which no descendant can leave.
+ * It holds the only lasting handle, so the kernel kills them all when the agent dies. Without the addon, there is only the job
+ * object of libuv: the children of a Node process die with it, unless they are detached.
  */
 export function windowsProcesses(): Processes {
   return new WindowsProcesses();

@@ -12,7 +12,7 @@ function pathOf(name: string): string {
   return `\\\\.\\pipe\\muster-${digestOf(`${user}\0${name}`)}`;
 }
 
-/** Named pipes. libuv asks for the first instance of a pipe, which Windows refuses while another one exists. */
+/** Local sockets on Windows, as named pipes. libuv asks for the first instance of a pipe, which Windows refuses while another one exists. */
 export const sockets: Sockets = {
   pathOf,
   listen: (server, name) => listenAt(server, pathOf(name)),

@@ -19,7 +19,7 @@ interface Source extends Partial<Iterable<unknown>>, Partial<AsyncIterable<unkno
 
 const nothing = (): void => undefined;
 
-/** Reads the items of a map like `for await`, but without a promise for an item that is there. */
+/** Reads the items of a map like `for await`, but without a promise for an item that is ready. */
 export class Items {
   readonly #source: Source;
   #iterator: Iterator<unknown> | AsyncIterator<unknown> | undefined;

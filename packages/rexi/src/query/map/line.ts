@@ -1,4 +1,4 @@
-/** Puts the results of a map in line for their reader, and counts what the map holds: pure. */
+/** Buffers the results of a map for their reader, in input or completion order, and counts the items that the map holds. Pure. */
 export class ResultBuffer<Row> {
   /** Items that were taken. It is also the index of the next one. */
   taken = 0;

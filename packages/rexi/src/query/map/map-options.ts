@@ -7,8 +7,8 @@ export const mapCallsPerNode = 16;
 /** How a map takes its items and delivers their results. */
 export interface MapManner {
   /**
-   * The most calls that run at once. A batch is one call. Default: 16 for each node, at most 1,024. Without this option, further short
-   * calls may wait at the nodes, and long ones with a timeout are held back until a node has a place for them.
+   * The most calls that run at once. A batch is one call. Default: 16 for each node, at most 1,024. Without this option, further
+   * short calls may wait at the nodes, and long ones with a timeout are held back until a node has a slot for them.
    */
   readonly concurrency?: number;
   /** False: results come as they are ready. Default: in the order of their items. */

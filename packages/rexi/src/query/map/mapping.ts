@@ -5,15 +5,16 @@ import { Items } from './items.ts';
 import { ResultBuffer } from './line.ts';
 import type { MapManner } from './map-options.ts';
 
-// A map from top to bottom:
+// Runs `cluster.map`: calls a job for each item of a source, with bounded concurrency and buffering. Its steps:
 //
 //   pull      the reader is done with its results, and wants more
-//   #advance  after every event: starts calls while there are places, takes items while there is room, and wakes the reader
+//   #advance  after every event: starts calls while slots are free, takes items while the buffer has capacity, and wakes the reader
 //   #add      puts an item into the open batch, or makes it a call of its own
 //   #start    makes the call. It goes to another node by itself, if the job allows that
-//   #settle   puts the outcome of an item in line, or queues it again after a pause
+//   #settle   puts the outcome of an item into the result buffer, or queues it again after a pause
 //
-// What is left of a batch goes back to the front of the queue: items that have not run together, and others one by one if they may run twice.
+// The unfinished items of a batch go back to the front of the queue: items that have not run together, and others one by one if
+// they may run twice.
 
 /** The value of an item, or why it has none. */
 export type Settled = { readonly value: unknown; readonly error?: undefined } | { readonly error: ClusterError };
@@ -69,7 +70,7 @@ interface Entry {
   readonly failures: number;
 }
 
-/** A batch with so many bytes is full. */
+/** A batch with this many bytes is full. */
 const batchBytes = 2 ** 20;
 
 const pauses = { first: 50, max: 500 };
@@ -97,7 +98,7 @@ export class Mapping<Result> implements RowSource<Result> {
   #open: Entry[] = [];
   #openBytes = 0;
   #stopWaiting: (() => void) | undefined;
-  /** Calls that wait for a place. */
+  /** Calls that wait for a slot. */
   readonly #queue: (readonly Entry[])[] = [];
   #running = 0;
   /** Whether it waits for the source. */
@@ -349,7 +350,7 @@ function errorOfItem(error: ClusterError, index: number, item: unknown): Cluster
 
 type Retries = { readonly [Code in ErrorCode]?: number };
 
-/** Who does the retries that a map was asked for. */
+/** How the retries of a map are divided between the map and its calls. */
 interface Shares {
   /** The map repeats an item whose job has thrown. A call would ask every node for each retry. */
   readonly thrown: number;

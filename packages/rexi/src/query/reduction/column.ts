@@ -4,7 +4,7 @@ import { checkedTotal, combinerOf, resultOf } from './measures.ts';
 import type { Total } from './total.ts';
 import { isNarrow, totalOfBoth } from './total.ts';
 
-/** What the numbers in a column of sums stand for: themselves, bigints, or decimals with so many digits behind the point. */
+/** The unit of the numbers in a column of sums: plain numbers, bigints, or decimals with this many digits behind the point. */
 export type Unit = 'number' | 'bigint' | number;
 
 export function columnOf(kind: MeasureKind): Column {

@@ -1,5 +1,6 @@
-// `min` and `max` without `compare`. Drivers return decimals and big integers as texts, and '99.90' sorts after '100.00'.
-// Whether all texts of a group are numbers is known only when all shards have answered, so the state keeps what decides that.
+// Computes the measures `min` and `max` when the user gives no `compare`. Drivers return decimals and big integers as texts, and
+// '99.90' sorts after '100.00'. Whether all texts of a group are numbers is known only when all shards have answered, so the
+// state keeps what decides that.
 import { badOptions, shown } from '@muster/base';
 import { isDecimalText } from './decimal.ts';
 import { plainCopy } from './keep.ts';

@@ -153,7 +153,7 @@ export class GroupColumns {
     return this.#pieces(indexes, (column, some) => some.map((at) => column.resultAt(at)));
   }
 
-  /** Weighs whole columns, since most have no cell that needs a look, and divides what is too heavy. */
+  /** Weighs whole columns, since most have no cell that must be inspected, and splits batches that are too heavy. */
   *#pieces(
     indexes: readonly number[],
     cellsOf: (column: Column, some: readonly number[]) => unknown[],

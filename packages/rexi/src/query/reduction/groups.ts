@@ -21,10 +21,10 @@ export interface Grouping<Row, Key extends GroupKey, Results> {
   readonly dialect?: Dialect | undefined;
 }
 
-/** So many groups are weighed for all. */
+/** The number of groups that are weighed as a sample for all. */
 const samples = 16;
 
-/** Collects groups row by row. */
+/** Aggregates the rows of a job into groups by key, one row at a time. */
 export class GroupTable<Row, Key extends GroupKey, Results> {
   readonly #by: (row: Row) => GroupKey;
   readonly #measures: readonly Measure<Row, unknown>[];

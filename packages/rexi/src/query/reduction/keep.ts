@@ -25,7 +25,7 @@ function copyOf(value: unknown, depth: number, copies: Map<object, unknown>, oth
 
 function levelOf(value: object, copy: (item: unknown) => unknown, other?: Other): unknown {
   const prototype: unknown = Object.getPrototypeOf(value);
-  // A lazy list is an array too, but its prototype is not one, and a look into it would fetch it.
+  // A lazy list is an array too, but its prototype is not one, and inspecting it would fetch it.
   if (Array.isArray(value) && Array.isArray(prototype)) return value.map(copy);
   if (types.isDate(value)) return structuredClone(value);
   if (types.isMap(value)) return new Map([...value].map(([key, item]) => [copy(key), copy(item)]));

@@ -18,7 +18,8 @@ export function textOf(key: GroupKey): string {
 export type KeyId = string | number | bigint;
 
 /**
- * What stands for a key in a Map. Most keys have one number or text, which needs no text of the list. All those begin with a bracket.
+ * Returns the value that represents a group's key in a Map. Most keys consist of one number or string, which is used directly.
+ * Other keys become the text of their list, which begins with a bracket.
  * @throws ClusterError `bad_options` for an invalid key.
  */
 export function idOf(key: GroupKey): KeyId {

@@ -327,8 +327,9 @@ function statistics<Row, Result>(is: 'stats' | 'variance', value: Column<Row, Nu
 }
 
 /**
- * For each of `shares` (0 to 1), the least `value` that so many of the rows do not exceed: 0.5 is the median. Each result is within 1 % of
- * that value, in whatever order rows and answers come. Null and undefined do not count. Undefined: there are no values.
+ * For each of `shares` (0 to 1), the smallest `value` that this share of the rows does not exceed: 0.5 is the median. Each result
+ * is within 1 % of that value, in whatever order rows and answers come. Null and undefined do not count. Undefined: there are no
+ * values.
  */
 export function quantiles<Row>(
   shares: readonly number[],
@@ -417,7 +418,7 @@ export function own<Row, State>(initial: () => State, add: (state: State, row: R
   return { is: 'own', empty: undefined, begin: initial, add: (state, row) => add(state as State, row) };
 }
 
-/** Plain JavaScript may say 'DESC' or 'ascending'. What is not understood must not return the other end of the order. */
+/** Plain JavaScript may say 'DESC' or 'ascending'. An unknown direction must not return the other end of the order. */
 function directionOf(options: { readonly direction?: unknown }): 'asc' | 'desc' {
   const other = Object.keys(options).find((name) => name !== 'direction' && name !== 'compare');
   if (other !== undefined) throw badOptions(`top() takes the options direction and compare; got ${shown(other)}.`);

@@ -1,4 +1,4 @@
-// The one order and the one equality of values: for merges, measures, groups and quorums.
+// Defines the sort order and the equality of values, which merges, measures, groups and quorums all use.
 import { isDeepStrictEqual, types } from 'node:util';
 import { compareDigits } from './decimal.ts';
 
@@ -194,7 +194,7 @@ function isLostInJson(value: unknown): boolean {
   return kind === 'map' || kind === 'set' || kind === 'error';
 }
 
-/** Whether the value has a place in the order that means something: it is, and contains, no NaN, invalid date or instance of a class. */
+/** Whether the value has a meaningful sort position: it is, and contains, no NaN, invalid date or instance of a class. */
 export function isOrdered(value: unknown): value is Ordered {
   if (typeof value === 'string') return true;
   const kind = kindOf(value);

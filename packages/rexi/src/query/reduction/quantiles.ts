@@ -38,7 +38,10 @@ export function sketchOfBoth(a: Sketch, b: Sketch): Sketch {
   return a;
 }
 
-/** For each share, the least value that so many of all values do not exceed. Undefined: there are no values. */
+/**
+ * Returns the quantiles: for each fraction, the smallest value that this fraction of all values does not exceed. Undefined: there
+ * are no values.
+ */
 export function quantilesOf({ shares, counts, min, max }: Sketch): number[] | undefined {
   if (counts.size === 0) return undefined;
   const buckets = [...counts].sort(([a], [b]) => a - b);

@@ -13,7 +13,7 @@ export interface ReducerPort {
   readonly codec: ValueCodec;
   /** The slices of each bucket of the bundle. */
   fetch(bundle: Bundle): Promise<readonly (readonly Uint8Array[])[]>;
-  /** Returns a promise if other work should have a turn. */
+  /** Returns a promise if other work should run first. */
   pause(): Promise<void> | undefined;
 }
 
@@ -24,13 +24,13 @@ const [sentGroups, keptGroups] = [2_048, 256];
 const fetches = 8;
 
 /**
- * Combines, filters and sorts the groups of some buckets. Only one bucket is unpacked at a time. The order of its pages depends on the
- * groups alone, so another reducer can continue at any place.
+ * Combines, filters and sorts the groups of some buckets. Only one bucket is unpacked at a time. The order of its pages depends
+ * on the groups alone, so another reducer can continue at any position.
  */
 export class Reducer {
   readonly #order: ReducerOrder;
   readonly #port: ReducerPort;
-  /** What was fetched of buckets that are still to come. */
+  /** The fetched slices of buckets that are still to come. */
   readonly #slices: Map<number, Uint8Array[]> = new Map();
   readonly #forms: Map<string, string> = new Map();
   #fields: readonly GroupField[] | undefined;
@@ -40,7 +40,10 @@ export class Reducer {
     this.#port = port;
   }
 
-  /** @throws ClusterError `bad_options` if the selection does not fit the groups, `incomplete` if it cannot continue at its place */
+  /**
+   * @throws ClusterError `bad_options` if the selection does not fit the groups, `incomplete` if it cannot continue at its
+   * position
+   */
   async *pages(): AsyncGenerator<PageRow, void> {
     const { bundles, from, last, isOrdered, selection } = this.#order;
     if (isOrdered) return yield* this.#pagesOf(this.batches(), from);
@@ -54,7 +57,7 @@ export class Reducer {
     }
   }
 
-  /** The groups without pages and places, for a reader in this process. */
+  /** The groups without pages and positions, for a reader in this process. */
   async *batches(): AsyncGenerator<readonly Finished[], void> {
     const { from, last, isOrdered } = this.#order;
     const { codec } = this.#port;
@@ -127,7 +130,7 @@ export class Reducer {
     }
   }
 
-  /** The pages of one run behind a place. */
+  /** The pages of one run after a position. */
   async *#pagesOf(
     run: Iterable<readonly Finished[]> | AsyncIterable<readonly Finished[]>,
     from: Place,

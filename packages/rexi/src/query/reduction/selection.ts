@@ -39,7 +39,7 @@ export interface Selection<Name extends string = string> {
    * await cluster.jobs.byOrder.reduce(undefined, { orderBy: [{ field: 'revenue', direction: 'desc' }, 1], limit: 10 });
    */
   readonly orderBy?: readonly (FieldOf<Name> | SortField<FieldOf<Name>>)[];
-  /** Returns only the first so many groups. Default: all. */
+  /** The maximum number of groups to return. Default: all. */
   readonly limit?: number;
 }
 

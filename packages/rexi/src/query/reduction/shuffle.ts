@@ -1,5 +1,6 @@
 /*
- * What nodes and coordinator share for a request of `groups`. See PROTOCOL.md, "Groups that the nodes combine".
+ * The shuffle of a `groups` request: the types and functions that nodes and the coordinator share. See PROTOCOL.md, "Groups that
+ * the nodes combine".
  *
  *     job of a shard ── partial groups ──> slices, by bucket ──> bundles: objects on its node
  *     reducer <── the bundles of its buckets, from all nodes
@@ -18,7 +19,7 @@ import type { Partial } from './measures.ts';
 import { kindOfMeasure } from './measures.ts';
 import type { Finished, GroupField, Selection } from './selection.ts';
 
-/** The hash of its key puts a group into one of so many buckets. A reducer holds the groups of one bucket at a time. */
+/** The hash of its key puts a group into one of this many buckets. A reducer holds the groups of one bucket at a time. */
 export const buckets = 256;
 
 /** An object with the slices of the buckets from `first` on: a list with a list of slices for each. */
@@ -65,7 +66,7 @@ export type BundleRow = { readonly bundle: Bundle } | Refusal;
 export interface PageRow {
   readonly page: Uint8Array;
   readonly fields: readonly GroupField[];
-  /** The place behind the page. */
+  /** The position after the page. */
   readonly to: Place;
 }
 
@@ -126,7 +127,7 @@ function eachOf<Field>(
   } while (at < cells.length);
 }
 
-/** So many partial groups are packed together, while they are young enough to cost the garbage collector little. */
+/** This many partial groups are packed together, while they are young enough to cost the garbage collector little. */
 const sliceGroups = 16_384;
 
 /** Sorts partial groups into buckets, as packed slices. */

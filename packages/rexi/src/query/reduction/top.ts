@@ -75,7 +75,10 @@ export function portionsOf<Item>(items: readonly Item[], room: number): Item[][]
   return portions;
 }
 
-/** More than the bytes that a value needs. `above`: its containers, since a cycle is only refused when it is sent. */
+/**
+ * Returns an upper bound of the bytes that a value needs. `above`: its containers, since a cycle is only rejected when it is
+ * sent.
+ */
 export function weightOf(value: unknown, above?: Set<object>): number {
   // The weight of an item covers what the characters of a short text need beyond one byte.
   if (typeof value === 'string') return itemWeight + (value.length < 32 ? value.length : Buffer.byteLength(value));
@@ -88,7 +91,7 @@ export function weightOf(value: unknown, above?: Set<object>): number {
   return weight;
 }
 
-/** Nothing of other classes, because a look into a lazy value would fetch it. */
+/** Nothing of other classes, because inspecting a lazy value would fetch it. */
 function itemsOf(value: object): Iterable<unknown> {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === null) return Object.values(value);

@@ -1,4 +1,5 @@
-// The usual formula for a variance subtracts two large sums that are nearly equal. It is safe here, since nothing is rounded before that.
+// Computes the variance from exact sums. The usual formula for a variance subtracts two large sums that are nearly equal. It is
+// safe here, since nothing is rounded before that.
 import type { Decimal } from './decimal.ts';
 import { plusDecimal } from './decimal.ts';
 import type { Total } from './total.ts';

@@ -23,7 +23,10 @@ export function writeJobs(file: string, isRolledBack = false): void {
   writeFileSync(file, `export async function ping() {}\n${isRolledBack ? '' : accounts}`);
 }
 
-/** A service that makes random transfers between accounts, and the faults that happen meanwhile. */
+/**
+ * The bank workload of a chaos test: a service that makes random transfers between accounts, and the faults that happen
+ * meanwhile.
+ */
 export class Bank {
   /** For the rules of the simulation. */
   readonly history: History = new History(() => 0);

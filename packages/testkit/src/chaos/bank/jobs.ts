@@ -1,4 +1,4 @@
-// The jobs module of the nodes of a bank.
+// The jobs module of the nodes in the bank workload.
 import type { Cluster } from '@muster/coordinator';
 import { actor } from '@muster/worker/jobs';
 import type { Booking, Transfer } from '../../scenario/bank.ts';

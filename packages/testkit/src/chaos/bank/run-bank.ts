@@ -19,7 +19,7 @@ import { startLogServer } from './log-server.ts';
 
 const strikes: readonly BankStrike[] = ['kill', 'drain', 'unlist', 'roll-back', 'partition'];
 
-/** Hurts the nodes of a bank in each way once, and audits its accounts. */
+/** Runs the bank workload, injects each kind of fault into its nodes once, and audits the accounts. */
 export async function runBank(order: RunOrder, store: NonNullable<Scenario['bank']>): Promise<RunReport> {
   const server = store === 'lmdb' ? undefined : await startLogServer(store);
   const dir = mkdtempSync(join(tmpdir(), 'muster-bank-'));

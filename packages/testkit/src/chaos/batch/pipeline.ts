@@ -20,7 +20,7 @@ const patience = 300_000;
 const idsOfEach = 1_000_000;
 const workers: readonly Role[] = ['produce', 'produce', 'double', 'double', 'check'];
 
-/** The services of a batch whose cells are on the nodes of a lab, and what happens to them. */
+/** The pipeline workload of a chaos test: services whose cells are on the nodes of a lab, and the faults that hit them. */
 export class Pipeline {
   readonly services: Service[] = [];
   /** Strikes that hit something. */

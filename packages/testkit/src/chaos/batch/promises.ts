@@ -2,7 +2,7 @@ import type { Note } from './notes.ts';
 
 type NoteOf<Kind extends Note['do']> = Extract<Note, { readonly do: Kind }>;
 
-/** Checks what all services of a run have noted. Returns one sentence for each broken promise. */
+/** Checks the notes of all services of a run against the pipeline's guarantees. Returns one sentence for each violation. */
 export function brokenPromises(notes: readonly Note[], lease: number): string[] {
   const of = <Kind extends Note['do']>(kind: Kind): NoteOf<Kind>[] =>
     notes.filter((note): note is NoteOf<Kind> => note.do === kind);

@@ -14,7 +14,7 @@ import { brokenPromises } from './promises.ts';
 const jobs = new URL('./jobs.js', import.meta.url);
 const forgetfulJobs = new URL('./forgetful-jobs.js', import.meta.url);
 
-/** Kills the parts of a batch at random while rows go through it, and checks what its services were told. */
+/** Kills the parts of a pipeline at random while rows go through it, and checks the results that its services got. */
 export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder): Promise<RunReport> {
   const began = now();
   const random = new Random(`${scenario.name}/${seed}`);

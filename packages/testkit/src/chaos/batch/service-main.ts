@@ -1,4 +1,4 @@
-// A service of a batch run: it produces, consumes or reads rows, and notes what it was told. It ends with its lab.
+// A service of the pipeline workload: it produces, consumes or reads rows, and records the results. It ends with its lab.
 import { BatchClient, BatchError, nodeUnits, type BatchErrorCode, type BatchMeta, type Claim } from '@muster/batch';
 import { connect } from '@muster/coordinator';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ const [order] = (await once(process, 'message')) as [ServiceOrder];
 const random = new Random(order.seed);
 const file = openSync(order.notes, 'a');
 
-/** What is written stays, also if this process is killed in the next moment. */
+/** A written note survives, also if this process is killed in the next moment. */
 const note = (what: Unstamped<Note>): void => void writeSync(file, `${JSON.stringify({ ...what, at: Date.now() })}\n`);
 
 /** Errors that faults may cause. */

@@ -19,7 +19,7 @@ export interface ServiceOrder {
 
 const main = fileURLToPath(new URL('./service-main.js', import.meta.url));
 
-/** A process that works on a batch. */
+/** Starts and controls one service process of the pipeline workload. */
 export class Service extends Child {
   readonly order: ServiceOrder;
   readonly #process: ChildProcess;

@@ -11,6 +11,7 @@ export interface Loss {
   readonly since?: number | undefined;
 }
 
+/** The callers of jobs in a lab. Their state decides whether a running job is an orphan. */
 export interface Callers {
   readonly coordinators: readonly CoordinatorProcess[];
   readonly proxies: ReadonlyMap<string, Proxy>;

@@ -1,4 +1,4 @@
-// What a lab asks of a node. It runs in the process of that node.
+// Runs a lab's commands inside the process of a node.
 import type { Objects } from '@muster/worker';
 import { subscribe } from 'node:diagnostics_channel';
 import { signalAll } from '../process/machine.ts';
@@ -12,7 +12,7 @@ export class NodeCommands {
   readonly #answer: (answer: object) => void;
   /** By reference: ends the halt of a job. */
   readonly #resumes: Map<unknown, () => void> = new Map();
-  /** Whoever has a key may read its object, so a node lists them to nobody over the network. */
+  /** Any process with a key may read its object, so a node lists them to nobody over the network. */
   #objects: Objects | undefined;
   #trap: Trap | undefined;
 

@@ -38,10 +38,13 @@ type Finding = Loss & Pick<Orphan, 'job'>;
 /** What may outlive its agent for a moment. The last one limits the time of the agent's exit. */
 const helpers = /(?:reaper|runner|guardian)\/main\.js|--eval process\.stdin\.on\('close'/;
 
-/** A busy agent notes the start of a job up to so many ms after its executor has begun. */
+/** A busy agent notes the start of a job up to this many ms after its executor has begun. */
 const noteLagMs = 1_000;
 
-/** Judges all descendants of nodes and services. The kernel lists them, so the marks by which Muster kills only tell whose they are. */
+/**
+ * Finds orphans among all descendants of nodes and services. The kernel lists the descendants, so the marks by which Muster kills
+ * only tell whose they are.
+ */
 export function orphansIn(scene: Scene): Orphan[] {
   const below = descendants();
   const ofNodes = scene.nodes.flatMap((node) => {

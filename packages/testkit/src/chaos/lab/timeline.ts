@@ -19,6 +19,7 @@ export interface Span {
   readonly to: number;
 }
 
+/** The events of a lab, in order of time. */
 export class Timeline {
   readonly events: LabEvent[] = [];
   /** The time of the latest action that ends jobs or links. */

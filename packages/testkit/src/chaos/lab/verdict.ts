@@ -17,13 +17,14 @@ interface Findings {
   readonly unseen: readonly string[];
 }
 
+/** The result of a lab's check for orphans and leftovers. */
 export interface Verdict extends Findings {
   readonly passed: boolean;
-  /** Time from the latest event that ended work until the last look. */
+  /** Time from the latest event that ended work until the last poll. */
   readonly ms: number;
 }
 
-/** The times of files lag behind the clock by up to so many ms. */
+/** The times of files lag behind the clock by up to this many ms. */
 const fileLagMs = 20;
 
 /** Time for a killed process to close its connections, in ms. */
@@ -61,8 +62,8 @@ export async function findingsIn(
 }
 
 /**
- * Looks until nothing is found, or something is `within` ms older than the event after which nobody wanted it. If the lab has not seen
- * that event, the time counts from the first look that finds the thing. `blow`: the time of the latest fault.
+ * Polls until nothing is found, or something is `within` ms older than the event after which nobody wanted it. If the lab has not
+ * seen that event, the time counts from the first poll that finds the thing. `blow`: the time of the latest fault.
  */
 export async function waitForVerdict(
   scene: Scene,

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { ChaosError } from '../chaos-error.ts';
 
-/** Runs `ip` with these words. @throws ChaosError with what it has printed if it fails. */
+/** Runs `ip` with these arguments. @throws ChaosError with what it has printed if it fails. */
 export function ip(...words: readonly string[]): string {
   return run('ip', words);
 }

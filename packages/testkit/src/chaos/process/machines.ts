@@ -47,9 +47,9 @@ const needed: readonly (readonly [command: string, packageName: string])[] = [
 ];
 
 /**
- * Several machines on this one: each is a network namespace with an address of its own, and a switch in one more
- * namespace joins them. Nothing that this machine has is touched. Processes are started with `within`, and must have
- * ended before `close`.
+ * Simulates several machines on this one: each is a network namespace with an address of its own, and a switch in one more
+ * namespace joins them. Nothing that this machine has is touched. Processes are started with `within`, and must have ended before
+ * `close`.
  */
 export class Machines {
   readonly #tag: string = `muster-${randomBytes(4).toString('hex')}`;

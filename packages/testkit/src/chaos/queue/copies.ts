@@ -3,7 +3,10 @@ import type { Child } from '../process/child.ts';
 import type { Proxy } from '../proxy/proxy.ts';
 import type { QueueWorkload } from './works.ts';
 
-/** Copies of a service that share only a database. Each has one node without peers, a service that knows only that node, and its own proxy. */
+/**
+ * Runs copies of a service that share only a database. Each has one node without peers, a service that knows only that node, and
+ * its own proxy.
+ */
 export class Copies {
   /** By node. */
   readonly proxies: ReadonlyMap<string, Proxy>;

@@ -1,4 +1,4 @@
-// The jobs of a run. All ignore their signal.
+// The jobs of the queue workload. All ignore their abort signal.
 import type { Cluster } from '@muster/coordinator';
 import { later } from '@muster/queue';
 import { job, type JobContext } from '@muster/worker/jobs';

@@ -5,7 +5,7 @@ interface Attempt extends Who {
   readonly open: Where[];
 }
 
-/** Checks the notes of a run, in their order, against the promises of a queue. */
+/** Checks the notes of a run, in their order, against the guarantees of a queue. */
 export class Ledger {
   readonly broken: Set<string> = new Set();
   readonly accepted: Set<string> = new Set();

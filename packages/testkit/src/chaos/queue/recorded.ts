@@ -1,4 +1,4 @@
-// What the jobs module of a run is made of.
+// Helpers from which the queue workload builds its jobs module.
 import { queue, type QueueDeclaration } from '@muster/queue';
 import type { JobContext } from '@muster/worker/jobs';
 import { note, type Where, type Who } from './notes.ts';

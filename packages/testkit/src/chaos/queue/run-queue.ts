@@ -22,7 +22,7 @@ import { QueueWorkload } from './works.ts';
 
 const constants = { lease: 3_000, heartbeat: 500, drain: 6_000 };
 
-/** Hurts everything around a queue in each way once while jobs pass through it, and checks what they have noted. */
+/** Injects each kind of fault around a queue once while jobs pass through it, and checks the notes of the jobs. */
 export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunReport> {
   const dir = mkdtempSync(join(tmpdir(), 'muster-queue-'));
   const given = order.queue?.postgres;

@@ -15,7 +15,7 @@ export interface ServiceOrder {
   readonly own: { readonly job: string; readonly args: unknown } | undefined;
 }
 
-/** Add so many short jobs, and perhaps some that make trouble. */
+/** Add this many short jobs, and perhaps some that make trouble. */
 export interface Portion {
   readonly count: number;
   readonly isHard: boolean;

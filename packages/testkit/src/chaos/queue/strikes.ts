@@ -29,7 +29,7 @@ export interface Scene {
 const givenUp = 18_000;
 const lasting: ReadonlySet<QueueStrike> = new Set(['stop agent', 'stop runner', 'cut node', 'cut owner']);
 
-/** Resolves when the fault is over, and all that was killed has been started again. */
+/** Injects one fault into the queue workload. Resolves when the fault is over, and all that was killed has been started again. */
 export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
   const { lab, workload, random, database } = scene;
   if (what === 'restart copies') return restartAll(scene);

@@ -17,10 +17,10 @@ import type { Portion, ServiceOrder } from './service-main.ts';
 export const patience = 120_000;
 const tickMs = 20;
 
-/** Services that keep adding jobs to the queue of a lab, and the ledger that follows what becomes of them. */
+/** Runs services that keep adding jobs to the queue of a lab, with the ledger that tracks each job's outcome. */
 export class QueueWorkload {
   readonly ledger: Ledger = new Ledger((where) => this.#lives(where));
-  /** Until so many jobs are accepted, they come as fast as the queue takes them. Then they trickle. */
+  /** Until this many jobs are accepted, they come as fast as the queue takes them. Then they trickle. */
   goal = 0;
   /** When a long job on each node has last given a sign of life. */
   readonly heard: Map<string, number> = new Map();

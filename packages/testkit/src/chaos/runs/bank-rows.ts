@@ -1,6 +1,6 @@
 import type { Scenario } from './scenario.ts';
 
-/** A bank on each log store. */
+/** Scenarios that run the bank workload on each log store. */
 export const bankRows: readonly Scenario[] = (['lmdb', 'redis', 'nats'] as const).map((store) => ({
   name: `bank-${store}`,
   says: `nodes of a bank with logs in ${store} are killed, drained, unlisted, rolled back and cut off; no money is created or lost`,

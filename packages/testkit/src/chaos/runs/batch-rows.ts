@@ -6,7 +6,7 @@ const same = {
   expect: { dead: 'any', within: 0 },
 } as const;
 
-/** Scenarios in which rows go through a batch. */
+/** Scenarios in which rows go through a pipeline. */
 export const batchRows: readonly Scenario[] = [
   {
     name: 'batch',

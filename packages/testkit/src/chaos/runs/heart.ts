@@ -13,7 +13,10 @@ export interface Beating {
 
 export const fileOf = ({ beat }: Beating, { ref, node }: JobContext): string => join(beat, `${node}-${ref}`);
 
-/** Overwrites the same byte, so that the file's modification time is that of the last heartbeat. */
+/**
+ * Writes a job's heartbeat to a file. Overwrites the same byte, so that the file's modification time is that of the last
+ * heartbeat.
+ */
 export function heart(args: Beating, ctx: JobContext): () => void {
   const file = openSync(fileOf(args, ctx), 'a');
   return () => void writeSync(file, '.', 0);

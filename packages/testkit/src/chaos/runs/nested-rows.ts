@@ -9,7 +9,7 @@ interface Bounds {
   readonly lost: readonly ErrorCode[];
 }
 
-/** Jobs that wait for jobs that they have requested. However the parents end, no child may remain. */
+/** Scenarios with jobs that wait for jobs that they have requested. However the parents end, no child may remain. */
 export const nestedRows = ({ guardianFences, reaperKills, surelyDown, lost }: Bounds): readonly Scenario[] => [
   {
     name: 'nested-coordinator-killed',

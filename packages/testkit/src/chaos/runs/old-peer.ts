@@ -16,7 +16,10 @@ const recorded = [
   '\r\n',
 ].join('\r\n');
 
-/** Connects to a node as such a peer. @throws ChaosError unless the node refuses it and names both versions. */
+/**
+ * Connects to a node as a peer with an unsupported protocol version. @throws ChaosError unless the node refuses it and names both
+ * versions.
+ */
 export async function comeAsOldPeer(port: number): Promise<void> {
   const socket = connect(port, '127.0.0.1').setEncoding('latin1').setTimeout(5_000);
   let answer = '';

@@ -44,7 +44,7 @@ export interface WeekOrder {
 
 /** For scenarios with a queue. */
 export interface QueueOrder {
-  /** At least so many jobs are accepted. */
+  /** At least this many jobs are accepted. */
   readonly count?: number | undefined;
   /** The user's job, with the path of its module. */
   readonly own?: { readonly module: string; readonly job: string; readonly args: unknown } | undefined;

@@ -28,7 +28,7 @@ export type Step =
   | { readonly do: 'cast'; readonly job: JobName }
   /** Aborts all requests. */
   | { readonly do: 'abort' }
-  /** The coordinator's process casts a job and calls `process.exit` in the same turn. */
+  /** The coordinator's process casts a job and calls `process.exit` in the same tick. */
   | { readonly do: 'exit' }
   /** The coordinator closes its cluster. */
   | { readonly do: 'close' }
@@ -60,7 +60,7 @@ export type JobName =
   'nest' | 'spin' | 'block' | 'fork' | 'tick' | 'flood' | 'write' | 'eat' | 'breed' | 'hoard' | 'dwell';
 
 /**
- * What is killed while rows go through a batch: a process of its services, the process of its catalog or of a unit, a
+ * The target to kill while rows go through a pipeline: a process of its services, the process of its catalog or of a unit, a
  * whole node, or a node whose cells are lost as well (`disk`).
  */
 export type Strike = 'producer' | 'consumer' | 'catalog' | 'unit' | 'node' | 'disk';
@@ -81,7 +81,7 @@ export type QueueStrike =
 
 export interface QueueRow {
   readonly log: 'lmdb' | 'postgres';
-  /** So many copies of a service share only the database, and a cut separates one of them from it. Default: one cluster. */
+  /** This many copies of a service share only the database, and a cut separates one of them from it. Default: one cluster. */
   readonly copies?: number;
   /** Each happens once, in random order. */
   readonly strikes: readonly QueueStrike[];
@@ -129,7 +129,7 @@ export type Need =
 /** One scenario of the table. */
 export interface Scenario {
   readonly name: string;
-  /** What happens and what the result must be, as a sentence. */
+  /** The fault and its expected result, as a sentence. */
   readonly says: string;
   /** The jobs that run when the fault comes. Default: spin, block, fork and tick on every node. */
   readonly load?: readonly JobName[];

@@ -1,4 +1,7 @@
-/** Work that no request waits for. A runner reaches its own node without a proxy, so the sweep halts the runner instead of its traffic. */
+/**
+ * Faults and checks for background work, which no request waits for. A runner reaches its own node without a proxy, so the sweep
+ * halts the runner instead of its traffic.
+ */
 import { connect, noGuardian, type Cluster } from '@muster/coordinator';
 import { readFileSync } from 'node:fs';
 import type { NodeProcess } from '../lab/node-process.ts';

@@ -1,4 +1,4 @@
-/** What a sweep has covered, in sentences for the terminal and the page. */
+/** Summarises the coverage of a sweep, for the terminal and the page. */
 import { many } from '@muster/base/text';
 import type { TrialReport } from '../report/page.ts';
 

@@ -51,7 +51,7 @@ export class Deployment {
   isFresh = false;
   /** Whether the service ends by itself, and so is its own load. */
   isScript = false;
-  /** By id: the queued jobs that were failed, delayed or scheduled at the last look, with what they have thrown. */
+  /** By id: the queued jobs that were failed, delayed or scheduled at the last poll, with what they have thrown. */
   readonly unfinished: Map<string, { readonly job: string; readonly thrown: string | undefined }> = new Map();
   readonly probe: Probe;
   readonly timeout: number;

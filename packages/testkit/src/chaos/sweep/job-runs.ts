@@ -1,4 +1,4 @@
-/** When jobs ran, by the histories of their nodes. */
+/** Reads from the histories of nodes when each job ran. */
 import { workHandler } from '@muster/rexi';
 import { endOf } from '../lab/callers.ts';
 import type { Deployment } from './deployment.ts';

@@ -23,7 +23,7 @@ export interface SweepOptions {
   readonly strictCheck?: boolean;
   /** Chooses the moments of the step `mid-job`. Default 1. */
   readonly seed?: number;
-  /** Tries further such moments until the sweep has taken so many milliseconds. Default 0. */
+  /** Tries further such moments until the sweep has taken this many milliseconds. Default 0. */
   readonly for?: number;
   /** The number of nodes, which are called `n1`, `n2`, … Default 2. `Cluster.local` has its own number. */
   readonly nodes?: number;

@@ -1,4 +1,4 @@
-/** What happens to a deployment on an ordinary day. None of it depends on a step or a load. */
+/** The routine operations that a sweep applies to a deployment. None depends on a step or a load. */
 import { defaults } from '@muster/rexi';
 import { ChaosError } from '../chaos-error.ts';
 import { isAlive, processOf, signalAll } from '../process/machine.ts';

@@ -1,4 +1,4 @@
-// A sweep from top to bottom:
+// A sweep tests a user's service by injecting each fault at each protocol step of a load. Its files:
 //
 //   plan.ts          which fault comes at which step
 //   coverage.ts      the summary: what has landed, and what was not tried
@@ -46,7 +46,7 @@ export interface SweepResult {
   readonly skipped: readonly { readonly name: string; readonly why: string }[];
 }
 
-/** A suspicion must come up, or a fault miss its moment, so many times in a row. */
+/** A suspicion must come up, or a fault miss its moment, this many times in a row. */
 const attempts = 3;
 
 const repaired = 'warning: the check failed until the next load';
@@ -125,7 +125,7 @@ class Sweep {
     const { only = [], skip = [], for: ms = 0 } = this.#options;
     const end = now() + ms;
     await this.#run('no-fault', '');
-    // What fails without a fault would fail with each one.
+    // A load that fails without a fault would fail with each one.
     if (this.#mustReset) return;
     this.#unused = unusedJobs(this.#deployment);
     if (this.#plan(0).some(({ step }) => step === 'mid-job')) {

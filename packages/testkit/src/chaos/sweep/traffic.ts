@@ -21,7 +21,7 @@ export function isOfService({ role, from }: Wire): boolean {
   return (role === 'coordinator' || role === 'guardian') && !from.startsWith('queues-');
 }
 
-/** Reads what the service and the nodes tell each other, and halts it at a step. */
+/** Reads the messages between the service and the nodes, and halts them at a step. */
 export class Traffic {
   /** All incarnations of the service. */
   readonly incarnations: Set<string> = new Set();

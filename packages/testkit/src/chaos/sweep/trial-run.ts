@@ -48,7 +48,7 @@ const times = {
 
 export const tooLate = 'the job had already ended';
 
-/** What is normal for a service, as the trial without a fault has found it. */
+/** The normal behaviour of a service, as the trial without a fault has found it. */
 export interface Baseline extends Workload {
   /** Jobs that are always running or due. */
   readonly endless: readonly string[];

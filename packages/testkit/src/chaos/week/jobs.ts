@@ -1,4 +1,4 @@
-// The jobs of the week. A copy of this file also runs on earlier builds, so it imports only what those have.
+// The jobs of the week-long test. A copy of this file also runs on earlier builds, so it imports only what those have.
 import { checkpoint } from '@muster/engine/jobs';
 import { queue } from '@muster/queue';
 import { actor, type JobContext } from '@muster/worker/jobs';

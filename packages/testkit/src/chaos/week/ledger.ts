@@ -1,4 +1,4 @@
-/** What was acknowledged to one user, compared with the effects that there are. */
+/** Compares the operations that were acknowledged to one user with their actual effects. */
 export class Ledger {
   readonly acknowledged: Set<number> = new Set();
   /** How often each effect was there when it was last seen. */

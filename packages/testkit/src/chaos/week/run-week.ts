@@ -16,7 +16,7 @@ import { steps } from './steps.ts';
 import type { Judge } from './user.ts';
 import { uses } from './uses.ts';
 
-/** Takes a cluster under load through the steps of a week, and checks all effects after each. */
+/** Takes a cluster under load through the steps of the week-long test, and checks all effects after each. */
 export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<RunReport> {
   const began = now();
   const lab = await chaosLab({ nodes: [], jobs, coordinator: false, seed });

@@ -1,4 +1,4 @@
-// What only this build can run.
+// The jobs of the week-long test that earlier builds cannot run.
 import { actor } from '@muster/worker/jobs';
 
 export const payer: unknown = actor({

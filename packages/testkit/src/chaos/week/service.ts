@@ -7,7 +7,7 @@ import { LateError } from '../process/wait.ts';
 import { User, type Judge } from './user.ts';
 import { uses, type Opener } from './uses.ts';
 
-/** All users of the week, spread over the connections of several services, which last from its first day to its last. */
+/** Runs all simulated users of the week-long test, spread over the connections of several services that stay up throughout. */
 export class Service {
   readonly users: Map<string, User> = new Map();
   readonly clusters: readonly Cluster[];

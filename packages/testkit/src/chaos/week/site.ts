@@ -19,7 +19,10 @@ interface Release {
   readonly command: string;
 }
 
-/** The nodes of the week, as their operator handles them. They get no option but their peers, their store and certificates. */
+/**
+ * The nodes of the week-long test, with the actions of their operator. They get no option but their peers, their store and
+ * certificates.
+ */
 export class WeekCluster {
   readonly lab: ChaosLab;
   /** The file from which nodes, the service and commands learn the nodes. */

@@ -28,7 +28,7 @@ interface Step {
   run(scene: Scene): Promise<void>;
 }
 
-/** The steps of a week, in their order. */
+/** The steps of the week-long test, in their order. */
 export const steps: Readonly<Record<string, Step>> = {
   deploy: { run: ({ weekCluster }) => weekCluster.roll(weekCluster.second) },
   'roll-back': { run: ({ weekCluster }) => weekCluster.roll(weekCluster.first) },

@@ -16,7 +16,7 @@ export interface Judge {
   report(what: string): void;
 }
 
-/** Keeps one use going at its pace, and checks what became of its effects. */
+/** A simulated user: repeats one use of a feature at a fixed rate, and checks its effects. */
 export class User {
   readonly ledger: Ledger = new Ledger();
   /** The codes of its errors, allowed or not. */

@@ -1,4 +1,4 @@
-/** What the services of the week do with each feature. They set no option, and repeat nothing. */
+/** The workload of the week-long test for each feature. It sets no option, and retries nothing. */
 import { BatchClient } from '@muster/batch';
 import type { Cluster } from '@muster/coordinator';
 import { Engine, Run } from '@muster/engine';
