@@ -1,7 +1,7 @@
 import { virtualClock } from '@muster/base/testing';
 import type { VirtualClock } from '@muster/base/testing';
 import type { Executor, Usage } from '../src/contract/executor.ts';
-import { Neighbours } from '../src/pool/neighbours.ts';
+import { CpuShares } from '../src/pool/neighbours.ts';
 import { Pool } from '../src/pool/pool.ts';
 import type { PoolSettings } from '../src/pool/pool-options.ts';
 import type { ExecutorListener, PooledExecutor } from '../src/pool/pool-slot.ts';
@@ -60,11 +60,11 @@ class Process implements Partial<PooledExecutor> {
   waited = 0;
   bytes: number;
   job: Running | undefined;
-  readonly keeper: ExecutorListener;
+  readonly listener: ExecutorListener;
   readonly #machine: MachineBench;
 
-  constructor(keeper: ExecutorListener, machine: MachineBench) {
-    this.keeper = keeper;
+  constructor(listener: ExecutorListener, machine: MachineBench) {
+    this.listener = listener;
     this.#machine = machine;
     this.bytes = machine.options.container?.executor ?? 0;
   }
@@ -78,9 +78,9 @@ class Process implements Partial<PooledExecutor> {
 
   /** A millisecond passes, in which it gets this part of a processor if it wants one. */
   tick(part: number): void {
-    const { job, keeper, isComputing } = this;
+    const { job, listener, isComputing } = this;
     if (isComputing) [this.ran, this.waited] = [this.ran + part, this.waited + 1 - part];
-    if (job === undefined) return void (isComputing && !this.isComputing && keeper.loaded([finite]));
+    if (job === undefined) return void (isComputing && !this.isComputing && listener.loaded([finite]));
     if (!this.#machine.hasMet(job.work) || job.hasChild) return;
     if (!isComputing) return void (job.waits -= 1);
     if ((job.computes -= part) > 0) return;
@@ -88,8 +88,8 @@ class Process implements Partial<PooledExecutor> {
     job.end();
     const computed = this.#machine.options.isCoarse === true ? this.ran - job.ranBefore : undefined;
     const fit = { type: 'fit', verdict: 'clean', why: '', took: this.#machine.clock.now() - job.since } as const;
-    keeper.timed({ ...fit, computed });
-    keeper.fit('clean', '');
+    listener.timed({ ...fit, computed });
+    listener.fit('clean', '');
   }
 
   lend(): void {}
@@ -105,9 +105,9 @@ class Process implements Partial<PooledExecutor> {
 
   async kill(why: string): Promise<void> {
     this.ending = true;
-    this.keeper.ending(why, true);
+    this.listener.ending(why, true);
     this.#machine.processes.delete(this);
-    this.#machine.clock.soon(() => this.keeper.gone(why));
+    this.#machine.clock.soon(() => this.listener.gone(why));
   }
 }
 
@@ -142,7 +142,7 @@ export class MachineBench {
           {
             ...{ jobs: 'jobs.mjs', node: 'n', clock, limits: { executors: 64, shared: 2 }, loadTimeout: 60_000 },
             ...{ processors: 2, starts: 2 / nodes, spares: 2 / nodes, warn: (line) => void this.warnings.push(line) },
-            neighbours: nodes > 1 ? new Neighbours(2, nodes, boardOf(index)) : undefined,
+            cpuShares: nodes > 1 ? new CpuShares(2, nodes, boardOf(index)) : undefined,
             memory: container && {
               limit: container.limit,
               nodes,
@@ -153,8 +153,8 @@ export class MachineBench {
             ...options,
           },
           {
-            launch: async (keeper) => {
-              const process = new Process(keeper, this);
+            launch: async (listener) => {
+              const process = new Process(listener, this);
               this.processes.add(process);
               return process as unknown as PooledExecutor;
             },
@@ -196,7 +196,7 @@ export class MachineBench {
         pool.acquire('exclusive', client, { name, priority, isRead: work.isWhole !== true, waitsForProcessor }),
       ).then(granted, refused);
     else {
-      const facts = { name, incarnation: client, lane: 'default', priority, make: undefined, isMetered: false };
+      const facts = { name, incarnation: client, lane: 'default', priority, spawnLimits: undefined, isMetered: false };
       pool.request({ ...facts, task: () => undefined, granted, refused, waitsForProcessor });
     }
   }

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 import { virtualClock } from '@muster/base/testing';
 import type { VirtualClock } from '@muster/base/testing';
-import type { Isolation, JobEntry, Make, Usage, AcquireOptions } from '../src/contract/executor.ts';
+import type { Isolation, JobEntry, SpawnLimits, Usage, AcquireOptions } from '../src/contract/executor.ts';
 import { Pool } from '../src/pool/pool.ts';
 import type { PoolSettings } from '../src/pool/pool-options.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from '../src/pool/pool-slot.ts';
@@ -42,16 +42,21 @@ export class FakeExecutor implements PooledExecutor {
   readonly abortedTasks: Set<number> = new Set();
   /** Tasks that were in it when it died, or that were put there afterwards. */
   readonly lost: number[] = [];
-  readonly keeper: ExecutorListener;
-  readonly make: Make;
+  readonly listener: ExecutorListener;
+  readonly spawnLimits: SpawnLimits;
   readonly #clock: Clock;
   readonly #habits: Habits;
   #gone: Promise<void> | undefined;
 
-  constructor(id: number, { keeper, make }: { keeper: ExecutorListener; make: Make }, clock: Clock, habits: Habits) {
+  constructor(
+    id: number,
+    { listener, spawnLimits }: { listener: ExecutorListener; spawnLimits: SpawnLimits },
+    clock: Clock,
+    habits: Habits,
+  ) {
     this.id = id;
-    this.make = make;
-    this.keeper = keeper;
+    this.spawnLimits = spawnLimits;
+    this.listener = listener;
     this.#clock = clock;
     this.#habits = habits;
   }
@@ -91,7 +96,7 @@ export class FakeExecutor implements PooledExecutor {
     this.settling = true;
     const settled = (): void => {
       this.settling = false;
-      this.keeper.fit('clean', '');
+      this.listener.fit('clean', '');
     };
     if (this.#habits.settles === 0) settled();
     else this.#clock.after(this.#habits.settles, settled);
@@ -122,12 +127,12 @@ export class FakeExecutor implements PooledExecutor {
   #end(why: string, killed: boolean): Promise<void> {
     return (this.#gone ??= new Promise((resolve) => {
       this.ending = true;
-      this.keeper.ending(why, killed);
+      this.listener.ending(why, killed);
       this.#clock.after(this.#habits.dies, () => {
         this.lost.push(...this.tasks);
         this.tasks.clear();
         this.abortedTasks.clear();
-        this.keeper.gone(why);
+        this.listener.gone(why);
         resolve();
       });
     }));
@@ -150,11 +155,11 @@ class FakeLauncher implements ExecutorSource<FakeExecutor> {
     this.#habits = habits;
   }
 
-  async launch(keeper: ExecutorListener, make: Make): Promise<FakeExecutor> {
+  async launch(listener: ExecutorListener, spawnLimits: SpawnLimits): Promise<FakeExecutor> {
     const { launches } = this.#habits;
     await this.#pause(Math.abs(launches));
     if (launches < 0) throw new Error('spawn EAGAIN');
-    const executor = new FakeExecutor(this.executors.length + 1, { keeper, make }, this.#clock, this.#habits);
+    const executor = new FakeExecutor(this.executors.length + 1, { listener, spawnLimits }, this.#clock, this.#habits);
     this.executors.push(executor);
     return executor;
   }
@@ -166,8 +171,8 @@ class FakeLauncher implements ExecutorSource<FakeExecutor> {
     executor.jobs = jobs;
     this.#clock.after(Math.abs(loads), () => {
       if (executor.ending) return;
-      if (loads >= 0) return executor.keeper.loaded(jobs.map(entryOf));
-      executor.keeper.broken('it throws', '');
+      if (loads >= 0) return executor.listener.loaded(jobs.map(entryOf));
+      executor.listener.broken('it throws', '');
       void executor.die('it exited with code 1');
     });
   }

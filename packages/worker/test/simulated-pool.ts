@@ -44,8 +44,8 @@ export class SimulatedPool implements Machine {
     this.pool = new Pool(
       { ...sizes, jobs: 'jobs.mjs', node: 'n', clock, warn: () => undefined },
       {
-        launch: async (keeper) => {
-          const process = new SimulatedProcess(processes.length, keeper, this);
+        launch: async (listener) => {
+          const process = new SimulatedProcess(processes.length, listener, this);
           processes.push(process);
           return process.executor;
         },

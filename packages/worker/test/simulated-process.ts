@@ -76,7 +76,7 @@ export class SimulatedProcess {
   readonly #up: Pipe = new Pipe();
   readonly #child: EventEmitter = new EventEmitter();
   readonly #socket: EventEmitter = new EventEmitter();
-  readonly #aside: EventEmitter = new EventEmitter();
+  readonly #requestSocket: EventEmitter = new EventEmitter();
   readonly #tick: TickScheduler;
   readonly #backlog: Backlog;
   readonly #inbox: Inbox;
@@ -89,7 +89,7 @@ export class SimulatedProcess {
   #computedMs = 0;
   #receive: (bytes: Buffer) => void = nothing;
 
-  constructor(id: number, keeper: ExecutorListener, machine: Machine) {
+  constructor(id: number, listener: ExecutorListener, machine: Machine) {
     const { bug, isOld } = (this.#machine = machine);
     this.#understands = announced.filter((name) => !isOld || name !== 'ahead');
     const codecs = codecsFor(this.#understands);
@@ -117,7 +117,7 @@ export class SimulatedProcess {
       if (bug === `the executor ignores ${message.type}`) return;
       if (!this.#isBlocked) this.#backlog.handle(message);
     });
-    this.executor = this.#agentSide(id, keeper);
+    this.executor = this.#agentSide(id, listener);
   }
 
   get #isBlocked(): boolean {
@@ -151,7 +151,7 @@ export class SimulatedProcess {
 
   /** The running job makes a blocking request, and the agent reads that socket first. */
   askAside(): void {
-    const write = (bytes: Uint8Array): void => void this.#aside.emit('data', Buffer.from(bytes));
+    const write = (bytes: Uint8Array): void => void this.#requestSocket.emit('data', Buffer.from(bytes));
     const outbox = new Outbox({ cork: nothing, uncork: nothing, write }, nothing);
     const task = this.running?.task ?? 0;
     codecsFor(this.#understands).fromExecutor.write(outbox, {
@@ -200,7 +200,7 @@ export class SimulatedProcess {
     return { cpu, isRunnable, isComputing: isRunnable, memory: 0, files: 0, processes: 0 };
   }
 
-  #agentSide(id: number, keeper: ExecutorListener): ExecutorProcess {
+  #agentSide(id: number, listener: ExecutorListener): ExecutorProcess {
     const { bug, clock } = this.#machine;
     const write = (bytes: Uint8Array): void => this.#down.write(bytes, this.#machine.isFull());
     const socket = Object.assign(this.#socket, {
@@ -217,15 +217,15 @@ export class SimulatedProcess {
     const spawned = {
       child: this.#child,
       socket,
-      leash: new EventEmitter(),
-      aside: this.#aside,
-      prey: { pid: 0, start: 0, marker: '' },
+      watchdogPipe: new EventEmitter(),
+      requestSocket: this.#requestSocket,
+      tree: { pid: 0, start: 0, marker: '' },
       receive: (take: (bytes: Buffer) => void) => (this.#receive = take),
       drain: () => bug === 'the agent does not read before it takes jobs back' || (this.#read(), true),
     } as unknown as Spawned;
     const treeKiller = { kill: async () => this.#die(), died: nothing } as unknown as TreeKiller;
     const lower = (): void => void (this.isLowered = true);
-    const executor = new ExecutorProcess({ id, make: {}, spawned, clock, treeKiller, keeper, lower });
+    const executor = new ExecutorProcess({ id, spawnLimits: {}, spawned, clock, treeKiller, listener, lower });
     const kill = executor.kill.bind(executor);
     if (bug === 'the agent kills without a recall') executor.kill = (why) => kill(why);
     executor.usage = () => this.#usage();

@@ -3,7 +3,7 @@ import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, override, swap } from './breaking.ts';
 
-const { ActorCore, Lane, KillPolicy, Turns } = worker;
+const { ActorCore, Lane, KillPolicy, FairJobQueue } = worker;
 
 /** Bugs that let one job harm another one. */
 export const bugsOfIsolation: readonly Planted[] = [
@@ -32,7 +32,7 @@ export const bugsOfIsolation: readonly Planted[] = [
     name: 'slots-in-order-of-arrival',
     breaks: 'Clients take turns to get the slots of a lane.',
     plant: () =>
-      override(Turns.prototype, 'enqueue', (real, run, options) => {
+      override(FairJobQueue.prototype, 'enqueue', (real, run, options) => {
         real(run, { ...options, client: '' });
       }),
   },

@@ -60,7 +60,7 @@ export interface JobEntry {
 }
 
 /** Limits that can only be set at the start of an executor. Absent: no limit. */
-export interface Make {
+export interface SpawnLimits {
   /** Size of V8's heap in bytes. */
   readonly heap?: number;
   /** Maximum number of open files. */
@@ -254,11 +254,11 @@ export interface AcquireOptions {
   /** Whether the owner's shared executors must be fewer than the maximum of all, so that exclusive jobs find a place. Default: no. */
   readonly leavesRoom?: boolean;
   /** The required start options. Default: the usual ones. */
-  readonly make?: Make | undefined;
+  readonly spawnLimits?: SpawnLimits | undefined;
 }
 
 /** A function that needs an executor of its own. It is either `granted` one or `refused`, once, and perhaps before `request` returns. */
-export interface Applicant {
+export interface PendingJob {
   /** The name of its job. */
   readonly name: string;
   readonly incarnation: string;
@@ -266,7 +266,7 @@ export interface Applicant {
   readonly priority: number;
   /** It is only sent behind jobs with the same value here, whose place in their map it takes. */
   readonly map?: string | undefined;
-  readonly make: Make | undefined;
+  readonly spawnLimits: SpawnLimits | undefined;
   /** Whether its process is measured for it. Then it is not sent ahead, and no job waits behind it. */
   readonly isMetered: boolean;
   /** Whether it will wait for a permission once it has its executor. No job is sent behind it then, nor it behind another. */
@@ -335,7 +335,7 @@ export interface Executors {
    */
   acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor>;
   /** Like `acquire` for an exclusive task that never parks, but it waits while the running jobs need all processors. Absent: use `acquire`. */
-  readonly request?: ((applicant: Applicant) => Ticket) | undefined;
+  readonly request?: ((job: PendingJob) => Ticket) | undefined;
   /**
    * The task has ended, or was never started. An exclusive executor that still has open resources, and an unused shared
    * one whose incarnation has ended, are replaced.

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Breach } from './limits.ts';
-import type { Make } from './executor.ts';
+import type { SpawnLimits } from './executor.ts';
 
 export const heapFile = 'heap.json';
 
@@ -11,7 +11,7 @@ export function heapReport(dir: string): string[] {
 }
 
 /** The usage of a full heap. Undefined: there is no such report. A job could forge it, but that only affects itself. */
-export function heapBreach(dir: string, { heap }: Make): Breach | undefined {
+export function heapBreach(dir: string, { heap }: SpawnLimits): Breach | undefined {
   try {
     const report = JSON.parse(readFileSync(join(dir, heapFile), 'utf8')) as Report;
     const { usedMemory, memoryLimit } = report.javascriptHeap;

@@ -25,7 +25,7 @@ interface Waiting {
  * Keeps the tasks that the agent has sent ahead, and begins one after the other. It stands between the socket and the runtime.
  *
  * A task begins after three steps, in this order: the task before it is found clean, the kernel has that verdict, and a look at the socket
- * finds no `hold`. `SentAhead` in the agent relies on that order to take tasks back while a job blocks this process.
+ * finds no `hold`. `PrefetchedTasks` in the agent relies on that order to take tasks back while a job blocks this process.
  */
 export class Backlog {
   readonly #options: BacklogOptions;

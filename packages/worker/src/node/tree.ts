@@ -297,7 +297,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     const { lease } = this.constants;
     const pool = {
       ...this.#options.pool,
-      make: this.#limits.defaultMake,
+      spawnLimits: this.#limits.defaultSpawnLimits,
       secrets: this.#keys.secrets,
       warn,
       jobs,

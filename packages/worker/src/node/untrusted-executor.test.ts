@@ -48,9 +48,9 @@ class Rig {
       child: this.child,
       socket: this.socket,
       receive: (take: (bytes: Buffer) => void) => void this.socket.on('data', take),
-      leash: new EventEmitter(),
-      aside: new EventEmitter(),
-      prey: { pid: 1, start: 1, marker: '' },
+      watchdogPipe: new EventEmitter(),
+      requestSocket: new EventEmitter(),
+      tree: { pid: 1, start: 1, marker: '' },
     } as unknown as Spawned;
     const kill = (): Promise<void> => {
       this.killed += 1;
@@ -58,7 +58,7 @@ class Rig {
       return Promise.resolve();
     };
     const treeKiller = { kill, died: () => undefined } as unknown as TreeKiller;
-    const keeper: ExecutorListener = {
+    const listener: ExecutorListener = {
       loaded: (jobs) => void (this.loaded = jobs),
       broken: () => undefined,
       fit: (_verdict, why) => void this.fits.push(why),
@@ -69,7 +69,7 @@ class Rig {
       ending: () => undefined,
       gone: (cause) => void (this.gone = cause),
     };
-    this.executor = new ExecutorProcess({ id: 1, make: {}, spawned, clock: this.clock, treeKiller, keeper });
+    this.executor = new ExecutorProcess({ id: 1, spawnLimits: {}, spawned, clock: this.clock, treeKiller, listener });
     const executors: Executors = {
       jobs: new Map(table.map((entry) => [entry.name, entry])),
       acquire: () => Promise.resolve(this.executor),

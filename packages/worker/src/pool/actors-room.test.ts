@@ -82,8 +82,8 @@ describe('On a node whose executor goes from one idle actor to the next,', () =>
     let [tasks, starts] = [0, 0];
     const live = async (): Promise<void> => {
       const task = (tasks += 1);
-      const wish = { fresh: true, yields: () => true, isPatient: true };
-      const executor = await b.acquire('shared', `actor ${task}`, wish).catch(() => undefined);
+      const request = { fresh: true, yields: () => true, isPatient: true };
+      const executor = await b.acquire('shared', `actor ${task}`, request).catch(() => undefined);
       if (executor === undefined) return;
       starts += 1;
       executor.put(task);

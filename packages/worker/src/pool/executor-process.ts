@@ -10,13 +10,13 @@ import type { ExecutorGroups } from '../reaper/groups.ts';
 import type { ProcessorTimes, ProcessTree, TreeKiller, UsageMeter } from '../reaper/processes.ts';
 import { processes } from '../reaper/processes.ts';
 import { MemoryGroup } from '../reaper/memory-group.ts';
-import type { ExecutorEvents, Fault, Isolation, Make, Task, Totals, Usage } from '../contract/executor.ts';
+import type { ExecutorEvents, Fault, Isolation, SpawnLimits, Task, Totals, Usage } from '../contract/executor.ts';
 import { Inbox, InvalidMessage, maxFrameBytes } from '../wire/inbox.ts';
 import type { Sink } from '../wire/outbox.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { heapBreach } from '../contract/heap-report.ts';
 import type { ExecutorListener, PooledExecutor } from './pool-slot.ts';
-import { SentAhead } from './sent-ahead.ts';
+import { PrefetchedTasks } from './sent-ahead.ts';
 import type { Waiter } from './waiters.ts';
 import type { Spawned } from './spawn.ts';
 import type { TaskMessage } from '../contract/dispatch.ts';
@@ -41,11 +41,11 @@ import { ExclusiveRefs } from '../contract/sole-keys.ts';
 
 export interface ExecutorProcessOptions {
   readonly id: number;
-  readonly make: Make;
+  readonly spawnLimits: SpawnLimits;
   readonly spawned: Spawned;
   readonly clock: Clock;
   readonly treeKiller: TreeKiller;
-  readonly keeper: ExecutorListener;
+  readonly listener: ExecutorListener;
   readonly warn?: (warning: Warning) => void;
   /** Called before a task is sent. */
   readonly sending?: ((message: RunMessage) => void) | undefined;
@@ -82,23 +82,23 @@ export class ExecutorProcess implements PooledExecutor {
   awaitsExit = false;
   warmMs = 0;
   took: number | undefined;
-  ahead: SentAhead<Waiter> | undefined;
+  prefetched: PrefetchedTasks<Waiter> | undefined;
   readonly lower: (() => void) | undefined;
   #tree: ProcessTree;
   /** Undefined: only regular checks enforce its memory limit. */
   #memory: MemoryGroup | undefined;
   /** The current or last task whose memory limit the kernel enforces. */
   #limited: number | undefined;
-  readonly #make: Make;
+  readonly #spawnLimits: SpawnLimits;
   readonly #meter: UsageMeter;
   readonly #spawned: Spawned;
   readonly #clock: Clock;
   readonly #treeKiller: TreeKiller;
-  readonly #keeper: ExecutorListener;
+  readonly #listener: ExecutorListener;
   readonly #warn: ExecutorProcessOptions['warn'];
   readonly #sending: ExecutorProcessOptions['sending'];
   readonly #outbox: Outbox;
-  readonly #aside: Outbox;
+  readonly #requestOutbox: Outbox;
   /** Before the executor has sent its capabilities, only messages that need none are used. */
   #codecs: MessageCodecs = codecsFor();
   readonly #events: SerialMap<ExecutorEvents> = new SerialMap();
@@ -115,7 +115,7 @@ export class ExecutorProcess implements PooledExecutor {
   #fault: Fault = 'died';
   /** Whether it has reported the result of loading the jobs. */
   #hasReported = false;
-  #spoiled = false;
+  #isUnusable = false;
   #hasHadActors = false;
   /** How many checks have found it in a timer of an ended job. Undefined: it is in none. */
   #strayFor: number | undefined;
@@ -125,15 +125,15 @@ export class ExecutorProcess implements PooledExecutor {
   #lastTask: number | undefined;
   #inbox: Inbox | undefined;
 
-  constructor({ id, make, spawned, clock, treeKiller, keeper, warn, sending, lower }: ExecutorProcessOptions) {
+  constructor({ id, spawnLimits, spawned, clock, treeKiller, listener, warn, sending, lower }: ExecutorProcessOptions) {
     this.id = id;
-    this.#tree = spawned.prey;
-    this.#make = make;
-    this.#meter = processes.meter(spawned.prey);
+    this.#tree = spawned.tree;
+    this.#spawnLimits = spawnLimits;
+    this.#meter = processes.meter(spawned.tree);
     this.#spawned = spawned;
     this.#clock = clock;
     this.#treeKiller = treeKiller;
-    this.#keeper = keeper;
+    this.#listener = listener;
     this.#warn = warn;
     this.#sending = sending;
     this.lower = lower;
@@ -142,7 +142,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#outbox = new Outbox(sinkOf(spawned.socket), (flush) =>
       this.isolation === 'exclusive' || this.#outbox.isCalm ? next(flush) : clock.soon(flush),
     );
-    this.#aside = new Outbox(spawned.aside, next);
+    this.#requestOutbox = new Outbox(spawned.requestSocket, next);
     this.#gone = this.#live();
   }
 
@@ -155,7 +155,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   /** Identifies the process and its descendants. */
-  get prey(): ProcessTree {
+  get tree(): ProcessTree {
     return this.#tree;
   }
 
@@ -185,7 +185,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#lastTask = task.id;
     this.#hooksMs = Infinity;
     this.#events.set(task.id, events);
-    if (this.ahead?.runs(task) === true) return;
+    if (this.prefetched?.runs(task) === true) return;
     this.#limitMemory(task);
     if (task.actor !== undefined && !this.#hasHadActors) {
       this.#hasHadActors = true;
@@ -207,14 +207,14 @@ export class ExecutorProcess implements PooledExecutor {
 
   abort(task: number, reason: string): void {
     this.#aborted.set(task, reason);
-    this.#keeper.delayed('interrupted');
+    this.#listener.delayed('interrupted');
     this.#send({ type: 'abort', task, reason });
   }
 
   flush(hooksMs?: number): void {
     if (this.ending) return;
     // One of the tasks that were sent ahead may be running by now.
-    const ms = (this.ahead?.size ?? 0) === 0 ? hooksMs : undefined;
+    const ms = (this.prefetched?.size ?? 0) === 0 ? hooksMs : undefined;
     this.#hooksMs = ms ?? Infinity;
     this.#send({ type: 'flush', hooksMs: ms });
   }
@@ -237,7 +237,7 @@ export class ExecutorProcess implements PooledExecutor {
 
   answer(request: number, ok: boolean, payload: Uint8Array): void {
     const message = { type: 'answer', request, ok, payload } as const;
-    this.#codecs.toExecutor.write(request < firstAside ? this.#outbox : this.#aside, message);
+    this.#codecs.toExecutor.write(request < firstAside ? this.#outbox : this.#requestOutbox, message);
   }
 
   noted(task: number, taken: boolean): void {
@@ -250,7 +250,7 @@ export class ExecutorProcess implements PooledExecutor {
 
   pause(): void {
     this.#spawned.socket.pause();
-    this.#keeper.delayed('interrupted');
+    this.#listener.delayed('interrupted');
   }
 
   resume(): void {
@@ -258,17 +258,17 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   kill(why: string, task?: number): Promise<void> {
-    if (task !== undefined && this.ahead !== undefined && this.ahead.size > 0) {
+    if (task !== undefined && this.prefetched !== undefined && this.prefetched.size > 0) {
       // The task may have ended long ago, and one of those behind it may be running.
-      this.#keeper.delayed('interrupted');
-      this.ahead.recall(() => void (this.#lastTask === task && this.kill(why)));
+      this.#listener.delayed('interrupted');
+      this.prefetched.recall(() => void (this.#lastTask === task && this.kill(why)));
     } else if (this.#killing === undefined) {
       this.#fault = 'killed';
       this.#why = why;
       // The remaining output is read, so that a job that has ended is not reported as lost.
       this.resume();
       this.#killing = this.#treeKiller.kill(this.#tree);
-      if (!this.#isExiting) this.#keeper.ending(why, true);
+      if (!this.#isExiting) this.#listener.ending(why, true);
     }
     return this.#gone;
   }
@@ -276,14 +276,14 @@ export class ExecutorProcess implements PooledExecutor {
   retire(why: string, exitMs: number): Promise<void> {
     if (this.ending) return this.#gone;
     const needsExit = this.awaitsExit || this.hasUnfinished;
-    if (!needsExit || this.#events.size + (this.ahead?.size ?? 0) > 0) return this.kill(why);
+    if (!needsExit || this.#events.size + (this.prefetched?.size ?? 0) > 0) return this.kill(why);
     this.#isExiting = true;
     // Nobody has checked what its aborted job has left behind.
-    const ms = this.#spoiled ? Math.min(exitMs, this.#hooksMs) : exitMs;
+    const ms = this.#isUnusable ? Math.min(exitMs, this.#hooksMs) : exitMs;
     this.#send({ type: 'exit', ms });
     this.resume();
     this.#clock.after(ms, () => void this.kill(why));
-    this.#keeper.ending(why, true);
+    this.#listener.ending(why, true);
     return this.#gone;
   }
 
@@ -312,7 +312,7 @@ export class ExecutorProcess implements PooledExecutor {
 
   /** The exceeded limit. Undefined: it did not die because of one. */
   #breach(code: number | null, signal: NodeJS.Signals | null): Breach | undefined {
-    if (signal === 'SIGABRT' || code === aborted) return heapBreach(this.#spawned.cwd, this.#make);
+    if (signal === 'SIGABRT' || code === aborted) return heapBreach(this.#spawned.cwd, this.#spawnLimits);
     const most = signal === 'SIGKILL' && this.#memory?.starved === true ? this.#memory.most : undefined;
     return most === undefined ? undefined : { limit: 'memory', used: most, most };
   }
@@ -324,8 +324,8 @@ export class ExecutorProcess implements PooledExecutor {
 
   /** Reads the executor's messages. Resolves when nothing of it is left. */
   async #live(): Promise<void> {
-    const { child, socket, leash } = this.#spawned;
-    leash.once('close', () => this.#watchdogClosed());
+    const { child, socket, watchdogPipe } = this.#spawned;
+    watchdogPipe.once('close', () => this.#watchdogClosed());
     const handle = (type: number, fields: Reader): void => this.#handle(this.#codecs.fromExecutor.read(type, fields));
     const inbox = (this.#inbox = new Inbox(maxFrameBytes, handle, { type: rowsType, owned: valueTypes.fromExecutor }));
     this.#spawned.receive((bytes) => this.#read(inbox, bytes));
@@ -345,7 +345,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.resume();
     if (this.#killing === undefined) {
       this.#killing = this.#treeKiller.kill(this.#tree);
-      if (!this.#isExiting) this.#keeper.ending(cause, false);
+      if (!this.#isExiting) this.#listener.ending(cause, false);
     } else this.#treeKiller.died();
     const timeout = this.#clock.after(maxOutputMs, () => socket.destroy());
     await Promise.all([this.#killing, closed]);
@@ -371,22 +371,22 @@ export class ExecutorProcess implements PooledExecutor {
 
   /** The second socket is only for blocking requests, which have their own numbers, and their answers. */
   #readRequests(): void {
-    const { aside } = this.#spawned;
+    const { requestSocket } = this.#spawned;
     const inbox = new Inbox(maxFrameBytes, (type, fields) => {
       const message = this.#codecs.fromExecutor.read(type, fields);
       if (message.type !== 'request' || message.request < firstAside)
         throw new InvalidMessage(`"${message.type}" on the socket for requests`);
       // The verdict that gives this task its turn may still wait in the other socket.
-      if (!this.#events.has(message.task) && (this.ahead?.size ?? 0) > 0) this.#drain();
+      if (!this.#events.has(message.task) && (this.prefetched?.size ?? 0) > 0) this.#drain();
       this.#handle(message);
     });
-    aside.on('error', () => undefined).on('data', (chunk: Buffer) => this.#read(inbox, chunk));
+    requestSocket.on('error', () => undefined).on('data', (chunk: Buffer) => this.#read(inbox, chunk));
   }
 
   #end(cause: string): void {
-    if (this.ahead !== undefined && this.ahead.size > 0) {
-      if (this.#drain()) this.#keeper.returned(this.ahead.clear());
-      else this.#keeper.lost(this.ahead.clear(), cause);
+    if (this.prefetched !== undefined && this.prefetched.size > 0) {
+      if (this.#drain()) this.#listener.returned(this.prefetched.clear());
+      else this.#listener.lost(this.prefetched.clear(), cause);
     }
     const listeners = [...this.#events.values()];
     this.#events.clear();
@@ -394,7 +394,7 @@ export class ExecutorProcess implements PooledExecutor {
     const fault = listeners.length > 1 && typeof this.#fault === 'object' ? 'died' : this.#fault;
     for (const events of listeners) events.exited(cause, fault);
     this.exclusiveRefs.dropAll();
-    this.#keeper.gone(cause);
+    this.#listener.gone(cause);
   }
 
   #drain(): boolean {
@@ -416,7 +416,7 @@ export class ExecutorProcess implements PooledExecutor {
   #handle(message: FromExecutor): void {
     if (message.type === 'loaded' || message.type === 'broken') return this.#handleLoaded(message);
     if (message.type === 'fit') return this.#handleFit(message);
-    if (message.type === 'counted') return this.#keeper.counted?.(message.growth);
+    if (message.type === 'counted') return this.#listener.counted?.(message.growth);
     if (message.type === 'busy') return this.#handleBusy(message.progress);
     if (message.type === 'stray') return this.#handleStray(message.runs);
     if (message.type === 'warning') return this.#warn?.(message);
@@ -432,11 +432,11 @@ export class ExecutorProcess implements PooledExecutor {
       this.warmMs = message.ms;
       return;
     }
-    if (message.type === 'answered') this.#keeper.delayed('asks');
+    if (message.type === 'answered') this.#listener.delayed('asks');
     if (message.type === 'request' && this.exclusiveRefs.handle(message))
       return this.answer(message.request, true, Buffer.of());
     // Its answer may fill the socket, so a recall must come first.
-    if (message.type === 'request') this.#keeper.delayed('asks');
+    if (message.type === 'request') this.#listener.delayed('asks');
     const events = this.#events.get(message.task);
     if (events !== undefined) return this.#dispatch(events, message);
     // Code that a job has left behind may still send requests for it.
@@ -447,26 +447,26 @@ export class ExecutorProcess implements PooledExecutor {
   #handleLoaded(message: Loaded | Broken): void {
     if (this.#hasReported) throw new InvalidMessage(`"${message.type}" for the second time`);
     this.#hasReported = true;
-    if (message.type === 'broken') return this.#keeper.broken(message.message, message.stack);
+    if (message.type === 'broken') return this.#listener.broken(message.message, message.stack);
     if (isTooOld(message.understands))
-      return this.#keeper.broken(
+      return this.#listener.broken(
         'The installed Muster is older than 0.6, so it cannot run jobs for this node. Install the version of the node, or restart the node.',
         '',
       );
     this.#codecs = codecsFor(message.understands);
-    if (this.#spawned.drain !== undefined) this.ahead = this.#newAhead();
+    if (this.#spawned.drain !== undefined) this.prefetched = this.#newPrefetched();
     if (releasePattern.test(message.release ?? '')) this.jobsRelease = message.release;
-    this.#keeper.loaded(readEntries(message.jobs), message.unkept.slice(0, 256));
+    this.#listener.loaded(readEntries(message.jobs), message.unkept.slice(0, 256));
   }
 
-  #newAhead(): SentAhead<Waiter> {
+  #newPrefetched(): PrefetchedTasks<Waiter> {
     const { socket } = this.#spawned;
-    return new SentAhead({
+    return new PrefetchedTasks({
       clock: this.#clock,
       send: (message) => this.#send(message),
       flush: () => (this.#outbox.flush(), socket.writable && socket.writableLength === 0),
       drain: () => this.#drain(),
-      returned: (waiters) => this.#keeper.returned(waiters),
+      returned: (waiters) => this.#listener.returned(waiters),
     });
   }
 
@@ -496,17 +496,17 @@ export class ExecutorProcess implements PooledExecutor {
 
   #handleFit(fit: ReuseReport): void {
     const { verdict, why } = fit;
-    if (this.#spoiled || this.#isExiting) return;
-    if (verdict !== 'spoiled' && this.#events.size > 0 && (this.ahead?.size ?? 0) > 0)
+    if (this.#isUnusable || this.#isExiting) return;
+    if (verdict !== 'spoiled' && this.#events.size > 0 && (this.prefetched?.size ?? 0) > 0)
       throw new InvalidMessage('a verdict on a job that has not ended');
-    this.#spoiled = verdict === 'spoiled';
+    this.#isUnusable = verdict === 'spoiled';
     const short = why.slice(0, 512);
     // The text after the colon may be about another job, and the other jobs get this reason too.
-    if (this.#spoiled) this.#why ||= short.slice(0, 256).split(':', 1).join();
+    if (this.#isUnusable) this.#why ||= short.slice(0, 256).split(':', 1).join();
     this.took = fit.took !== undefined && fit.took >= 0 && fit.took < Infinity ? fit.took : undefined;
-    this.#keeper.timed(fit);
-    if (verdict !== 'clean') this.#keeper.delayed('interrupted');
-    this.#keeper.fit(verdict, short, this.ahead?.next(verdict));
+    this.#listener.timed(fit);
+    if (verdict !== 'clean') this.#listener.delayed('interrupted');
+    this.#listener.fit(verdict, short, this.prefetched?.next(verdict));
   }
 
   /** If the end of a job is invalid, the job is reported as lost with its executor instead. */

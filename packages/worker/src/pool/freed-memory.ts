@@ -5,7 +5,7 @@ import { getHeapStatistics } from 'node:v8';
 import { resources } from './resources.ts';
 
 /** Time between two looks in ms. */
-const lookMs = { large: 100, small: 500 };
+const pollMs = { large: 100, small: 500 };
 
 /** To collect a larger heap would stop the process for too long. */
 const maxHeapBytes = 256 * 2 ** 20;
@@ -18,30 +18,30 @@ export function returnFreedMemory(clock: Clock, addon: string): () => void {
   let limit: number | undefined;
   let free: ((collects: boolean) => void) | undefined;
   /** The lowest sizes since the last time, in bytes. */
-  const least = { buffers: 0, rss: 0 };
+  const lowest = { buffers: 0, rss: 0 };
   let hasCollected = false;
-  const look = (): void => {
+  const poll = (): void => {
     limit ??= resources().memory;
     const began = clock.now();
     // That needs a descriptor, which the process may lack.
-    const rss = orUndefined(() => process.memoryUsage.rss()) ?? least.rss;
+    const rss = orUndefined(() => process.memoryUsage.rss()) ?? lowest.rss;
     const { external_memory: buffers, used_heap_size: heap } = getHeapStatistics();
-    least.buffers = Math.min(least.buffers, buffers);
-    least.rss = Math.min(least.rss, rss);
+    lowest.buffers = Math.min(lowest.buffers, buffers);
+    lowest.rss = Math.min(lowest.rss, rss);
     const isLarge = rss > limit / 2;
-    const collects = isLarge && buffers - least.buffers > limit / 16 && heap < maxHeapBytes;
+    const collects = isLarge && buffers - lowest.buffers > limit / 16 && heap < maxHeapBytes;
     // Another thread frees what was collected, so that is returned at the next look.
-    if (collects || hasCollected || (isLarge && rss - least.rss > limit / 64)) {
+    if (collects || hasCollected || (isLarge && rss - lowest.rss > limit / 64)) {
       free ??= loadFree(addon);
       free(collects);
-      least.rss = rss;
-      if (collects) least.buffers = buffers;
+      lowest.rss = rss;
+      if (collects) lowest.buffers = buffers;
     }
     hasCollected = collects;
     // It takes at most a quarter of the time.
-    timer = clock.after(Math.max(isLarge ? lookMs.large : lookMs.small, 3 * (clock.now() - began)), look);
+    timer = clock.after(Math.max(isLarge ? pollMs.large : pollMs.small, 3 * (clock.now() - began)), poll);
   };
-  let timer = clock.after(lookMs.small, look);
+  let timer = clock.after(pollMs.small, poll);
   return () => timer.cancel();
 }
 

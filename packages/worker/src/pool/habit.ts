@@ -1,9 +1,9 @@
 import { tuning } from './tuning.ts';
 
-const { quickMs, steadyMs, steadyShare, aheadMs, firstSamples } = tuning;
+const { quickMs, steadyMs, steadyShare, prefetchMs, firstSamples } = tuning;
 
 /** A quick run earns its name a point, and others cost some. A name is short while it has any. */
-const points = { least: -8, first: 12, most: 24, slow: 2, stuck: 12 };
+const points = { min: -8, first: 12, max: 24, slow: 2, stuck: 12 };
 
 /** The weight of the latest value in an average. */
 const weight = 0.25;
@@ -15,13 +15,13 @@ const minShare = 0.01;
 export type Pace = 'short' | 'untried' | 'long';
 
 /** What the pool has learnt about the jobs of one name. */
-export class Habit {
+export class JobStats {
   /** This counts runs instead of adding up times, since a busy machine stretches some of them. */
   pace: Pace = 'untried';
   /** Number of runs that have ended. */
   ends = 0;
   /** Their average duration. 0: none has ended. */
-  usualMs = 0;
+  averageMs = 0;
   /** How much longer they take as the agent sees them, mostly while large values are on their way. */
   transferMs = 0;
   /** Number of runs whose processor time is known. */
@@ -48,12 +48,12 @@ export class Habit {
 
   /** Whether its runs are known to compute, and to end soon. */
   get isSteady(): boolean {
-    return this.samples >= firstSamples && this.usualMs <= steadyMs && this.share >= steadyShare;
+    return this.samples >= firstSamples && this.averageMs <= steadyMs && this.share >= steadyShare;
   }
 
   /** How many steady runs may wait inside one executor. */
   get depth(): number {
-    return Math.floor(aheadMs / this.usualMs);
+    return Math.floor(prefetchMs / this.averageMs);
   }
 
   /** The shortest of the latest durations. Of jobs that wait for each other, the last one is always short. 0: none has ended. */
@@ -65,7 +65,7 @@ export class Habit {
   ran(ms: number, hasWaited: boolean, transferMs: number = 0): void {
     this.#latestMs[this.ends % 64] = ms;
     this.ends += 1;
-    this.usualMs = average(this.usualMs, ms, this.ends);
+    this.averageMs = average(this.averageMs, ms, this.ends);
     this.transferMs += weight * (transferMs - this.transferMs);
     if (hasWaited) this.#earn(Math.max(-points.stuck, 1 - (points.slow * ms) / quickMs));
     else this.#earn(ms <= quickMs ? 1 : -points.slow);
@@ -89,7 +89,7 @@ export class Habit {
   }
 
   #earn(earned: number): void {
-    this.#points = Math.max(points.least, Math.min(points.most, this.#points + earned));
+    this.#points = Math.max(points.min, Math.min(points.max, this.#points + earned));
     if (this.#points > points.first) this.pace = 'short';
     else if (this.#points <= 0) this.pace = 'long';
   }

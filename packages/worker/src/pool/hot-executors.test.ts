@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { SimulatedPool } from '../../test/simulated-pool.ts';
 import type { SimulatedProcess } from '../../test/simulated-process.ts';
 import { jobOver } from '../wire/refusal.ts';
-import { Habit } from './habit.ts';
+import { JobStats } from './habit.ts';
 
 function expectReplies({ bench }: SimulatedPool, jobs: readonly number[]): void {
   expect(jobs.flatMap((job) => bench.ends(job))).toEqual(jobs.map((job) => `reply ${job}`));
@@ -104,7 +104,8 @@ describe('Short jobs', () => {
 
 describe('Jobs that compute for some milliseconds', () => {
   const open = (executors = 64): Promise<SimulatedPool> => SimulatedPool.open({ jobMs: 3, executors });
-  const depths = ({ processes }: SimulatedPool): unknown[] => processes.map(({ executor }) => executor.ahead?.size);
+  const depths = ({ processes }: SimulatedPool): unknown[] =>
+    processes.map(({ executor }) => executor.prefetched?.size);
 
   it('wait inside one executor for each processor, 12 ms deep', async () => {
     const node = await open();
@@ -283,7 +284,7 @@ it('The agent reads earlier verdicts before a blocking request, which comes on a
 });
 
 it('A job stays short if a busy machine stretches every fifth run, but not if it waits in those', () => {
-  const [stretched, waiting] = [new Habit(), new Habit()];
+  const [stretched, waiting] = [new JobStats(), new JobStats()];
   for (let run = 1; run <= 100; run += 1) {
     const isSlow = run % 5 === 0;
     stretched.ran(isSlow ? 8 : 0.1, false);
@@ -293,7 +294,7 @@ it('A job stays short if a busy machine stretches every fifth run, but not if it
 });
 
 it('A job that computes keeps its share if the machine stands still now and then, but not if it begins to wait', () => {
-  const habit = new Habit();
+  const habit = new JobStats();
   for (let run = 1; run <= 20; run += 1) habit.measured(run % 5 === 0 ? 50 : 10, 10, 0);
   expect(habit.share).toBe(1);
   for (let run = 1; run <= 3; run += 1) habit.measured(50, 10, 0);

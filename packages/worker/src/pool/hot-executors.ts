@@ -1,5 +1,5 @@
-import type { Load } from './load.ts';
-import type { PoolSlot } from './pool-slot.ts';
+import type { CpuAdmission } from './load.ts';
+import type { PoolEntry } from './pool-slot.ts';
 import type { Waiter, Waiters } from './waiters.ts';
 
 // Short and steady jobs wait inside their executor, which then need not sleep between them.
@@ -21,8 +21,8 @@ interface Leader {
   readonly isOpen: boolean;
 }
 
-export interface HotOptions {
-  readonly load: Load;
+export interface JobPrefetchOptions {
+  readonly cpu: CpuAdmission;
   readonly waiters: Waiters;
   /** Whether an executor needs a place to resume, or one must end. */
   readonly isCrowded: () => boolean;
@@ -30,13 +30,13 @@ export interface HotOptions {
   readonly changed: () => void;
 }
 
-export class HotExecutors {
-  readonly #options: HotOptions;
-  readonly #runs: Map<PoolSlot, Leader> = new Map();
+export class JobPrefetch {
+  readonly #options: JobPrefetchOptions;
+  readonly #leaders: Map<PoolEntry, Leader> = new Map();
   /** The hot executors of each flow, those with the normal priority first. */
-  readonly #flows: Map<string, PoolSlot[]> = new Map();
+  readonly #flows: Map<string, PoolEntry[]> = new Map();
 
-  constructor(options: HotOptions) {
+  constructor(options: JobPrefetchOptions) {
     this.#options = options;
   }
 
@@ -52,8 +52,8 @@ export class HotExecutors {
   willTake({ flow }: Waiter): boolean {
     if (!this.#flows.has(flow)) return false;
     let open = 0;
-    for (const { isOpen } of this.#runs.values()) if (isOpen) open += 1;
-    return open >= this.#options.load.processors && !this.isContended;
+    for (const { isOpen } of this.#leaders.values()) if (isOpen) open += 1;
+    return open >= this.#options.cpu.processors && !this.isContended;
   }
 
   /** Sends a new job ahead, unless it would overtake others. */
@@ -65,15 +65,15 @@ export class HotExecutors {
 
   /** A job that they `willTake` has joined the line. If that was long before, its first job has found no room. */
   joined({ flow }: Waiter): void {
-    if ((this.#options.waiters.flows.get(flow)?.size ?? 0) <= this.#runs.size + 1) this.feed();
+    if ((this.#options.waiters.flows.get(flow)?.size ?? 0) <= this.#leaders.size + 1) this.feed();
   }
 
   /** Sends waiting jobs ahead while there is room, or recalls all if others wait. */
   feed(): void {
     const { waiters } = this.#options;
-    if (waiters.size === 0 || this.#runs.size === 0) return;
+    if (waiters.size === 0 || this.#leaders.size === 0) return;
     if (this.isContended) {
-      for (const slot of this.#runs.keys()) if (depthOf(slot) > 0) this.cool(slot);
+      for (const entry of this.#leaders.keys()) if (depthOf(entry) > 0) this.recall(entry);
       return;
     }
     for (const own of waiters.flows.values()) {
@@ -85,92 +85,92 @@ export class HotExecutors {
   }
 
   /** The job of this executor is over, and none was sent behind it. Returns the one that may have it at once. */
-  successor(slot: PoolSlot): Waiter | undefined {
-    const flow = this.#runs.get(slot)?.flow;
+  successor(entry: PoolEntry): Waiter | undefined {
+    const flow = this.#leaders.get(entry)?.flow;
     if (flow === undefined) return undefined;
     const [next] = this.#options.waiters.flows.get(flow) ?? [];
     if (next === undefined || (next.pace === 'long' && !this.#isUnchanged(next))) return undefined;
-    return !this.isContended && this.#usable(flow).includes(slot) ? next : undefined;
+    return !this.isContended && this.#usable(flow).includes(entry) ? next : undefined;
   }
 
   /** An executor is free and the line is empty, so no steady job should wait behind another one. */
   spread(): void {
-    for (const [slot, { isSteady }] of this.#runs) if (isSteady && depthOf(slot) > 0) this.cool(slot);
+    for (const [entry, { isSteady }] of this.#leaders) if (isSteady && depthOf(entry) > 0) this.recall(entry);
   }
 
-  began(slot: PoolSlot, { flow, job, pace, habit, isSent }: Waiter): void {
-    const wasHot = this.#runs.has(slot);
+  began(entry: PoolEntry, { flow, job, pace, stats, isSent }: Waiter): void {
+    const wasPrefetching = this.#leaders.has(entry);
     // A job may get its turn during a recall, which must not undo the cooling.
-    if (job === undefined || slot.executor?.ahead === undefined || (isSent && !wasHot)) return;
-    const isSteady = habit?.isSteady === true;
-    if ((pace === 'long' && !isSteady) || job.isHeld?.() === true) return this.cool(slot);
-    this.#runs.set(slot, { flow, map: job.map, isSteady, isOpen: pace !== 'untried' && !job.isMetered });
-    if (wasHot) return;
+    if (job === undefined || entry.executor?.prefetched === undefined || (isSent && !wasPrefetching)) return;
+    const isSteady = stats?.isSteady === true;
+    if ((pace === 'long' && !isSteady) || job.isHeld?.() === true) return this.recall(entry);
+    this.#leaders.set(entry, { flow, map: job.map, isSteady, isOpen: pace !== 'untried' && !job.isMetered });
+    if (wasPrefetching) return;
     const others = this.#flows.get(flow) ?? [];
-    this.#flows.set(flow, slot.isLowered ? [...others, slot] : [slot, ...others]);
+    this.#flows.set(flow, entry.isLowered ? [...others, entry] : [entry, ...others]);
   }
 
   /** The job of this executor is not short this time. */
-  stuck(slot: PoolSlot): void {
-    if (!this.#runs.has(slot)) return;
-    this.cool(slot);
-    this.#options.load.stuck(slot);
+  stuck(entry: PoolEntry): void {
+    if (!this.#leaders.has(entry)) return;
+    this.recall(entry);
+    this.#options.cpu.stuck(entry);
   }
 
-  cool(slot: PoolSlot): void {
-    if (!this.remove(slot)) return;
-    slot.executor?.ahead?.recall();
+  recall(entry: PoolEntry): void {
+    if (!this.remove(entry)) return;
+    entry.executor?.prefetched?.recall();
     this.#options.changed();
   }
 
   /** Returns whether the executor was hot. */
-  remove(slot: PoolSlot): boolean {
-    const flow = this.#runs.get(slot)?.flow;
+  remove(entry: PoolEntry): boolean {
+    const flow = this.#leaders.get(entry)?.flow;
     if (flow === undefined) return false;
-    this.#runs.delete(slot);
-    const others = this.#flows.get(flow)?.filter((other) => other !== slot) ?? [];
+    this.#leaders.delete(entry);
+    const others = this.#flows.get(flow)?.filter((other) => other !== entry) ?? [];
     if (others.length > 0) this.#flows.set(flow, others);
     else this.#flows.delete(flow);
     return true;
   }
 
   /** The executors that get more jobs of the flow: one, and further ones while there are processors. */
-  #usable(flow: string): readonly PoolSlot[] {
+  #usable(flow: string): readonly PoolEntry[] {
     const own = this.#flows.get(flow) ?? [];
-    const excess = this.#runs.size - Math.round(this.#options.load.processors);
+    const excess = this.#leaders.size - Math.round(this.#options.cpu.processors);
     return excess > 0 ? own.slice(0, Math.max(1, own.length - excess)) : own;
   }
 
   /** Whether the decision for the long job before this one still holds. Other flows would lose their turns, even those with hot executors. */
-  #isUnchanged({ habit }: Waiter): boolean {
-    return habit !== undefined && !habit.isSampling && this.#options.waiters.flows.size === 1;
+  #isUnchanged({ stats }: Waiter): boolean {
+    return stats !== undefined && !stats.isSampling && this.#options.waiters.flows.size === 1;
   }
 
   /** How many may wait in an executor with this one. Of steady jobs, one for each executor stays in the line, since a recall costs more than it saves. */
-  #depthFor(waiter: Waiter, inLine: number): number {
+  #depthFor(waiter: Waiter, queued: number): number {
     if (waiter.pace === 'short') return Infinity;
-    return inLine > this.#runs.size && this.#isUnchanged(waiter) ? (waiter.habit?.depth ?? 0) : 0;
+    return queued > this.#leaders.size && this.#isUnchanged(waiter) ? (waiter.stats?.depth ?? 0) : 0;
   }
 
   #send(waiter: Waiter, maxDepth: number): boolean {
     if (maxDepth === 0 || waiter.job?.isMetered !== false || waiter.job.isHeld?.() === true) return false;
-    let best: PoolSlot | undefined;
-    let least = maxDepth;
-    for (const slot of this.#usable(waiter.flow)) {
-      const leader = this.#runs.get(slot);
-      const isOpen = leader?.isOpen === true && leader.map === waiter.job.map && slot.verdict === undefined;
-      const depth = isOpen ? (slot.executor?.ahead?.size ?? 0) : Infinity;
-      if (depth >= least) continue;
-      best = slot;
-      least = depth;
+    let best: PoolEntry | undefined;
+    let minDepth = maxDepth;
+    for (const entry of this.#usable(waiter.flow)) {
+      const leader = this.#leaders.get(entry);
+      const isOpen = leader?.isOpen === true && leader.map === waiter.job.map && entry.verdict === undefined;
+      const depth = isOpen ? (entry.executor?.prefetched?.size ?? 0) : Infinity;
+      if (depth >= minDepth) continue;
+      best = entry;
+      minDepth = depth;
     }
     const task = best?.executor && waiter.job.task(best.executor);
-    if (task === undefined || best?.executor?.ahead?.add(task, waiter) !== true) return false;
+    if (task === undefined || best?.executor?.prefetched?.add(task, waiter) !== true) return false;
     waiter.sentTo = best.executor;
     return true;
   }
 }
 
-function depthOf({ executor }: PoolSlot): number {
-  return executor?.ahead?.size ?? 0;
+function depthOf({ executor }: PoolEntry): number {
+  return executor?.prefetched?.size ?? 0;
 }

@@ -11,15 +11,15 @@ import type { Reaper, ReaperOptions } from '../reaper/reaper.ts';
 import { startReaper } from '../reaper/reaper.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import { loadJobObjects, writeAddon } from '../native/write-addon.ts';
-import type { Make } from '../contract/executor.ts';
+import type { SpawnLimits } from '../contract/executor.ts';
 import type { ReuseOptions } from '../contract/reuse.ts';
 import { returnFreedMemory } from './freed-memory.ts';
 import type { RunMessage, Warning } from '../wire/messages.ts';
 import { ExecutorProcess } from './executor-process.ts';
-import type { Life } from './life.ts';
-import { beginLife } from './life.ts';
+import type { Incarnation } from './life.ts';
+import { beginIncarnation } from './life.ts';
 import type { ExecutorListener, ExecutorSource } from './pool-slot.ts';
-import { OwnModules } from './own-modules.ts';
+import { RuntimeFiles } from './own-modules.ts';
 import { writePortGuard } from './port-guard.ts';
 import { SocketPairs } from './socket-pairs.ts';
 import { capacity, youngSpaceFlags } from './capacity.ts';
@@ -84,7 +84,7 @@ export interface Suspension {
   readonly onRenewal: (listener: (ms: number) => void) => void;
 }
 
-interface Around {
+interface Tools {
   readonly clock: Clock;
   /** Receives warnings. */
   readonly warn: (line: string) => void;
@@ -99,12 +99,12 @@ const warningBound = 1_000;
 /** Starts executors, each with its directory, its process and its reaper. */
 export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #options: LaunchOptions;
-  readonly #around: Around;
+  readonly #tools: Tools;
   readonly #treeKiller: TreeKiller;
-  readonly #life: Life;
+  readonly #incarnation: Incarnation;
   readonly #reaperOptions: ReaperOptions;
   readonly #groups: Groups;
-  readonly #modules: OwnModules;
+  readonly #modules: RuntimeFiles;
   readonly #addon: string | undefined;
   readonly #stopReturning: (() => void) | undefined;
   readonly #guard: string | undefined;
@@ -120,30 +120,30 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
 
   private constructor(
     options: LaunchOptions,
-    around: Around,
+    tools: Tools,
     treeKiller: TreeKiller,
-    life: Life,
+    incarnation: Incarnation,
     addon: string | undefined,
   ) {
     const { lease = 5_000, service } = options;
     this.#options = options;
-    this.#around = around;
+    this.#tools = tools;
     this.#treeKiller = treeKiller;
-    this.#life = life;
-    this.#groups = Groups.open(life.scratch);
-    this.#modules = new OwnModules(life.scratch, around.clock, service === undefined);
-    this.#addon = addon ?? writeAddon(life.scratch);
+    this.#incarnation = incarnation;
+    this.#groups = Groups.open(incarnation.scratch);
+    this.#modules = new RuntimeFiles(incarnation.scratch, tools.clock, service === undefined);
+    this.#addon = addon ?? writeAddon(incarnation.scratch);
     if (addon === undefined && this.#addon !== undefined)
-      this.#stopReturning = returnFreedMemory(around.clock, this.#addon);
+      this.#stopReturning = returnFreedMemory(tools.clock, this.#addon);
     const pathOf = (module: string): string => this.#modules.pathOf(module);
-    this.#guard = service?.hasPreloads === true ? writePortGuard(life.scratch) : undefined;
+    this.#guard = service?.hasPreloads === true ? writePortGuard(incarnation.scratch) : undefined;
     const ofService = service && {
       patience: service.patience,
       graceMs: service.graceMs,
       lock: service.lock,
       scratch: options.dataDir,
     };
-    this.#reaperOptions = { ...around, lease, ...life, ...ofService, addon, pathOf };
+    this.#reaperOptions = { ...tools, lease, ...incarnation, ...ofService, addon, pathOf };
     service?.suspension?.onRenewal((ms) => this.#reaper().renewed(ms));
   }
 
@@ -156,24 +156,24 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
    * Locks the data directory, and ends what an earlier node has left there.
    * @throws ClusterError `bad_options` if a running node uses the directory.
    */
-  static async open(options: LaunchOptions, around: Around): Promise<Launcher> {
+  static async open(options: LaunchOptions, tools: Tools): Promise<Launcher> {
     const { node, dataDir, execArgv } = options;
     const addon = await loadJobObjects();
-    const treeKiller = processes.killer(around.clock);
-    const life = await beginLife({ node, dataDir, execArgv, treeKiller, warn: around.warn });
-    return new Launcher(options, around, treeKiller, life, addon);
+    const treeKiller = processes.killer(tools.clock);
+    const incarnation = await beginIncarnation({ node, dataDir, execArgv, treeKiller, warn: tools.warn });
+    return new Launcher(options, tools, treeKiller, incarnation, addon);
   }
 
-  async launch(keeper: ExecutorListener, make: Make): Promise<ExecutorProcess> {
+  async launch(listener: ExecutorListener, spawnLimits: SpawnLimits): Promise<ExecutorProcess> {
     const { env: names, secrets, execArgv = [], niceness = 10, service, keepsStdout } = this.#options;
     const { directory = startDefaults.directory } = this.#options;
     const id = (this.#ids += 1);
-    const compiled = join(this.#life.scratch, 'compiled');
+    const compiled = join(this.#incarnation.scratch, 'compiled');
     // If this fails, the next time has more to remove.
     if (id % startsPerCache === 0) await this.#remove(compiled).catch(() => undefined);
     const cwd = this.#dir(id);
-    await this.#inTurn(() => mkdir(cwd, { recursive: true }));
-    const mark = `${this.#life.mark}-${id}`;
+    await this.#serially(() => mkdir(cwd, { recursive: true }));
+    const mark = `${this.#incarnation.mark}-${id}`;
     const main = this.#modules.pathOf(executorModule);
     // oxlint-disable-next-line no-restricted-globals -- executors inherit these options
     const young = this.#groups.hidesMemoryLimit ? youngSpaceFlags(capacity.memory, process.env['NODE_OPTIONS']) : [];
@@ -190,23 +190,23 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       compiled: id === 1 ? undefined : compiled,
       env: { names, secrets },
       execArgv: [...young, ...execArgv],
-      make,
+      spawnLimits,
       ofService: service?.variables,
       guard: this.#guard,
     });
     this.#reaper();
     if (id === 1 && service === undefined) this.#options.meanwhile?.();
-    if (getPriority() < 0) processes.renice(spawned.prey.pid, 0);
-    const lower = (): void => processes.renice(spawned.prey.pid, nicenessBehind(getPriority(), niceness), niceness);
-    const around = {
-      clock: this.#around.clock,
+    if (getPriority() < 0) processes.renice(spawned.tree.pid, 0);
+    const lower = (): void => processes.renice(spawned.tree.pid, nicenessBehind(getPriority(), niceness), niceness);
+    const tools = {
+      clock: this.#tools.clock,
       treeKiller: this.#treeKiller,
-      keeper,
+      listener,
       warn: this.#warn,
-      sending: service?.isLeased && ((task: RunMessage) => this.#noteLease(spawned.prey.pid, task)),
+      sending: service?.isLeased && ((task: RunMessage) => this.#noteLease(spawned.tree.pid, task)),
       lower: niceness > 0 ? lower : undefined,
     };
-    return new ExecutorProcess({ id, make, spawned, ...around });
+    return new ExecutorProcess({ id, spawnLimits, spawned, ...tools });
   }
 
   /** An executor stays leased until it runs another task alone. */
@@ -233,9 +233,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
     // It may be gone already, and then nobody would tell the reaper to forget it.
     if (executor.ending) return;
-    await this.#reaper().watch(executor.prey, this.#dir(executor.id));
+    await this.#reaper().watch(executor.tree, this.#dir(executor.id));
     if (executor.ending) return;
-    const imprint = anew ? join(this.#life.scratch, `imprint-${executor.id}`) : this.#imprint;
+    const imprint = anew ? join(this.#incarnation.scratch, `imprint-${executor.id}`) : this.#imprint;
     this.#imprints.set(executor.id, imprint);
     const reuse = { keepsLeftovers: leftovers === 'keep', maxJobs: recycle?.jobs, maxMemory: recycle?.memory };
     executor.init({
@@ -257,39 +257,39 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     void this.#drop(before);
   }
 
-  hasDescendants({ prey }: ExecutorProcess): boolean {
+  hasDescendants({ tree }: ExecutorProcess): boolean {
     try {
-      return processes.view().membersOf(prey).length > 0;
+      return processes.view().membersOf(tree).length > 0;
     } catch {
       return true; // If this is unknown, the executor is not reused.
     }
   }
 
-  async clear({ id, pid, prey }: ExecutorProcess): Promise<void> {
+  async clear({ id, pid, tree }: ExecutorProcess): Promise<void> {
     this.#reaper().forget(pid);
     const imprint = this.#imprints.get(id);
     this.#imprints.delete(id);
     // Whoever waits for the executor's end hears of it first.
-    await new Promise<void>((resolve) => this.#around.clock.soon(resolve));
-    await Promise.all([removeGroups(prey, this.#around.clock), this.#remove(this.#dir(id)), this.#drop(imprint)]);
+    await new Promise<void>((resolve) => this.#tools.clock.soon(resolve));
+    await Promise.all([removeGroups(tree, this.#tools.clock), this.#remove(this.#dir(id)), this.#drop(imprint)]);
   }
 
   readonly #warn = ({ text, once }: Warning): void => {
     if (this.#warned.has(once)) return;
     if (once !== '' && this.#warned.size < warningBound) this.#warned.add(once.slice(0, warningBound));
-    this.#around.warn(text.slice(0, warningBound));
+    this.#tools.warn(text.slice(0, warningBound));
   };
 
   /** Most jobs leave no files, and an empty directory goes in one step. */
   #remove(dir: string): Promise<void> {
-    return this.#inTurn(() => rmdir(dir)).catch(() => removeTree(dir, (call) => this.#inTurn(call)));
+    return this.#serially(() => rmdir(dir)).catch(() => removeTree(dir, (call) => this.#serially(call)));
   }
 
   /**
    * A disk that stalls holds each thread that changes it. So this is neither the main thread, which keeps the leases, nor more than
    * one of Node's four others, which new connections and the log need.
    */
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  #serially<T>(change: () => Promise<T>): Promise<T> {
     const done = this.#lastOnDisk.then(change);
     this.#lastOnDisk = done.catch(() => undefined);
     return done;
@@ -309,11 +309,11 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     await this.#lastOnDisk;
     await this.#startedReaper?.close();
     await this.#modules.close();
-    await removeTree(this.#life.scratch).finally(this.#life.end);
+    await removeTree(this.#incarnation.scratch).finally(this.#incarnation.end);
   }
 
   #dir(id: number): string {
-    return join(this.#life.scratch, String(id));
+    return join(this.#incarnation.scratch, String(id));
   }
 }
 

@@ -13,13 +13,13 @@ import { markerName, reaperMarkerName } from '../reaper/markers.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import { preloadsPackage } from './environment.ts';
 
-interface LifeTools {
+interface CleanUpTools {
   readonly treeKiller: TreeKiller;
   /** Receives warnings. */
   readonly warn: (line: string) => void;
 }
 
-export interface LifeOptions extends LifeTools {
+export interface IncarnationOptions extends CleanUpTools {
   readonly node: string;
   readonly dataDir: string;
   /** Options of Node for executors. */
@@ -30,7 +30,7 @@ export interface LifeOptions extends LifeTools {
  * One run of a node in its data directory. It is locked while the scratch directory exists and its process lives. After
  * a crash, the directory remains, and its name tells the next run which processes to end.
  */
-export interface Life {
+export interface Incarnation {
   /** In the environment of all its processes: `<node>/<64 random bits>`, unique to this run. */
   readonly mark: string;
   /** The working directory of its executors. */
@@ -55,13 +55,18 @@ const killTimeoutMs = 5_000;
 const embeddedMark = 'embedded';
 
 /** For a node that may give way, 50 ms apart. */
-const maxLooks = 10;
+const maxPolls = 10;
 
 /**
  * Locks the data directory, and ends the processes of previous runs.
  * @throws ClusterError `bad_options` if a running node uses the directory.
  */
-export async function beginLife({ node, dataDir, execArgv = [], ...around }: LifeOptions): Promise<Life> {
+export async function beginIncarnation({
+  node,
+  dataDir,
+  execArgv = [],
+  ...tools
+}: IncarnationOptions): Promise<Incarnation> {
   const home = resolve(dataDir);
   await checkFormat(home);
   const name = randomBytes(8).toString('hex');
@@ -72,8 +77,8 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
   try {
     await mkdir(scratch, { recursive: true, mode: 0o700 });
     if (process.listenerCount('muster:end') === 0 || ignoresSignals()) await writeFile(join(scratch, embeddedMark), '');
-    const others = await endedRuns(dataDir, name);
-    await Promise.all(others.map((trace) => cleanUp(join(home, trace.dir), trace, around)));
+    const others = await endedIncarnations(dataDir, name);
+    await Promise.all(others.map((trace) => cleanUp(join(home, trace.dir), trace, tools)));
     if (preloadsPackage([...execArgv, process.env['NODE_OPTIONS'] ?? ''])) await linkPackages(scratch);
   } catch (error) {
     await rm(scratch, { recursive: true, force: true }).catch(() => undefined); // The first error says more.
@@ -88,13 +93,13 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
  * one with the later name gives way, and the other one looks again.
  * @throws ClusterError `bad_options` if a running node uses the directory.
  */
-async function endedRuns(dataDir: string, name: string): Promise<ScratchName[]> {
-  for (let look = 1; ; look += 1) {
+async function endedIncarnations(dataDir: string, name: string): Promise<ScratchName[]> {
+  for (let poll = 1; ; poll += 1) {
     const names = await readdir(resolve(dataDir));
     const others = names.flatMap(parseScratchName).filter((trace) => trace.name !== name);
     const owner = await findRunning(others);
     if (owner === undefined) return others;
-    if (owner.name < name || look === maxLooks) throw inUse(dataDir, owner);
+    if (owner.name < name || poll === maxPolls) throw inUse(dataDir, owner);
     await pause(50);
   }
 }
@@ -151,7 +156,7 @@ async function findRunning(traces: readonly ScratchName[]): Promise<ScratchName 
 }
 
 /** Ends all processes of a previous run, and removes its scratch directory. */
-async function cleanUp(scratch: string, { name }: ScratchName, { treeKiller, warn }: LifeTools): Promise<void> {
+async function cleanUp(scratch: string, { name }: ScratchName, { treeKiller, warn }: CleanUpTools): Promise<void> {
   if (!(await isDoneWithin(killAll(name, treeKiller), { ms: killTimeoutMs, clock: systemClock, holdsProcess: true })))
     return warn(`Processes of a previous node in ${scratch} do not end; the next start tries again.`);
   await removeTree(scratch).catch((error: Error) =>
@@ -160,13 +165,13 @@ async function cleanUp(scratch: string, { name }: ScratchName, { treeKiller, war
 }
 
 /** The reaper comes last, because it may be doing the same. */
-async function killAll(life: string, treeKiller: TreeKiller): Promise<void> {
+async function killAll(incarnation: string, treeKiller: TreeKiller): Promise<void> {
   for (const variable of [markerName, reaperMarkerName]) {
     for (
-      let left = processes.marked(variable, `/${life}`);
+      let left = processes.marked(variable, `/${incarnation}`);
       left.length > 0;
-      left = processes.marked(variable, `/${life}`)
+      left = processes.marked(variable, `/${incarnation}`)
     )
-      await Promise.all(left.map((prey) => treeKiller.kill(prey)));
+      await Promise.all(left.map((tree) => treeKiller.kill(tree)));
   }
 }

@@ -1,16 +1,16 @@
 import type { Clock, Timer } from '@muster/rexi';
 import type { ReuseReport } from '../wire/messages.ts';
-import { Habit } from './habit.ts';
-import type { Neighbours } from './neighbours.ts';
-import type { PoolSlot } from './pool-slot.ts';
-import { Run } from './run.ts';
+import { JobStats } from './habit.ts';
+import type { CpuShares } from './neighbours.ts';
+import type { PoolEntry } from './pool-slot.ts';
+import { JobCpuUsage } from './run.ts';
 import type { ExecutorRequest } from './slots.ts';
 import { tuning } from './tuning.ts';
 import type { Waiter, Waiters } from './waiters.ts';
 
 // The rule of growth: a job waits while the running ones need all processors, unless its flow needs next to none.
 //
-// A flow is the jobs of one client, lane, priority and name. Short jobs of all names are one flow. `Run` says what a job needs: nothing
+// A flow is the jobs of one client, lane, priority and name. Short jobs of all names are one flow. `JobCpuUsage` says what a job needs: nothing
 // while it sleeps or waits for its children, and nothing once it has computed for long. So jobs that wait for each other all get to run.
 
 /** No process is worth starting for less than this part of a processor. */
@@ -19,12 +19,12 @@ const slack = 0.3;
 /** Time between two looks in ms: at most while jobs wait, and while none does. */
 const pauseMs = { pressed: 100, calm: 250 };
 
-const { lookMs, reportMs } = tuning;
+const { pollMs, reportMs } = tuning;
 
-export interface LoadOptions {
+export interface CpuAdmissionOptions {
   readonly clock: Clock;
   readonly processors: number;
-  readonly neighbours?: Neighbours | undefined;
+  readonly cpuShares?: CpuShares | undefined;
   /** So many functions run at once for each processor, however little they need. Default: no limit. */
   readonly maxWaitingPerProcessor?: number | undefined;
   readonly waiters: Waiters;
@@ -32,46 +32,46 @@ export interface LoadOptions {
   /** Waiting jobs may get executors now, or spares are missing. */
   readonly changed: () => void;
   /** No job should wait inside this executor. */
-  readonly stuck: (slot: PoolSlot) => void;
+  readonly stuck: (entry: PoolEntry) => void;
   /** It is time to tell the waiting jobs' callers why they hear nothing. */
   readonly report: () => void;
 }
 
 /** What running jobs use. */
-interface Use {
+interface CpuUse {
   processors: number;
   /** Functions that count towards `maxWaitingPerProcessor`. */
   functions: number;
 }
 
-export class Load {
+export class CpuAdmission {
   /** The processors that this node may use now. */
   processors: number;
-  readonly #options: LoadOptions;
+  readonly #options: CpuAdmissionOptions;
   readonly #maxFunctions: number;
-  readonly #habits: Map<string, Habit> = new Map();
-  readonly #runs: Map<PoolSlot, Run> = new Map();
+  readonly #stats: Map<string, JobStats> = new Map();
+  readonly #usages: Map<PoolEntry, JobCpuUsage> = new Map();
   #next: { readonly at: number; readonly timer: Timer } | undefined;
   /** Whether jobs have waited since the last look. */
   #isPressed = false;
-  #sendsAhead = false;
+  #canPrefetch = false;
   #hasHinted = false;
   #reportedAt = -Infinity;
 
-  constructor(options: LoadOptions) {
-    const { processors, neighbours, maxWaitingPerProcessor = Infinity } = (this.#options = options);
-    this.processors = neighbours?.share ?? processors;
+  constructor(options: CpuAdmissionOptions) {
+    const { processors, cpuShares, maxWaitingPerProcessor = Infinity } = (this.#options = options);
+    this.processors = cpuShares?.share ?? processors;
     this.#maxFunctions = maxWaitingPerProcessor * processors;
   }
 
-  get runs(): Iterable<Run> {
-    return this.#runs.values();
+  get usages(): Iterable<JobCpuUsage> {
+    return this.#usages.values();
   }
 
   /** Another version of the jobs module was loaded, in this executor. */
-  reset({ executor }: PoolSlot): void {
-    this.#sendsAhead = executor?.ahead !== undefined;
-    this.#habits.clear();
+  reset({ executor }: PoolEntry): void {
+    this.#canPrefetch = executor?.prefetched !== undefined;
+    this.#stats.clear();
   }
 
   stop(): void {
@@ -80,20 +80,20 @@ export class Load {
 
   /** Gives a request its flow. */
   classify(waiter: Waiter): void {
-    const { name, incarnation, priority, make } = waiter.wish;
+    const { name, incarnation, priority, spawnKey } = waiter.request;
     if (name === undefined) return;
     const { job } = waiter;
-    const habit = this.#sendsAhead && job !== undefined ? this.#habitOf(name) : undefined;
-    const pace = habit?.pace ?? 'long';
+    const stats = this.#canPrefetch && job !== undefined ? this.#statsOf(name) : undefined;
+    const pace = stats?.pace ?? 'long';
     waiter.pace = pace;
-    waiter.habit = pace === 'long' ? habit : undefined;
-    waiter.flow = `${incarnation} ${priority} ${make} ${job?.lane} ${pace === 'long' ? name : ''}`;
+    waiter.stats = pace === 'long' ? stats : undefined;
+    waiter.flow = `${incarnation} ${priority} ${spawnKey} ${job?.lane} ${pace === 'long' ? name : ''}`;
   }
 
   /** Whether the request should wait, even if an executor is free. A stream that is not finite takes any, since its reader may need it beside the others. */
   holdsBack(waiter: Waiter): boolean {
-    const endsByItself = waiter.job !== undefined || waiter.wish.isFinite === true;
-    return endsByItself && this.#runs.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
+    const endsByItself = waiter.job !== undefined || waiter.request.isFinite === true;
+    return endsByItself && this.#usages.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
   }
 
   /** Whether a waiting request justifies a new process. */
@@ -107,97 +107,97 @@ export class Load {
   /** The waiting requests that justify a new process. */
   get unserved(): ExecutorRequest[] {
     const all = this.#use();
-    const wishes: ExecutorRequest[] = [];
+    const requests: ExecutorRequest[] = [];
     for (const [flow, waiters] of this.#options.waiters.flows) {
       const own = this.#use(flow);
       for (const waiter of waiters) {
         if (this.#delays(waiter, all, own)) break;
-        const { wish, job } = waiter;
-        wishes.push(wish);
-        if (wish.name === undefined) continue;
-        for (const use of [all, own]) add(use, this.#habitOf(wish.name).share, job !== undefined);
+        const { request, job } = waiter;
+        requests.push(request);
+        if (request.name === undefined) continue;
+        for (const use of [all, own]) add(use, this.#statsOf(request.name).share, job !== undefined);
       }
     }
-    return wishes;
+    return requests;
   }
 
   /** The waiting requests for which no process starts, because the processors are taken. */
   get delayed(): ExecutorRequest[] {
     if (this.#use().functions >= this.#maxFunctions) return [];
     const unserved = new Set(this.unserved);
-    return this.#options.waiters.wishes.filter((request) => !unserved.has(request));
+    return this.#options.waiters.requests.filter((request) => !unserved.has(request));
   }
 
   /** Number of further executors for the jobs that wait inside others, beyond those for the line. */
   get lacking(): number {
-    const sentAhead = this.#sentAhead;
-    if (sentAhead === 0) return 0;
-    const room = Math.ceil(this.processors - slack - this.#use().processors);
-    return Math.max(0, Math.min(sentAhead, room - this.unserved.length));
+    const prefetched = this.#prefetched;
+    if (prefetched === 0) return 0;
+    const freeCapacity = Math.ceil(this.processors - slack - this.#use().processors);
+    return Math.max(0, Math.min(prefetched, freeCapacity - this.unserved.length));
   }
 
   /** A job has begun to wait. */
   pressed(): void {
-    if (!this.#isPressed) this.#lookIn(lookMs.min);
+    if (!this.#isPressed) this.#pollIn(pollMs.min);
     this.#isPressed = true;
   }
 
-  began(slot: PoolSlot, waiter: Waiter): void {
-    const { clock, neighbours } = this.#options;
-    const { name } = waiter.wish;
+  began(entry: PoolEntry, waiter: Waiter): void {
+    const { clock, cpuShares } = this.#options;
+    const { name } = waiter.request;
     if (name === undefined) return;
     const now = clock.now();
-    const run = new Run(slot, waiter, this.#habitOf(name), now);
-    this.#runs.set(slot, run);
-    neighbours?.announce(this.#use().processors, now);
-    this.#lookIn(this.#isPressed ? run.lookAt - now : pauseMs.calm, now);
+    const usage = new JobCpuUsage(entry, waiter, this.#statsOf(name), now);
+    this.#usages.set(entry, usage);
+    cpuShares?.announce(this.#use().processors, now);
+    this.#pollIn(this.#isPressed ? usage.pollAt - now : pauseMs.calm, now);
   }
 
-  timed(slot: PoolSlot, fit: ReuseReport): void {
-    const run = this.#runs.get(slot);
-    if (run === undefined) return;
-    const { pace } = run.habit;
-    if (run.timed(fit, this.#options.clock.now()) && this.#options.waiters.size > 0) this.#options.changed();
-    if (run.habit.pace !== pace) this.#reclassify(run);
+  timed(entry: PoolEntry, fit: ReuseReport): void {
+    const usage = this.#usages.get(entry);
+    if (usage === undefined) return;
+    const { pace } = usage.stats;
+    if (usage.timed(fit, this.#options.clock.now()) && this.#options.waiters.size > 0) this.#options.changed();
+    if (usage.stats.pace !== pace) this.#reclassify(usage);
   }
 
   /** The job of this executor has held others up. */
-  stuck(slot: PoolSlot): void {
-    const run = this.#runs.get(slot);
-    if (run === undefined) return;
-    const { pace } = run.habit;
-    run.habit.stuck();
-    if (run.habit.pace !== pace) this.#reclassify(run);
+  stuck(entry: PoolEntry): void {
+    const usage = this.#usages.get(entry);
+    if (usage === undefined) return;
+    const { pace } = usage.stats;
+    usage.stats.stuck();
+    if (usage.stats.pace !== pace) this.#reclassify(usage);
   }
 
-  ended(slot: PoolSlot): void {
-    this.#runs.delete(slot);
+  ended(entry: PoolEntry): void {
+    this.#usages.delete(entry);
   }
 
-  #delays({ wish, job }: Waiter, all: Use, own: Use): boolean {
-    if (wish.name === undefined) return false;
+  #delays({ request, job }: Waiter, all: CpuUse, own: CpuUse): boolean {
+    if (request.name === undefined) return false;
     if (own.processors >= slack && all.processors >= this.processors - slack) return true;
     if (job === undefined || own.functions === 0 || all.functions < this.#maxFunctions) return false;
-    this.#hint(wish.name);
+    this.#hint(request.name);
     return true;
   }
 
   /** Of one flow, or of all. */
-  #use(flow?: string): Use {
+  #use(flow?: string): CpuUse {
     const use = { processors: 0, functions: 0 };
-    for (const run of this.#runs.values())
-      if (flow === undefined || run.waiter.flow === flow) add(use, run.need, run.endsAlone && !run.isOverdue);
+    for (const usage of this.#usages.values())
+      if (flow === undefined || usage.waiter.flow === flow) add(use, usage.need, usage.endsAlone && !usage.isOverdue);
     return use;
   }
 
-  get #sentAhead(): number {
+  get #prefetched(): number {
     let count = 0;
-    for (const { executor } of this.#runs.keys()) count += executor?.ahead?.size ?? 0;
+    for (const { executor } of this.#usages.keys()) count += executor?.prefetched?.size ?? 0;
     return count;
   }
 
   #hint(name: string): void {
-    if (this.#hasHinted || this.#habitOf(name).share >= slack) return;
+    if (this.#hasHinted || this.#statsOf(name).share >= slack) return;
     this.#hasHinted = true;
     this.#options.warn(
       `Calls of "${name}" queue for a process, although they mostly wait: ${this.#maxFunctions} run at once. ` +
@@ -205,45 +205,45 @@ export class Load {
     );
   }
 
-  #habitOf(name: string): Habit {
-    let habit = this.#habits.get(name);
-    if (habit === undefined) this.#habits.set(name, (habit = new Habit()));
-    return habit;
+  #statsOf(name: string): JobStats {
+    let stats = this.#stats.get(name);
+    if (stats === undefined) this.#stats.set(name, (stats = new JobStats()));
+    return stats;
   }
 
   /** The pace of this run's name has changed, and with it the flow. */
-  #reclassify({ waiter: { wish } }: Run): void {
+  #reclassify({ waiter: { request } }: JobCpuUsage): void {
     const { waiters, changed } = this.#options;
-    for (const { waiter } of this.#runs.values()) if (waiter.wish.name === wish.name) this.classify(waiter);
-    waiters.reflow((waiter) => waiter.wish.name === wish.name && this.classify(waiter));
+    for (const { waiter } of this.#usages.values()) if (waiter.request.name === request.name) this.classify(waiter);
+    waiters.reflow((waiter) => waiter.request.name === request.name && this.classify(waiter));
     changed();
   }
 
-  #lookIn(ms: number, now: number = this.#options.clock.now()): void {
+  #pollIn(ms: number, now: number = this.#options.clock.now()): void {
     const { clock } = this.#options;
-    if (this.#runs.size === 0 || (this.#next !== undefined && this.#next.at <= now + ms)) return;
+    if (this.#usages.size === 0 || (this.#next !== undefined && this.#next.at <= now + ms)) return;
     this.stop();
     // The agent reads its sockets first, since jobs may have ended.
-    this.#next = { at: now + ms, timer: clock.after(ms, () => clock.soon(() => this.#look())) };
+    this.#next = { at: now + ms, timer: clock.after(ms, () => clock.soon(() => this.#poll())) };
   }
 
-  #look(): void {
-    const { clock, neighbours, waiters, changed, stuck } = this.#options;
+  #poll(): void {
+    const { clock, cpuShares, waiters, changed, stuck } = this.#options;
     this.#next = undefined;
     const now = clock.now();
-    const runs = [...this.#runs.values()];
-    this.#isPressed = waiters.size > 0 || this.#sentAhead > 0;
-    const room = this.processors - this.#use().processors;
-    const aged = runs.filter((run) => run.age(now));
+    const usages = [...this.#usages.values()];
+    this.#isPressed = waiters.size > 0 || this.#prefetched > 0;
+    const freeCapacity = this.processors - this.#use().processors;
+    const aged = usages.filter((usage) => usage.age(now));
     if (this.#isPressed) {
-      for (const run of runs) if (run.lookAt <= now) this.#lookAt(run, runs, now);
-      for (const { slot, isStuck } of runs) if (isStuck) stuck(slot);
-      this.processors = neighbours?.claim(this.#use().processors, now) ?? this.processors;
-      this.#lookIn(Math.max(lookMs.min, Math.min(pauseMs.pressed, ...runs.map(({ lookAt }) => lookAt - now))), now);
-    } else if (runs.some(({ isBrief }) => isBrief)) this.#lookIn(pauseMs.calm, now);
+      for (const usage of usages) if (usage.pollAt <= now) this.#pollJob(usage, usages, now);
+      for (const { entry, isStuck } of usages) if (isStuck) stuck(entry);
+      this.processors = cpuShares?.claim(this.#use().processors, now) ?? this.processors;
+      this.#pollIn(Math.max(pollMs.min, Math.min(pauseMs.pressed, ...usages.map(({ pollAt }) => pollAt - now))), now);
+    } else if (usages.some(({ isBrief }) => isBrief)) this.#pollIn(pauseMs.calm, now);
     this.#reportIfDue(now);
     // Memory may have become free too.
-    if (aged.length > 0 || this.processors - this.#use().processors > room || this.isUnserved) changed();
+    if (aged.length > 0 || this.processors - this.#use().processors > freeCapacity || this.isUnserved) changed();
   }
 
   /** Jobs that have only just begun to wait need no report. */
@@ -252,19 +252,19 @@ export class Load {
     const [oldest] = waiters.all;
     if (oldest === undefined) return;
     const leftMs = Math.max(this.#reportedAt, oldest.since) + reportMs - now;
-    this.#lookIn(leftMs > 0 ? Math.max(lookMs.min, leftMs) : reportMs, now);
+    this.#pollIn(leftMs > 0 ? Math.max(pollMs.min, leftMs) : reportMs, now);
     if (leftMs > 0) return;
     this.#reportedAt = now;
     report();
   }
 
-  #lookAt(run: Run, runs: readonly Run[], now: number): void {
-    const long = runs.filter(({ habit, isLong }) => isLong && habit === run.habit);
-    run.look(now, { isStalled: long.some(({ isStalled }) => isStalled), isUsual: long.length < this.processors });
+  #pollJob(usage: JobCpuUsage, usages: readonly JobCpuUsage[], now: number): void {
+    const long = usages.filter(({ stats, isLong }) => isLong && stats === usage.stats);
+    usage.poll(now, { isStalled: long.some(({ isStalled }) => isStalled), areFewLong: long.length < this.processors });
   }
 }
 
-function add(use: Use, processors: number, isFunction: boolean): void {
+function add(use: CpuUse, processors: number, isFunction: boolean): void {
   use.processors += processors;
   if (isFunction) use.functions += 1;
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import type { PoolSlot } from './pool-slot.ts';
+import type { PoolEntry } from './pool-slot.ts';
 
 /** The memory of a node's container or machine, in bytes. */
 export interface Memory {
@@ -11,11 +11,11 @@ export interface Memory {
   /** What these nodes, their executors and their service use. Undefined: that cannot be measured now. */
   used(): number | undefined;
   /** What an executor and its programs use. */
-  of(slot: PoolSlot): number | undefined;
+  of(entry: PoolEntry): number | undefined;
 }
 
 /** The pool fills this part of the limit, since jobs need memory while they run. Up to `full`, it serves those that cannot wait for long. */
-const marks = { usual: 0.75, full: 0.9 };
+const marks = { normal: 0.75, full: 0.9 };
 
 /** What a job has taken counts for this part at the next measurement, which may fall between its peaks. */
 const fading = 0.9;
@@ -30,40 +30,40 @@ interface Reading {
   readonly growth: number;
   /** The size of the largest job. */
   readonly largest: number;
-  readonly slots: number;
+  readonly entries: number;
 }
 
 /** Says how many more executors fit, by what the present ones really take. */
 export class MemoryBudget {
   readonly #clock: Clock;
   readonly #memory: Memory;
-  readonly #slots: ReadonlySet<PoolSlot>;
+  readonly #entries: ReadonlySet<PoolEntry>;
   /** The size of an executor that has run a job of this name. */
   readonly #sizes: Map<string, number> = new Map();
   /** The size of each executor, and the job under which it last grew. Memory that a process has taken mostly stays. */
-  readonly #seen: WeakMap<PoolSlot, { readonly size: number; readonly job: string }> = new WeakMap();
+  readonly #seen: WeakMap<PoolEntry, { readonly size: number; readonly job: string }> = new WeakMap();
   /** The size of one that has only loaded the jobs. */
   #smallest = 2 ** 20;
   #reading: Reading | undefined;
 
-  constructor(clock: Clock, memory: Memory, slots: ReadonlySet<PoolSlot>) {
+  constructor(clock: Clock, memory: Memory, entries: ReadonlySet<PoolEntry>) {
     this.#clock = clock;
     this.#memory = memory;
-    this.#slots = slots;
+    this.#entries = entries;
   }
 
   /** This executor has loaded the jobs, and run none. */
-  loaded(slot: PoolSlot): void {
-    this.#smallest = this.#memory.of(slot) || this.#smallest;
+  loaded(entry: PoolEntry): void {
+    this.#smallest = this.#memory.of(entry) || this.#smallest;
   }
 
   /** Number of executors that may be added: for the smallest of these jobs, or else for any job. `isUrgent`: they cannot wait for long. */
-  room(names: readonly string[], isUrgent: boolean): number {
+  freeCapacity(names: readonly string[], isUrgent: boolean): number {
     const known = this.#reading;
     const age = this.#clock.now() - (known?.at ?? -Infinity);
-    if (known === undefined || age >= (this.#roomBy(known, names, isUrgent) > 0 ? holdsMs.allows : holdsMs.forbids))
+    if (known === undefined || age >= (this.#capacityBy(known, names, isUrgent) > 0 ? holdsMs.allows : holdsMs.forbids))
       this.#reading = this.#read() ?? known;
-    return this.#reading === undefined ? Infinity : this.#roomBy(this.#reading, names, isUrgent);
+    return this.#reading === undefined ? Infinity : this.#capacityBy(this.#reading, names, isUrgent);
   }
 
   /** Whether any job may be too large for what was last found free. */
@@ -73,9 +73,9 @@ export class MemoryBudget {
   }
 
   /** Whether this job may run in this spare, which may have to grow for it. That is not measured anew. */
-  allows(name: string, slot: PoolSlot, isUrgent: () => boolean): boolean {
+  allows(name: string, entry: PoolEntry, isUrgent: () => boolean): boolean {
     const reading = this.#reading;
-    const lacking = (this.#sizes.get(name) ?? 0) - (this.#seen.get(slot)?.size ?? this.#smallest);
+    const lacking = (this.#sizes.get(name) ?? 0) - (this.#seen.get(entry)?.size ?? this.#smallest);
     if (reading === undefined || lacking < this.#smallest / 2) return true;
     const free = marks.full * this.#memory.limit - reading.used;
     return lacking <= free - reading.growth || (lacking <= free && isUrgent());
@@ -90,33 +90,33 @@ export class MemoryBudget {
     return true;
   }
 
-  #roomBy({ used, growth, largest, slots }: Reading, names: readonly string[], isUrgent: boolean): number {
+  #capacityBy({ used, growth, largest, entries }: Reading, names: readonly string[], isUrgent: boolean): number {
     const { limit, nodes } = this.#memory;
     const sizes = names.map((name) => this.#sizes.get(name) ?? 0);
     const forAny = isUrgent ? 0 : largest;
     const each = Math.max(this.#smallest, names.length > 0 ? Math.min(...sizes) : forAny);
     // The other nodes may be starting as many right now.
-    const free = isUrgent ? marks.full * limit - used : (marks.usual * limit - used - growth) / nodes;
-    return Math.floor(free / each) - Math.max(0, this.#slots.size - slots);
+    const free = isUrgent ? marks.full * limit - used : (marks.normal * limit - used - growth) / nodes;
+    return Math.floor(free / each) - Math.max(0, this.#entries.size - entries);
   }
 
   #read(): Reading | undefined {
     const used = this.#memory.used();
     if (used === undefined) return undefined;
     for (const [name, size] of this.#sizes) this.#sizes.set(name, fading * size);
-    const ofJobs = [...this.#slots].flatMap((slot) => {
-      if (slot.job === undefined || slot.state.is === 'ending') return [];
-      const [size, before] = [this.#memory.of(slot) ?? 0, this.#seen.get(slot)];
+    const ofJobs = [...this.#entries].flatMap((entry) => {
+      if (entry.job === undefined || entry.state.is === 'ending') return [];
+      const [size, before] = [this.#memory.of(entry) ?? 0, this.#seen.get(entry)];
       // A small job is not to blame for what an earlier one has left, but a large one counts before it has grown.
-      const isItsOwn = before === undefined || size > 1.1 * before.size || (this.#sizes.get(slot.job) ?? 0) > size;
-      const seen = { size, job: isItsOwn ? slot.job : before.job };
-      this.#seen.set(slot, seen);
+      const isItsOwn = before === undefined || size > 1.1 * before.size || (this.#sizes.get(entry.job) ?? 0) > size;
+      const seen = { size, job: isItsOwn ? entry.job : before.job };
+      this.#seen.set(entry, seen);
       return seen;
     });
     for (const { job, size } of ofJobs) this.#sizes.set(job, Math.max(size, this.#sizes.get(job) ?? 0));
     const growth = ofJobs.reduce((sum, { job, size }) => sum + (this.#sizes.get(job) ?? size) - size, 0);
-    const starting = [...this.#slots].filter(({ state }) => state.is === 'starting').length;
+    const starting = [...this.#entries].filter(({ state }) => state.is === 'starting').length;
     const largest = Math.max(0, ...this.#sizes.values());
-    return { at: this.#clock.now(), used, growth, largest, slots: this.#slots.size - starting };
+    return { at: this.#clock.now(), used, growth, largest, entries: this.#entries.size - starting };
   }
 }

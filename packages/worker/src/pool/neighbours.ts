@@ -25,7 +25,7 @@ const everyMs = 50;
 const holdsMs = 250;
 
 /** Divides the processors among local nodes. Each has an equal part, and may use what the others leave. */
-export class Neighbours {
+export class CpuShares {
   /** The processors that this node may use. */
   share: number;
   readonly #processors: number;

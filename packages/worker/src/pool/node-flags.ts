@@ -40,10 +40,10 @@ export function permissiveFlags(
   maxHeap: number = Infinity,
 ): string[] {
   const names = flags.map((flag) => flag.replaceAll('_', '-'));
-  const above = (option: string, usual: () => number, most: number): string[] => {
+  const above = (option: string, normal: () => number, most: number): string[] => {
     const last = names.findLast((name) => name.startsWith(option));
     const size = Math.min(most, Number(last?.slice(option.length)));
-    return size > 0 && size > usual() ? [`${option}${size}`] : [];
+    return size > 0 && size > normal() ? [`${option}${size}`] : [];
   };
   return [
     ...names.filter((name) => additions.test(name)),

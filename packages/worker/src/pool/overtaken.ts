@@ -2,10 +2,10 @@ import type { Clock } from '@muster/rexi';
 import type { Waiter } from './waiters.ts';
 
 /** How long a turn lasts at most after its first call, in ms. An actor that waited for many long calls could not start in time. */
-const turnMs = 1_000;
+const precedenceMs = 1_000;
 
 /** The calls that waited when an actor last got a new executor. It is their turn now, or busy actors would take every new one. */
-export class Overtaken {
+export class StarvationGuard {
   readonly #clock: Clock;
   #calls: readonly Waiter[] = [];
   #until = Infinity;
@@ -14,18 +14,18 @@ export class Overtaken {
     this.#clock = clock;
   }
 
-  get haveTurn(): boolean {
+  get callsGoFirst(): boolean {
     return this.#clock.now() < this.#until && this.#calls.some(({ isWaiting }) => isWaiting);
   }
 
   /** An actor has gone before these. */
   passed(waiters: Iterable<Waiter>): void {
-    this.#calls = [...waiters].filter(({ wish }) => wish.fresh !== true);
+    this.#calls = [...waiters].filter(({ request }) => request.fresh !== true);
     this.#until = Infinity;
   }
 
   /** A call has gone before an actor. */
   served(): void {
-    this.#until = Math.min(this.#until, this.#clock.now() + turnMs);
+    this.#until = Math.min(this.#until, this.#clock.now() + precedenceMs);
   }
 }

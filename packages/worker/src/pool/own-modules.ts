@@ -11,12 +11,12 @@ import { keptFolder } from '../imprint/own-build.ts';
 const copyDelayMs = 1_000;
 
 /** The least time between two looks for a new installation, in ms. */
-const lookMs = 100;
+const pollMs = 100;
 
 /**
  * The modules from which executors and reapers start: the installed ones, or a copy after another build was installed.
  */
-export class OwnModules {
+export class RuntimeFiles {
   readonly #scratch: string;
   readonly #clock: Clock;
   readonly #timer: Timer;
@@ -25,7 +25,7 @@ export class OwnModules {
   /** The folder of the copy. */
   #root: string | undefined;
   readonly #beginning = installedBeginning();
-  #lookedAt = -Infinity;
+  #polledAt = -Infinity;
   #hasTold = false;
 
   /** `dials`: the node may have peers. */
@@ -60,8 +60,8 @@ export class OwnModules {
   /** True once, after another build was installed. It is asked for each job, so it looks at one file, which names its build. */
   wasReplaced(): boolean {
     const now = this.#clock.now();
-    if (this.#hasTold || this.#kept === undefined || now - this.#lookedAt < lookMs) return false;
-    this.#lookedAt = now;
+    if (this.#hasTold || this.#kept === undefined || now - this.#polledAt < pollMs) return false;
+    this.#polledAt = now;
     // While the file is away or half written, the same build may come back, and executors that have loaded their packages can go on.
     this.#hasTold = !this.#beginning.startsWith(installedBeginning());
     return this.#hasTold;

@@ -1,7 +1,7 @@
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { addGrowth, Registry, shared } from '@muster/metrics';
 import type { Clock, ExecutorState } from '@muster/rexi';
-import type { PoolSlot } from './pool-slot.ts';
+import type { PoolEntry } from './pool-slot.ts';
 import { stateOf } from './pool-slot.ts';
 
 /** Time between two looks at the memory of all executors, in ms. Each look reads several files for each process. */
@@ -19,43 +19,43 @@ export class PoolMetrics {
   readonly #ends: Family<Counter, readonly [string]>;
   #memory: { readonly at: number; readonly bytes: number } | undefined;
 
-  constructor(clock: Clock, slots: ReadonlySet<PoolSlot>, registry: Registry = new Registry()) {
+  constructor(clock: Clock, entries: ReadonlySet<PoolEntry>, registry: Registry = new Registry()) {
     this.#clock = clock;
     this.#starts = registry.histogram('muster_executor_start_duration_seconds').of();
     this.#ends = registry.counter('muster_executors_ended_total');
     for (const cause of endCauses) this.#ends.of(cause);
     registry.observed('muster_executors', () => [
       ...states.map((state): [string, number] => [state, 0]),
-      ...Array.from(slots, (slot): [string, number] => [stateOf(slot), 1]),
+      ...Array.from(entries, (entry): [string, number] => [stateOf(entry), 1]),
     ]);
-    registry.observed('muster_executors_memory_bytes', () => this.#memoryOf(slots));
+    registry.observed('muster_executors_memory_bytes', () => this.#memoryOf(entries));
   }
 
   /** The executor has loaded the jobs module. */
-  started({ since }: PoolSlot): void {
+  started({ since }: PoolEntry): void {
     this.#starts.observe(this.#clock.now() - since);
   }
 
   /** The executor accepts no more jobs. If the pool wanted that, its slot is ending already. */
-  ended({ state }: PoolSlot, killed: boolean): void {
+  ended({ state }: PoolEntry, killed: boolean): void {
     this.#ends.of(state.is === 'ending' ? 'unneeded' : killed ? 'killed' : 'died').add();
   }
 
   /** An executor reports what its jobs have counted. It belongs to the metrics of this process. */
-  counted(slot: PoolSlot, growth: string): void {
-    addGrowth(shared, growth, slot);
+  counted(entry: PoolEntry, growth: string): void {
+    addGrowth(shared, growth, entry);
   }
 
   /** The process of the executor has ended, and its gauges with it. */
-  gone(slot: PoolSlot): void {
-    shared.reported(slot, []);
+  gone(entry: PoolEntry): void {
+    shared.reported(entry, []);
   }
 
-  #memoryOf(slots: ReadonlySet<PoolSlot>): number {
+  #memoryOf(entries: ReadonlySet<PoolEntry>): number {
     const now = this.#clock.now();
     if (this.#memory !== undefined && now - this.#memory.at < memoryEveryMs) return this.#memory.bytes;
     let bytes = 0;
-    for (const { executor } of slots) {
+    for (const { executor } of entries) {
       bytes += executor?.usage()?.memory ?? 0;
       executor?.count?.(); // Its answer is part of the next look.
     }

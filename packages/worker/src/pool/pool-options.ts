@@ -1,14 +1,14 @@
 import type { Registry } from '@muster/metrics';
 import type { Clock } from '@muster/rexi';
 import { startDefaults } from '@muster/rexi';
-import type { Make } from '../contract/executor.ts';
+import type { SpawnLimits } from '../contract/executor.ts';
 import type { ReuseOptions } from '../contract/reuse.ts';
 import { processes } from '../reaper/processes.ts';
 import { capacity } from './capacity.ts';
 import type { LaunchOptions } from './launcher.ts';
 import type { Memory } from './memory-budget.ts';
 import type { LocalNodes } from './neighbours.ts';
-import { boardIn, Neighbours } from './neighbours.ts';
+import { boardIn, CpuShares } from './neighbours.ts';
 import type { Limits } from './slots.ts';
 
 export interface PoolOptions extends LaunchOptions {
@@ -24,7 +24,7 @@ export interface PoolOptions extends LaunchOptions {
   /** Unless `limits.executors` is given, so many functions run at once for each processor, however little they compute. @internal */
   readonly maxWaitingPerProcessor?: number | undefined;
   /** The usual start options of executors. Default: no limits. */
-  readonly make?: Make;
+  readonly spawnLimits?: SpawnLimits;
   /** How long the jobs module may take to load, in ms. Default: 30,000. */
   readonly loadTimeout?: number;
   readonly clock?: Clock;
@@ -45,7 +45,7 @@ export interface PoolSettings extends Pick<ReuseOptions, 'leftovers'> {
   /** Executors that start at the same time. Default: what the machine allows. */
   readonly starts?: number;
   /** Default: the processors are its own. */
-  readonly neighbours?: Neighbours | undefined;
+  readonly cpuShares?: CpuShares | undefined;
   /** Default: only `limits` bound the pool. */
   readonly memory?: Memory | undefined;
   readonly maxWaitingPerProcessor?: number | undefined;
@@ -53,7 +53,7 @@ export interface PoolSettings extends Pick<ReuseOptions, 'leftovers'> {
   readonly isOrphaned?: (() => boolean) | undefined;
   /** Whether it outlives its clients, so that what their jobs have left must be ended for them. Default: no. */
   readonly outlivesClients?: boolean;
-  readonly make?: Make;
+  readonly spawnLimits?: SpawnLimits;
   readonly loadTimeout: number;
   readonly clock: Clock;
   readonly warn: (line: string) => void;
@@ -95,12 +95,12 @@ export function growthSettings({
   spares,
   localNodes,
   maxWaitingPerProcessor,
-}: PoolOptions): Pick<PoolSettings, 'processors' | 'neighbours' | 'memory' | 'maxWaitingPerProcessor'> {
+}: PoolOptions): Pick<PoolSettings, 'processors' | 'cpuShares' | 'memory' | 'maxWaitingPerProcessor'> {
   const processors = capacity.shared;
   // oxlint-disable-next-line no-restricted-globals -- a node without a service counts its own processes
   const { count: nodes = 1, service = process.pid } = localNodes ?? {};
-  const neighbours = localNodes && nodes > 1 ? new Neighbours(processors, nodes, boardIn(localNodes)) : undefined;
-  if (limits?.executors !== undefined) return { processors, neighbours };
+  const cpuShares = localNodes && nodes > 1 ? new CpuShares(processors, nodes, boardIn(localNodes)) : undefined;
+  if (limits?.executors !== undefined) return { processors, cpuShares };
   const memory: Memory = {
     limit: capacity.memory,
     nodes,
@@ -108,5 +108,5 @@ export function growthSettings({
     used: () => processes.privateMemory?.(service),
     of: ({ executor }) => (executor?.pid === undefined ? undefined : processes.privateMemory?.(executor.pid)),
   };
-  return { processors, neighbours, memory, maxWaitingPerProcessor };
+  return { processors, cpuShares, memory, maxWaitingPerProcessor };
 }

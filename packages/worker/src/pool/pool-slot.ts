@@ -1,7 +1,7 @@
-import type { Executor, Isolation, JobEntry, Make, ExecutorProcess } from '../contract/executor.ts';
+import type { Executor, Isolation, JobEntry, SpawnLimits, ExecutorProcess } from '../contract/executor.ts';
 import type { ProcessorTimes } from '../reaper/processes.ts';
-import type { Slot } from './slots.ts';
-import type { SentAhead } from './sent-ahead.ts';
+import type { Entry } from './slots.ts';
+import type { PrefetchedTasks } from './sent-ahead.ts';
 import type { Waiter } from './waiters.ts';
 import type { ReuseReport, Verdict } from '../wire/messages.ts';
 import type { ExecutorState } from '@muster/rexi';
@@ -16,7 +16,7 @@ export interface PooledExecutor extends Executor {
   /** Whether it has tasks, and all of them were aborted. */
   readonly leaving: boolean;
   /** The jobs that wait inside it. Undefined: it takes none ahead. */
-  readonly ahead?: Pick<SentAhead<Waiter>, 'size' | 'add' | 'recall'> | undefined;
+  readonly prefetched?: Pick<PrefetchedTasks<Waiter>, 'size' | 'add' | 'recall'> | undefined;
   /** Whether a large value is on its way to it or from it. It may sleep meanwhile, although its job does not. */
   readonly isTransferring?: boolean;
   /** Whether its end would drop timers or requests that successful jobs have left. */
@@ -60,7 +60,7 @@ export interface ExecutorListener {
 /** Starts executors: processes in production, scripts in tests. */
 export interface ExecutorSource<E extends PooledExecutor = PooledExecutor> {
   /** Starts a process that has loaded no jobs yet. @throws the system's error if that fails. */
-  launch(keeper: ExecutorListener, make: Make): Promise<E>;
+  launch(listener: ExecutorListener, spawnLimits: SpawnLimits): Promise<E>;
   /**
    * Lets the executor load the jobs module: the current version, or that of the executor which was last passed to
    * `follow`. The reaper watches the process before any user code runs.
@@ -81,11 +81,11 @@ export interface ExecutorSource<E extends PooledExecutor = PooledExecutor> {
 }
 
 /** A place for one executor. */
-export class PoolSlot implements Slot {
-  state: Slot['state'] = { is: 'starting' };
-  spoiled = false;
+export class PoolEntry implements Entry {
+  state: Entry['state'] = { is: 'starting' };
+  acceptsJobs = true;
   isReplaced = false;
-  isAside = false;
+  isBuiltin = false;
   /** It is to be replaced as soon as fewer others are. */
   awaitsReplacement = false;
   hasRunJobs = false;
@@ -112,18 +112,18 @@ export class PoolSlot implements Slot {
   suspended = 0;
   /** Callbacks of idle users, which give the executor back on request. */
   readonly offers: Set<() => void> = new Set();
-  yields: Slot['yields'];
+  yields: Entry['yields'];
   /** These callbacks were called. */
   returning = false;
   executor: PooledExecutor | undefined;
   /** When its process was started. Only valid while it has one. */
   since = 0;
-  readonly make: string;
+  readonly spawnKey: string;
   /** It loads the current version of the jobs module. */
   readonly anew: boolean;
 
-  constructor(make: string, anew: boolean = false) {
-    this.make = make;
+  constructor(spawnKey: string, anew: boolean = false) {
+    this.spawnKey = spawnKey;
     this.anew = anew;
   }
 
@@ -134,7 +134,7 @@ export class PoolSlot implements Slot {
 
   get offered(): boolean {
     // To end one that does not count would make no room.
-    return !this.isAside && this.rests;
+    return !this.isBuiltin && this.rests;
   }
 
   get aborted(): number {
@@ -147,30 +147,32 @@ export class PoolSlot implements Slot {
 }
 
 /** Whether it has loaded the jobs and can run some. */
-export function isUp({ state }: PoolSlot): boolean {
+export function isUp({ state }: PoolEntry): boolean {
   return state.is !== 'starting' && state.is !== 'ending';
 }
 
 /** Whether it has run jobs, and is free or about to be. */
-export function isUsedSpare({ state, hasRunJobs }: PoolSlot): boolean {
+export function isUsedSpare({ state, hasRunJobs }: PoolEntry): boolean {
   return hasRunJobs && (state.is === 'spare' || state.is === 'settling');
 }
 
 /** The process of a slot. Undefined: it does not exist yet. */
-export function processOf(slot: PoolSlot): ExecutorProcess | undefined {
-  const { executor, since } = slot;
-  return executor && { executor, since, state: stateOf(slot), jobs: slot.state.is === 'exclusive' ? 1 : tasksOf(slot) };
+export function processOf(entry: PoolEntry): ExecutorProcess | undefined {
+  const { executor, since } = entry;
+  return (
+    executor && { executor, since, state: stateOf(entry), jobs: entry.state.is === 'exclusive' ? 1 : tasksOf(entry) }
+  );
 }
 
-export function stateOf(slot: PoolSlot): ExecutorState {
-  switch (slot.state.is) {
+export function stateOf(entry: PoolEntry): ExecutorState {
+  switch (entry.state.is) {
     case 'starting':
     case 'ending':
-      return slot.state.is;
+      return entry.state.is;
     case 'spare':
       return 'free';
     case 'shared':
-      return slot.state.tasks > 0 ? 'busy' : 'idle';
+      return entry.state.tasks > 0 ? 'busy' : 'idle';
     case 'exclusive':
     case 'settling':
       return 'busy';

@@ -4,11 +4,11 @@ import { expect, it } from 'vitest';
 import type { FakeExecutor } from '../../test/pool-bench.ts';
 import { PoolBench } from '../../test/pool-bench.ts';
 import { keyOf } from './demand.ts';
-import type { Isolation, Make } from '../contract/executor.ts';
+import type { Isolation, SpawnLimits } from '../contract/executor.ts';
 
 const limits = { executors: 5, shared: 2 };
 const spares = 2;
-const makes: readonly Make[] = [{}, { heap: 2 ** 25 }, { files: 64 }];
+const allLimits: readonly SpawnLimits[] = [{}, { heap: 2 ** 25 }, { files: 64 }];
 
 /** A client that wants an executor for one task, and the result. */
 interface User {
@@ -16,7 +16,7 @@ interface User {
   readonly isolation: Isolation;
   readonly incarnation: string;
   readonly parks: boolean;
-  readonly make: Make;
+  readonly spawnLimits: SpawnLimits;
   readonly withdrawal: AbortController;
   executor: FakeExecutor | undefined;
   told: string | undefined;
@@ -28,7 +28,7 @@ type Step =
       readonly isolation: Isolation;
       readonly incarnation: string;
       readonly parks: boolean;
-      readonly make: Make;
+      readonly spawnLimits: SpawnLimits;
     }
   /** `which` selects one of the possible clients. */
   | { readonly do: 'withdraw' | 'finish' | 'leave' | 'abort' | 'kill' | 'die'; readonly which: number }
@@ -43,7 +43,10 @@ const acquire: fc.Arbitrary<Step> = fc.record({
   isolation: fc.constantFrom<Isolation>('exclusive', 'shared'),
   incarnation,
   parks: fc.boolean(),
-  make: fc.oneof({ weight: 4, arbitrary: fc.constant({}) }, { weight: 1, arbitrary: fc.constantFrom(...makes) }),
+  spawnLimits: fc.oneof(
+    { weight: 4, arbitrary: fc.constant({}) },
+    { weight: 1, arbitrary: fc.constantFrom(...allLimits) },
+  ),
 });
 const happening: fc.Arbitrary<Step> = fc.record({
   do: fc.constantFrom('withdraw', 'finish', 'leave', 'abort', 'kill', 'die'),
@@ -123,7 +126,7 @@ class World {
       this.must('an exclusive executor has one task', alone);
       this.must(
         'every client has the executor that it requested',
-        here.every(({ make }) => keyOf(make) === keyOf(executor.make)),
+        here.every(({ spawnLimits }) => keyOf(spawnLimits) === keyOf(executor.spawnLimits)),
       );
       this.must('a shared executor has one incarnation', new Set(here.map((user) => user.incarnation)).size <= 1);
     }
@@ -153,8 +156,8 @@ class World {
     for (const user of this.#holding) this.#finish(user);
     for (const name of ['a', 'b']) bench.pool.retire(name);
     await bench.clock.pass(60_000);
-    const usual = bench.alive.filter(({ make }) => keyOf(make) === keyOf({}));
-    const others = new Set(bench.alive.map(({ make }) => keyOf(make))).size - 1;
+    const usual = bench.alive.filter(({ spawnLimits }) => keyOf(spawnLimits) === keyOf({}));
+    const others = new Set(bench.alive.map(({ spawnLimits }) => keyOf(spawnLimits))).size - 1;
     const left = usual.length === spares && bench.alive.length === spares + others;
     this.must('only the spares are left', left && bench.pool.size === bench.alive.length);
     await bench.during(bench.pool.close());
@@ -165,14 +168,14 @@ class World {
     return this.users.filter(({ executor }) => executor !== undefined);
   }
 
-  #acquire({ isolation, incarnation: owner, parks, make }: Extract<Step, { do: 'acquire' }>): void {
+  #acquire({ isolation, incarnation: owner, parks, spawnLimits }: Extract<Step, { do: 'acquire' }>): void {
     const withdrawal = new AbortController();
     const user: User = {
       task: this.users.length,
       isolation,
       incarnation: owner,
       parks,
-      make,
+      spawnLimits,
       withdrawal,
       executor: undefined,
       told: undefined,
@@ -183,10 +186,14 @@ class World {
 
   /** Like Placing: gives back an executor that ends before it is used, and requests another one. */
   async #use(user: User): Promise<void> {
-    const { task, isolation, incarnation: owner, parks, make, withdrawal } = user;
+    const { task, isolation, incarnation: owner, parks, spawnLimits, withdrawal } = user;
     try {
       for (;;) {
-        const executor = await this.bench.acquire(isolation, owner, { left: () => withdrawal.signal, parks, make });
+        const executor = await this.bench.acquire(isolation, owner, {
+          left: () => withdrawal.signal,
+          parks,
+          spawnLimits,
+        });
         if (withdrawal.signal.aborted) {
           user.told = 'withdrawn';
           return this.bench.pool.release(executor);
@@ -230,7 +237,7 @@ class World {
     user.told = 'done';
     this.bench.pool.release(executor);
     if (user.isolation === 'shared') this.#spoiled.add(executor);
-    executor.keeper.fit(user.isolation === 'exclusive' ? 'forked' : 'spoiled', 'a job left a process behind');
+    executor.listener.fit(user.isolation === 'exclusive' ? 'forked' : 'spoiled', 'a job left a process behind');
   }
 }
 
@@ -269,10 +276,10 @@ it('However actors, feeds and calls come and go, no call is refused, and actors 
         b.pool.retire(`actor ${task}`);
       };
       const start = async (task: number): Promise<void> => {
-        const wish = { fresh: true, yields: () => false };
+        const request = { fresh: true, yields: () => false };
         const executor = await b
-          .acquire('shared', `actor ${task}`, wish)
-          .catch(() => b.acquire('shared', 'actors', { ...wish, aside: true }));
+          .acquire('shared', `actor ${task}`, request)
+          .catch(() => b.acquire('shared', 'actors', { ...request, aside: true }));
         executor.put(task);
         actors.set(task, { executor });
       };

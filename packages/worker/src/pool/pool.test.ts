@@ -113,11 +113,11 @@ describe('a pool', () => {
     await expect(b.acquire('exclusive', 'a', { left: () => AbortSignal.abort(new Error('at once')) })).rejects.toThrow(
       'at once',
     );
-    const wish = new AbortController();
-    const given = b.acquire('exclusive', 'a', { left: () => wish.signal });
+    const request = new AbortController();
+    const given = b.acquire('exclusive', 'a', { left: () => request.signal });
     given.catch(() => undefined);
     await expect(b.acquire('exclusive')).rejects.toMatchObject({ code: 'overloaded' });
-    wish.abort(new Error('killed'));
+    request.abort(new Error('killed'));
     await expect(given).rejects.toThrow('killed');
     expect(await b.run('exclusive', 2)).toMatchObject({ ending: false });
   });
@@ -202,7 +202,7 @@ describe('a pool', () => {
     const warm = await b.run('exclusive', 0);
     warm.warmMs = 30_000;
     b.finish(warm, 0);
-    void b.pool.acquire('exclusive', 'other', { make: { heap: 2 ** 26 } });
+    void b.pool.acquire('exclusive', 'other', { spawnLimits: { heap: 2 ** 26 } });
     await b.clock.pass(1_000);
     expect(warm.ending).toBe(true);
   });
@@ -231,7 +231,7 @@ describe('a pool', () => {
     executor.finish(2);
     b.pool.release(executor);
     await b.clock.pass(100);
-    executor.keeper.fit('clean', '');
+    executor.listener.fit('clean', '');
     expect(executor.ending).toBe(false);
     await b.run('exclusive', 3);
     executor.finish(3);
@@ -246,7 +246,7 @@ describe('a pool', () => {
     executor.company = true;
     executor.finish(1);
     b.pool.release(executor);
-    executor.keeper.fit('forked', '');
+    executor.listener.fit('forked', '');
     expect(executor.ending).toBe(true);
   });
 

@@ -2,7 +2,7 @@ import { onAbort } from '@muster/base';
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type {
-  Applicant,
+  PendingJob,
   Ticket,
   Executor,
   Executors,
@@ -13,37 +13,37 @@ import type {
   AcquireOptions,
 } from '../contract/executor.ts';
 import { Demand, keyOf } from './demand.ts';
-import { HotExecutors } from './hot-executors.ts';
+import { JobPrefetch } from './hot-executors.ts';
 import { Launcher } from './launcher.ts';
-import { Load } from './load.ts';
-import { maxBusy, OwnPlaces } from './own-places.ts';
+import { CpuAdmission } from './load.ts';
+import { maxBusy, BuiltinActorQuota } from './own-places.ts';
 import { processOf } from './pool-slot.ts';
-import { Overtaken } from './overtaken.ts';
+import { StarvationGuard } from './overtaken.ts';
 import { Priorities } from './priorities.ts';
 import { ReplacementLog } from './replacement-log.ts';
-import { Starts } from './starts.ts';
+import { ExecutorSpawner } from './starts.ts';
 import { toErrorStream } from './error-stream.ts';
 import { oneLine } from '../log/log.ts';
 import type { PoolOptions, PoolSettings } from './pool-options.ts';
 import { endSettings, growthSettings, poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
-import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
+import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolEntry } from './pool-slot.ts';
 import type { ExecutorRequest } from './slots.ts';
 import {
   choose,
-  extraRoom,
+  extraCapacity,
   willBeFree,
   isActor,
   isIdle,
   isStream,
   isSuspended,
-  findSlot,
+  findEntry,
   openTo,
-  roomOf,
+  freeCapacityOf,
   tasksOf,
 } from './slots.ts';
 import { defaultSuspended, Suspensions } from './suspensions.ts';
-import { Trim } from './trim.ts';
+import { IdleEvictor } from './trim.ts';
 import { Waiter, Waiters } from './waiters.ts';
 import type { Verdict } from '../wire/messages.ts';
 
@@ -54,7 +54,7 @@ const settleTimeoutMs = 1_000;
 const feedMs = 3_000;
 
 /** For a request that was served at once. */
-const unheard: Waiter['applicant'] = { granted: () => undefined, refused: () => undefined };
+const unheard: Waiter['receiver'] = { granted: () => undefined, refused: () => undefined };
 
 /**
  * Starts a pool of executors with its reaper. Resolves when the first executor has loaded the jobs module and reported its
@@ -63,12 +63,12 @@ const unheard: Waiter['applicant'] = { granted: () => undefined, refused: () => 
  * running node uses the data directory.
  */
 export async function startPool(options: PoolOptions): Promise<Executors> {
-  const { jobs, node, make = {}, clock = systemClock, metrics = new Registry() } = options;
+  const { jobs, node, spawnLimits = {}, clock = systemClock, metrics = new Registry() } = options;
   const settings = { ...poolSettings(options), ...growthSettings(options), ...endSettings(options) };
   const tell = options.warn ?? toErrorStream();
   const warn = (line: string): void => tell(oneLine(line));
   const launcher = await Launcher.open(options, { clock, warn });
-  const pool = new Pool({ ...settings, jobs, node, make, clock, warn, metrics }, launcher);
+  const pool = new Pool({ ...settings, jobs, node, spawnLimits, clock, warn, metrics }, launcher);
   try {
     await pool.open();
     return pool;
@@ -78,21 +78,21 @@ export async function startPool(options: PoolOptions): Promise<Executors> {
   }
 }
 
-/** Assigns executors to jobs, and reuses or ends them afterwards. `Starts` adds as many as `Demand` asks for. */
+/** Assigns executors to jobs, and reuses or ends them afterwards. `ExecutorSpawner` adds as many as `Demand` asks for. */
 export class Pool<E extends PooledExecutor = PooledExecutor> implements Executors {
   readonly #settings: PoolSettings;
   readonly #launcher: ExecutorSource<E>;
-  readonly #starts: Starts<E>;
-  readonly #own: OwnPlaces = new OwnPlaces();
-  readonly #slots: Set<PoolSlot> = new Set();
-  readonly #bySlot: Map<Executor, PoolSlot> = new Map();
+  readonly #spawner: ExecutorSpawner<E>;
+  readonly #builtins: BuiltinActorQuota = new BuiltinActorQuota();
+  readonly #entries: Set<PoolEntry> = new Set();
+  readonly #byExecutor: Map<Executor, PoolEntry> = new Map();
   readonly #waiters: Waiters = new Waiters();
   readonly #suspensions: Suspensions;
-  readonly #overtaken: Overtaken;
-  readonly #trim: Trim;
+  readonly #starvation: StarvationGuard;
+  readonly #evictor: IdleEvictor;
   readonly #metrics: PoolMetrics;
-  readonly #load: Load;
-  readonly #hot: HotExecutors;
+  readonly #cpu: CpuAdmission;
+  readonly #prefetch: JobPrefetch;
   readonly #priorities: Priorities;
   readonly #demand: Demand;
   readonly #replacements: ReplacementLog;
@@ -106,48 +106,48 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#settings = settings;
     this.#launcher = launcher;
     this.#replacements = new ReplacementLog(settings);
-    this.#metrics = new PoolMetrics(settings.clock, this.#slots, settings.metrics);
-    this.#load = new Load({
+    this.#metrics = new PoolMetrics(settings.clock, this.#entries, settings.metrics);
+    this.#cpu = new CpuAdmission({
       ...settings,
       waiters: this.#waiters,
       changed: () => this.#serveSoon(),
-      stuck: (slot) => this.#hot.stuck(slot),
+      stuck: (entry) => this.#prefetch.stuck(entry),
       report: () => {
         for (const request of this.#demand.waitingForProcessor()) request.waitsForProcessor?.();
       },
     });
-    this.#hot = new HotExecutors({
-      load: this.#load,
+    this.#prefetch = new JobPrefetch({
+      cpu: this.#cpu,
       waiters: this.#waiters,
       isCrowded: () => this.#mayExceed || !this.#suspensions.isEmpty,
       changed: () => this.#serveSoon(),
     });
-    this.#priorities = new Priorities(settings, this.#slots);
-    this.#demand = new Demand(settings, this.#slots, this.#load, this.#waiters);
-    this.#overtaken = new Overtaken(settings.clock);
-    this.#trim = new Trim({
+    this.#priorities = new Priorities(settings, this.#entries);
+    this.#demand = new Demand(settings, this.#entries, this.#cpu, this.#waiters);
+    this.#starvation = new StarvationGuard(settings.clock);
+    this.#evictor = new IdleEvictor({
       ...settings,
-      spares: (make) => this.#demand.sparesOf(make),
+      spares: (spawnKey) => this.#demand.sparesOf(spawnKey),
       isMemoryShort: () => this.#demand.isMemoryShort,
-      slots: this.#slots,
-      end: (slot, why) => this.#starts.end(slot, why),
+      entries: this.#entries,
+      end: (entry, why) => this.#spawner.end(entry, why),
     });
     this.#suspensions = new Suspensions({
       ...settings,
-      slots: this.#slots,
+      entries: this.#entries,
       freed: () => this.#serve(),
       resumed: () => {
         this.#mayExceed = true;
         this.#endUnused();
       },
     });
-    this.#starts = new Starts<E>({
+    this.#spawner = new ExecutorSpawner<E>({
       ...settings,
       launcher,
-      slots: this.#slots,
+      entries: this.#entries,
       waiters: this.#waiters,
       demand: this.#demand,
-      keeper: (slot) => this.#keeperOf(slot),
+      listener: (entry) => this.#listenerOf(entry),
       changed: () => this.#fill(),
       serve: () => {
         if (this.#serving) this.#serve();
@@ -156,33 +156,33 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   get jobs(): ReadonlyMap<string, JobEntry> {
-    return this.#starts.jobs;
+    return this.#spawner.jobs;
   }
 
   get jobsRelease(): string | undefined {
-    return this.#starts.jobsRelease;
+    return this.#spawner.jobsRelease;
   }
 
   get trouble(): string | undefined {
-    return this.#starts.trouble;
+    return this.#spawner.trouble;
   }
 
   get processes(): NonNullable<Executors['processes']> {
-    const all = [...this.#slots].flatMap((slot) => processOf(slot) ?? []);
+    const all = [...this.#entries].flatMap((entry) => processOf(entry) ?? []);
     return { all, most: this.#settings.limits.executors };
   }
 
   /** Number of executors, including those that are starting or ending. */
   get size(): number {
-    return this.#slots.size;
+    return this.#entries.size;
   }
 
   open(): Promise<void> {
-    return this.#starts.open();
+    return this.#spawner.open();
   }
 
   reload(): Promise<void> {
-    return this.#starts.reload();
+    return this.#spawner.reload();
   }
 
   acquire(
@@ -198,13 +198,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       leavesRoom = false,
       yields,
       isPatient = false,
-      make,
+      spawnLimits,
       priority,
       waitsForProcessor,
     }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const isFinite = name !== undefined && this.jobs.get(name)?.isFinite === true;
-    const wish: ExecutorRequest = {
+    const request: ExecutorRequest = {
       name,
       isolation: isolation === 'exclusive' ? isolation : 'shared',
       incarnation,
@@ -219,16 +219,16 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       isPatient,
       priority,
       waitsForProcessor,
-      make: make === undefined ? this.#demand.defaultMake : keyOf(make),
+      spawnKey: spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(spawnLimits),
     };
-    const isHeld = isFinite && this.#holdsBack(this.#waiterFor(wish, unheard));
-    const found = this.#admit(wish) ?? (isHeld ? undefined : this.#find(wish));
+    const isHeld = isFinite && this.#holdsBack(this.#waiterFor(request, unheard));
+    const found = this.#admit(request) ?? (isHeld ? undefined : this.#find(request));
     if (found instanceof Error) return Promise.reject(found);
     if (found !== undefined) {
       const wasSpare = found.state.is === 'spare';
-      this.#waiters.served(wish);
-      const taken = this.#take(found, wish);
-      if (name !== undefined) this.#load.began(found, this.#waiterFor(wish, unheard));
+      this.#waiters.served(request);
+      const taken = this.#take(found, request);
+      if (name !== undefined) this.#cpu.began(found, this.#waiterFor(request, unheard));
       if (wasSpare) this.#fill();
       return taken;
     }
@@ -237,81 +237,81 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return new Promise((resolve, reject) => {
       const unlisten = signal && onAbort(signal, () => (waiter.abort(), reject(signal.reason as Error)));
       const granted = (executor: Executor): void => (unlisten?.(), resolve(executor));
-      const waiter = this.#waiterFor(wish, { granted, refused: (error) => (unlisten?.(), reject(error)) });
+      const waiter = this.#waiterFor(request, { granted, refused: (error) => (unlisten?.(), reject(error)) });
       this.#wait(waiter);
     });
   }
 
-  request(applicant: Applicant): Ticket {
-    const { name, incarnation, priority, waitsForProcessor } = applicant;
-    const make = applicant.make === undefined ? this.#demand.defaultMake : keyOf(applicant.make);
+  request(receiver: PendingJob): Ticket {
+    const { name, incarnation, priority, waitsForProcessor } = receiver;
+    const spawnKey = receiver.spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(receiver.spawnLimits);
     const waiter = this.#waiterFor(
-      { name, isolation: 'exclusive', incarnation, parks: false, make, priority, waitsForProcessor },
-      applicant,
+      { name, isolation: 'exclusive', incarnation, parks: false, spawnKey, priority, waitsForProcessor },
+      receiver,
     );
-    const refusal = this.#admit(waiter.wish);
-    const isDecided = this.#hot.willTake(waiter);
-    const found = refusal ?? (isDecided || this.#holdsBack(waiter) ? undefined : this.#find(waiter.wish));
-    if (found instanceof Error) applicant.refused(found);
+    const refusal = this.#admit(waiter.request);
+    const isDecided = this.#prefetch.willTake(waiter);
+    const found = refusal ?? (isDecided || this.#holdsBack(waiter) ? undefined : this.#find(waiter.request));
+    if (found instanceof Error) receiver.refused(found);
     else if (found !== undefined) {
       this.#grant(found, waiter);
       this.#fill();
-    } else if (this.#hot.sendAhead(waiter)) this.#load.pressed();
+    } else if (this.#prefetch.sendAhead(waiter)) this.#cpu.pressed();
     else if (isDecided) {
-      this.#joinLine(waiter);
-      this.#hot.joined(waiter);
+      this.#enqueue(waiter);
+      this.#prefetch.joined(waiter);
     } else this.#wait(waiter);
     return waiter;
   }
 
   #holdsBack(waiter: Waiter): boolean {
-    return this.#load.holdsBack(waiter) || this.#demand.lacksMemory(waiter.wish);
+    return this.#cpu.holdsBack(waiter) || this.#demand.lacksMemory(waiter.request);
   }
 
-  #waiterFor(wish: ExecutorRequest, applicant: Waiter['applicant']): Waiter {
-    const waiter = new Waiter(wish, applicant, this.#withdraw);
-    this.#load.classify(waiter);
+  #waiterFor(request: ExecutorRequest, receiver: Waiter['receiver']): Waiter {
+    const waiter = new Waiter(request, receiver, this.#withdraw);
+    this.#cpu.classify(waiter);
     return waiter;
   }
 
   /** Returns the reason if the request cannot even wait. */
-  #admit({ make, aside, incarnation }: ExecutorRequest): Error | undefined {
+  #admit({ spawnKey, aside, incarnation }: ExecutorRequest): Error | undefined {
     const { limits } = this.#settings;
-    this.#demand.note(make);
-    if (this.#closing !== undefined) return this.#starts.unavailable('The node is closing.');
+    this.#demand.note(spawnKey);
+    if (this.#closing !== undefined) return this.#spawner.unavailable('The node is closing.');
     if (this.#launcher.wasReplaced?.() === true) this.#leaveInstalledBuild();
-    if (aside !== true || this.#own.admits(incarnation, this.#waiters.wishes, limits)) return undefined;
+    if (aside !== true || this.#builtins.admits(incarnation, this.#waiters.requests, limits)) return undefined;
     const text = `Runs and catalogs have ${maxBusy(limits)} busy processes on this node. Raise --executors, or add nodes.`;
     return this.#overloaded(text);
   }
 
   /** The executor to take now, or why none will come. Undefined: the request has to wait. */
-  #find(wish: ExecutorRequest): PoolSlot | Error | undefined {
-    const choice = choose(this.#demand.usableBy(wish), () => this.#waiters.wishes, wish, this.#settings.limits);
+  #find(request: ExecutorRequest): PoolEntry | Error | undefined {
+    const choice = choose(this.#demand.usableBy(request), () => this.#waiters.requests, request, this.#settings.limits);
     if (choice.do === 'refuse') return this.#overloaded();
     const isPromised = this.#serving && this.#waiters.size > 0;
-    if (choice.do === 'take' && !(isPromised && choice.slot.state.is === 'spare')) return choice.slot;
-    if (choice.do === 'evict') this.#starts.end(choice.slot, 'its slot is needed');
-    return this.#starts.hopeless ? this.#starts.unavailable('No executor can be started.') : undefined;
+    if (choice.do === 'take' && !(isPromised && choice.entry.state.is === 'spare')) return choice.entry;
+    if (choice.do === 'evict') this.#spawner.end(choice.entry, 'its slot is needed');
+    return this.#spawner.hopeless ? this.#spawner.unavailable('No executor can be started.') : undefined;
   }
 
   #wait(waiter: Waiter): void {
-    this.#joinLine(waiter);
-    this.#makeRoomForFresh(waiter.wish);
-    this.#hot.feed();
+    this.#enqueue(waiter);
+    this.#makeRoomForFresh(waiter.request);
+    this.#prefetch.feed();
     this.#fill();
   }
 
-  #joinLine(waiter: Waiter): void {
+  #enqueue(waiter: Waiter): void {
     waiter.since = this.#settings.clock.now();
     this.#waiters.add(waiter);
-    this.#load.pressed();
+    this.#cpu.pressed();
   }
 
   readonly #withdraw = (waiter: Waiter): void => {
-    const slot = waiter.sentTo && this.#bySlot.get(waiter.sentTo);
-    if (slot === undefined) this.#waiters.remove(waiter);
-    else this.#hot.cool(slot);
+    const entry = waiter.sentTo && this.#byExecutor.get(waiter.sentTo);
+    if (entry === undefined) this.#waiters.remove(waiter);
+    else this.#prefetch.recall(entry);
   };
 
   /** Jobs that were sent ahead wait here again, before the later ones of their flow. */
@@ -320,12 +320,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     for (const waiter of later) this.#waiters.remove(waiter);
     for (const waiter of [...waiters, ...later]) {
       waiter.sentTo = undefined;
-      this.#load.classify(waiter);
-      if (waiter.isWithdrawn) waiter.applicant.refused(new ClusterError('cancelled', 'The job no longer waits.'));
+      this.#cpu.classify(waiter);
+      if (waiter.isWithdrawn) waiter.receiver.refused(new ClusterError('cancelled', 'The job no longer waits.'));
       else if (this.#closing === undefined) this.#waiters.add(waiter);
-      else waiter.applicant.refused(this.#starts.unavailable('The node is closing.'));
+      else waiter.receiver.refused(this.#spawner.unavailable('The node is closing.'));
     }
-    this.#load.pressed();
+    this.#cpu.pressed();
     this.#serveSoon();
   }
 
@@ -333,102 +333,102 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     const error = new ClusterError('executor_lost', `The job's executor died: ${cause}.`, { detail: cause });
     for (const waiter of waiters) {
       waiter.sentTo = undefined;
-      waiter.applicant.refused(error);
+      waiter.receiver.refused(error);
     }
   }
 
   release(executor: Executor): void {
-    const slot = this.#bySlot.get(executor);
-    if (slot === undefined) return;
-    const used = slot.executor?.used === true;
-    if (used) this.#starts.succeeded();
-    slot.hasRunJobs ||= used;
-    const { state } = slot;
-    if (state.is === 'exclusive') return used ? this.#settle(slot) : this.#makeSpare(slot);
+    const entry = this.#byExecutor.get(executor);
+    if (entry === undefined) return;
+    const used = entry.executor?.used === true;
+    if (used) this.#spawner.succeeded();
+    entry.hasRunJobs ||= used;
+    const { state } = entry;
+    if (state.is === 'exclusive') return used ? this.#settle(entry) : this.#makeSpare(entry);
     if (state.is !== 'shared') return;
-    if (state.tasks === 1 && !used && !state.retired) return this.#makeSpare(slot);
+    if (state.tasks === 1 && !used && !state.retired) return this.#makeSpare(entry);
     state.tasks -= 1;
-    if (tasksOf(slot) === 0) this.#trim.idle(slot);
-    slot.spoiled ||= slot.returning || (slot.isAside && tasksOf(slot) === 0);
-    this.#endIfDone(slot);
+    if (tasksOf(entry) === 0) this.#evictor.idle(entry);
+    if (entry.returning || (entry.isBuiltin && tasksOf(entry) === 0)) entry.acceptsJobs = false;
+    this.#endIfDone(entry);
     // Other jobs may have waited to see whether an aborted one ends.
     if (this.#waiters.size > 0 || !this.#suspensions.isEmpty) this.#serve();
   }
 
   setRead(executor: Executor, isRead: boolean): void {
-    const slot = this.#bySlot.get(executor);
-    if (slot?.state.is !== 'exclusive') return;
-    slot.state = { ...slot.state, isRead };
+    const entry = this.#byExecutor.get(executor);
+    if (entry?.state.is !== 'exclusive') return;
+    entry.state = { ...entry.state, isRead };
     if (!isRead) this.#refuseHopeless();
   }
 
   suspend(executor: Executor): Suspension | undefined {
-    const slot = this.#bySlot.get(executor);
-    return slot && this.#suspensions.suspend(slot);
+    const entry = this.#byExecutor.get(executor);
+    return entry && this.#suspensions.suspend(entry);
   }
 
   roomForParents(): RoomForParents {
     const { suspended: most = defaultSuspended } = this.#settings.limits;
-    const waiting = [...this.#slots].filter(isSuspended).length;
+    const waiting = [...this.#entries].filter(isSuspended).length;
     return { most, waiting, isMemoryShort: this.#demand.isMemoryShort };
   }
 
   offer(executor: Executor, give: () => void): () => void {
-    const slot = this.#bySlot.get(executor);
-    if (slot === undefined) return () => undefined;
-    slot.offers.add(give);
-    this.#own.changed(slot);
+    const entry = this.#byExecutor.get(executor);
+    if (entry === undefined) return () => undefined;
+    entry.offers.add(give);
+    this.#builtins.changed(entry);
     if (this.#waiters.size > 0) this.#fill();
     return () => {
-      if (!slot.offers.delete(give)) return;
-      this.#own.changed(slot);
+      if (!entry.offers.delete(give)) return;
+      this.#builtins.changed(entry);
       if (this.#waiters.size === 0) return;
-      this.#starts.fill();
+      this.#spawner.fill();
       this.#reviewActors();
     };
   }
 
   keep(executor: Executor): void {
-    const slot = this.#bySlot.get(executor);
-    if (slot?.returning !== true) return;
-    slot.returning = false;
-    this.#own.changed(slot);
+    const entry = this.#byExecutor.get(executor);
+    if (entry?.returning !== true) return;
+    entry.returning = false;
+    this.#builtins.changed(entry);
     this.#serve();
   }
 
   whenReplaced(executor: Executor, move: () => void): () => void {
-    const slot = this.#bySlot.get(executor);
-    slot?.moves.add(move);
-    if (slot?.isReplaced === true) this.#settings.clock.soon(() => this.#move(slot));
-    return () => void slot?.moves.delete(move);
+    const entry = this.#byExecutor.get(executor);
+    entry?.moves.add(move);
+    if (entry?.isReplaced === true) this.#settings.clock.soon(() => this.#move(entry));
+    return () => void entry?.moves.delete(move);
   }
 
   replace(executor: Executor, why: string): void {
-    const slot = this.#bySlot.get(executor);
-    if (slot !== undefined && !slot.spoiled) this.#fit(slot, 'spoiled', why);
+    const entry = this.#byExecutor.get(executor);
+    if (entry?.acceptsJobs === true) this.#fit(entry, 'spoiled', why);
   }
 
   whenClean(executor: Executor, then: () => void): void {
-    const slot = this.#bySlot.get(executor);
-    if (slot?.state.is === 'settling' || slot?.state.is === 'ending') (slot.awaited ??= []).push(then);
+    const entry = this.#byExecutor.get(executor);
+    if (entry?.state.is === 'settling' || entry?.state.is === 'ending') (entry.awaited ??= []).push(then);
     else then();
   }
 
-  #cleaned(slot: PoolSlot): void {
-    const { awaited } = slot;
-    slot.awaited = undefined;
+  #cleaned(entry: PoolEntry): void {
+    const { awaited } = entry;
+    entry.awaited = undefined;
     if (awaited !== undefined) for (const then of awaited) then();
   }
 
   retire(incarnation: string): void {
-    const error = this.#starts.unavailable('The incarnation has ended.');
-    this.#waiters.refuse(error, (wish) => wish.isolation === 'shared' && wish.incarnation === incarnation);
-    this.#spoil([...this.#slots].filter(({ clients }) => clients.has(incarnation)));
-    for (const slot of this.#slots) {
-      const { state } = slot;
+    const error = this.#spawner.unavailable('The incarnation has ended.');
+    this.#waiters.refuse(error, (request) => request.isolation === 'shared' && request.incarnation === incarnation);
+    this.#stopReusing([...this.#entries].filter(({ clients }) => clients.has(incarnation)));
+    for (const entry of this.#entries) {
+      const { state } = entry;
       if (state.is !== 'shared' || state.incarnation !== incarnation) continue;
-      slot.state = { ...state, retired: true };
-      this.#endIfDone(slot);
+      entry.state = { ...state, retired: true };
+      this.#endIfDone(entry);
     }
   }
 
@@ -437,55 +437,55 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   async #close(): Promise<void> {
-    this.#waiters.refuse(this.#starts.unavailable('The node is closing.'));
-    this.#load.stop();
-    this.#trim.stop();
+    this.#waiters.refuse(this.#spawner.unavailable('The node is closing.'));
+    this.#cpu.stop();
+    this.#evictor.stop();
     this.#priorities.stop();
-    await this.#starts.stop();
-    await Promise.all(Array.from(this.#slots, (slot) => this.#starts.retire(slot, 'the node is closing')));
+    await this.#spawner.stop();
+    await Promise.all(Array.from(this.#entries, (entry) => this.#spawner.retire(entry, 'the node is closing')));
     await this.#launcher.close();
   }
 
-  #take(slot: PoolSlot, wish: ExecutorRequest): Executor {
-    const { isolation, incarnation, parks, isRead, aside, yields } = wish;
-    const executor = slot.executor as PooledExecutor;
-    const { state } = slot;
+  #take(entry: PoolEntry, request: ExecutorRequest): Executor {
+    const { isolation, incarnation, parks, isRead, aside, yields } = request;
+    const executor = entry.executor as PooledExecutor;
+    const { state } = entry;
     // A job that was sent ahead may have begun just before its executor died.
     if (state.is === 'ending') return executor;
     if (state.is !== 'shared') executor.lend(isolation);
-    slot.verdict = undefined;
-    slot.job = wish.name;
-    if (wish.isFinite === true) slot.warmFor = wish.name;
-    slot.yields = yields;
-    if (this.#settings.leftovers === 'keep' && this.#settings.outlivesClients === true) slot.clients.add(incarnation);
-    if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks, isRead };
+    entry.verdict = undefined;
+    entry.job = request.name;
+    if (request.isFinite === true) entry.warmFor = request.name;
+    entry.yields = yields;
+    if (this.#settings.leftovers === 'keep' && this.#settings.outlivesClients === true) entry.clients.add(incarnation);
+    if (isolation === 'exclusive') entry.state = { is: 'exclusive', parks, isRead };
     else if (state.is === 'shared') state.tasks += 1;
-    else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };
-    if (isStream(wish) && isRead !== true) this.#awaitEnd(slot);
-    if (aside === true) this.#own.add(slot);
-    this.#priorities.lent(slot);
+    else entry.state = { is: 'shared', incarnation, tasks: 1, retired: false };
+    if (isStream(request) && isRead !== true) this.#awaitEnd(entry);
+    if (aside === true) this.#builtins.add(entry);
+    this.#priorities.lent(entry);
     return executor;
   }
 
-  #awaitEnd(slot: PoolSlot): void {
-    const state = (slot.state = { is: 'exclusive', parks: true, isNew: true });
+  #awaitEnd(entry: PoolEntry): void {
+    const state = (entry.state = { is: 'exclusive', parks: true, isNew: true });
     this.#settings.clock.after(feedMs, () => {
-      if (slot.state !== state) return;
-      slot.state = { is: 'exclusive', parks: true };
+      if (entry.state !== state) return;
+      entry.state = { is: 'exclusive', parks: true };
       this.#refuseHopeless();
     });
   }
 
   /** Gives the executor to a job without a turn in the line. */
-  #grant(slot: PoolSlot, waiter: Waiter): void {
-    const { wish, applicant, isSent } = waiter;
+  #grant(entry: PoolEntry, waiter: Waiter): void {
+    const { request, receiver, isSent } = waiter;
     if (!isSent) this.#waiters.remove(waiter);
-    this.#waiters.served(wish);
-    const executor = this.#take(slot, wish);
-    this.#began(slot, waiter);
+    this.#waiters.served(request);
+    const executor = this.#take(entry, request);
+    this.#began(entry, waiter);
     waiter.sentTo = undefined;
-    applicant.granted(executor, isSent);
-    this.#hot.feed();
+    receiver.granted(executor, isSent);
+    this.#prefetch.feed();
   }
 
   /** Gives free executors to waiting jobs, in order. */
@@ -495,7 +495,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       (waiter) => this.#executorFor(waiter),
       (waiter) => this.#holdsBack(waiter),
     );
-    this.#hot.feed();
+    this.#prefetch.feed();
     this.#refuseHopeless();
     this.#fill();
   }
@@ -503,59 +503,59 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Actors go before calls, since a steady load of those would use every new executor first. Then the calls have a turn. */
   #serveFresh(): void {
     const waiters = this.#waiters;
-    if (waiters.others === 0 || !waiters.wishes.some(({ fresh }) => fresh)) return;
+    if (waiters.others === 0 || !waiters.requests.some(({ fresh }) => fresh)) return;
     // An executor may have started beyond the maximum for these.
-    waiters.serve((waiter) => (waiter.wish.aside === true ? this.#executorFor(waiter) : undefined));
+    waiters.serve((waiter) => (waiter.request.aside === true ? this.#executorFor(waiter) : undefined));
     const { size } = waiters;
-    if (this.#overtaken.haveTurn) {
+    if (this.#starvation.callsGoFirst) {
       waiters.serve(
-        (waiter) => (waiter.wish.fresh === true ? undefined : this.#executorFor(waiter)),
+        (waiter) => (waiter.request.fresh === true ? undefined : this.#executorFor(waiter)),
         (waiter) => this.#holdsBack(waiter),
       );
-      if (waiters.size < size) return this.#overtaken.served();
+      if (waiters.size < size) return this.#starvation.served();
     }
-    waiters.serve((waiter) => (waiter.wish.fresh === true ? this.#executorFor(waiter) : undefined));
-    if (waiters.size < size) this.#overtaken.passed(waiters.all);
+    waiters.serve((waiter) => (waiter.request.fresh === true ? this.#executorFor(waiter) : undefined));
+    if (waiters.size < size) this.#starvation.passed(waiters.all);
   }
 
   #executorFor(waiter: Waiter): Executor | undefined {
-    const { wish } = waiter;
+    const { request } = waiter;
     const { limits } = this.#settings;
-    const slot = findSlot(openTo([...this.#demand.usableBy(wish)], wish, limits), wish, limits);
-    if (slot === undefined) {
-      this.#makeRoomForFresh(wish);
+    const entry = findEntry(openTo([...this.#demand.usableBy(request)], request, limits), request, limits);
+    if (entry === undefined) {
+      this.#makeRoomForFresh(request);
       return undefined;
     }
-    const executor = this.#take(slot, wish);
-    this.#began(slot, waiter);
+    const executor = this.#take(entry, request);
+    this.#began(entry, waiter);
     return executor;
   }
 
-  #began(slot: PoolSlot, waiter: Waiter): void {
-    if (slot.state.is === 'ending') return;
-    this.#load.began(slot, waiter);
-    this.#hot.began(slot, waiter);
+  #began(entry: PoolEntry, waiter: Waiter): void {
+    if (entry.state.is === 'ending') return;
+    this.#cpu.began(entry, waiter);
+    this.#prefetch.began(entry, waiter);
   }
 
   /** On a full node, a used spare gives its place to a new one. */
   #makeRoomForFresh({ fresh }: ExecutorRequest): void {
-    if (fresh !== true || this.#demand.room > 0) return;
-    const slots = [...this.#slots];
-    if (slots.some(({ state }) => state.is === 'starting' || state.is === 'ending')) return;
-    const used = slots.find((slot) => slot.hasRunJobs && slot.state.is === 'spare');
-    if (used !== undefined) this.#starts.end(used, 'its slot is needed');
+    if (fresh !== true || this.#demand.freeCapacity > 0) return;
+    const entries = [...this.#entries];
+    if (entries.some(({ state }) => state.is === 'starting' || state.is === 'ending')) return;
+    const used = entries.find((entry) => entry.hasRunJobs && entry.state.is === 'spare');
+    if (used !== undefined) this.#spawner.end(used, 'its slot is needed');
   }
 
   /** Refuses jobs that could only wait for an executor that may never be released. */
   #refuseHopeless(): void {
     if (this.#waiters.size === 0) return;
-    if ([...this.#slots].some(willBeFree) && !this.#hasWaitingActor) return;
+    if ([...this.#entries].some(willBeFree) && !this.#hasWaitingActor) return;
     const left: ExecutorRequest[] = [];
-    this.#waiters.refuse(this.#overloaded(), (wish) => {
-      const choice = choose(this.#slots, () => left, wish, this.#settings.limits);
+    this.#waiters.refuse(this.#overloaded(), (request) => {
+      const choice = choose(this.#entries, () => left, request, this.#settings.limits);
       if (choice.do === 'refuse') return true;
-      if (choice.do === 'evict') this.#starts.end(choice.slot, 'its slot is needed');
-      left.push(wish);
+      if (choice.do === 'evict') this.#spawner.end(choice.entry, 'its slot is needed');
+      left.push(request);
       return false;
     });
   }
@@ -563,160 +563,162 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** When a suspended executor resumes, there may be too many. Then an unused one ends. */
   #endUnused(): void {
     const { limits } = this.#settings;
-    this.#mayExceed &&= roomOf(this.#slots, limits) + extraRoom(this.#slots, this.#waiters.wishes, limits) < 0;
+    this.#mayExceed &&=
+      freeCapacityOf(this.#entries, limits) + extraCapacity(this.#entries, this.#waiters.requests, limits) < 0;
     if (!this.#mayExceed) return;
     // The newest, since the others have loaded more.
-    const unused = [...this.#slots].findLast((slot) => slot.state.is === 'spare' || isIdle(slot));
-    if (unused !== undefined) this.#starts.end(unused, 'its slot is needed');
+    const unused = [...this.#entries].findLast((entry) => entry.state.is === 'spare' || isIdle(entry));
+    if (unused !== undefined) this.#spawner.end(unused, 'its slot is needed');
   }
 
   #fill(): void {
     this.#suspensions.serve();
-    this.#starts.fill();
+    this.#spawner.fill();
   }
 
-  #keeperOf(slot: PoolSlot): ExecutorListener {
+  #listenerOf(entry: PoolEntry): ExecutorListener {
     return {
-      loaded: (table, unkept) => this.#loaded(slot, table, unkept),
-      broken: (message, stack) => this.#starts.broken(slot, message, stack),
-      fit: (verdict, why, next) => (next === undefined ? this.#fit(slot, verdict, why) : this.#goOn(slot, next)),
-      timed: (fit) => this.#load.timed(slot, fit),
-      delayed: (why) => (why === 'asks' ? this.#hot.stuck(slot) : this.#hot.cool(slot)),
+      loaded: (table, unkept) => this.#loaded(entry, table, unkept),
+      broken: (message, stack) => this.#spawner.broken(entry, message, stack),
+      fit: (verdict, why, next) => (next === undefined ? this.#fit(entry, verdict, why) : this.#goOn(entry, next)),
+      timed: (fit) => this.#cpu.timed(entry, fit),
+      delayed: (why) => (why === 'asks' ? this.#prefetch.stuck(entry) : this.#prefetch.recall(entry)),
       returned: (waiters) => this.#returned(waiters),
       lost: (waiters, cause) => this.#lost(waiters, cause),
-      counted: (growth) => this.#metrics.counted(slot, growth),
+      counted: (growth) => this.#metrics.counted(entry, growth),
       ending: (cause, killed) => {
-        this.#metrics.ended(slot, killed);
-        this.#hot.cool(slot);
-        this.#load.ended(slot);
-        this.#starts.ending(slot, cause, killed);
+        this.#metrics.ended(entry, killed);
+        this.#prefetch.recall(entry);
+        this.#cpu.ended(entry);
+        this.#spawner.ending(entry, cause, killed);
         if (this.#waiters.size > 0) this.#serveSoon();
       },
-      gone: () => this.#gone(slot),
+      gone: () => this.#gone(entry),
     };
   }
 
-  #loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string = ''): void {
-    if (slot.state.is !== 'starting') return;
-    this.#bySlot.set(slot.executor as E, slot);
-    if (slot.anew) this.#load.reset(slot);
-    const isReload = this.#starts.loaded(slot, entries, unkept);
+  #loaded(entry: PoolEntry, jobs: readonly JobEntry[], unkept: string = ''): void {
+    if (entry.state.is !== 'starting') return;
+    this.#byExecutor.set(entry.executor as E, entry);
+    if (entry.anew) this.#cpu.reset(entry);
+    const isReload = this.#spawner.loaded(entry, jobs, unkept);
     // Executors with the old module end after their running jobs. So do those that were started before the outcome was known.
-    if (isReload) this.#spoil([...this.#slots].filter((other) => other !== slot));
-    this.#metrics.started(slot);
-    this.#demand.loaded(slot);
-    this.#makeSpare(slot);
+    if (isReload) this.#stopReusing([...this.#entries].filter((other) => other !== entry));
+    this.#metrics.started(entry);
+    this.#demand.loaded(entry);
+    this.#makeSpare(entry);
   }
 
   /** Executors could not load the parts of Muster that they have not used yet. New ones start from the kept files. */
   #leaveInstalledBuild(): void {
     // Those of queues and runs never end, so they would leave no room to replace the others.
-    const old = [...this.#slots].filter(({ isAside }) => !isAside);
-    this.#spoil(old);
-    for (const slot of old) if (slot.state.is === 'shared') this.#replace(slot);
+    const old = [...this.#entries].filter(({ isBuiltin }) => !isBuiltin);
+    this.#stopReusing(old);
+    for (const entry of old) if (entry.state.is === 'shared') this.#replace(entry);
   }
 
-  #spoil(slots: readonly PoolSlot[]): void {
-    for (const slot of slots) {
-      slot.spoiled = true;
-      this.#hot.cool(slot);
-      this.#endIfDone(slot);
+  #stopReusing(entries: readonly PoolEntry[]): void {
+    for (const entry of entries) {
+      entry.acceptsJobs = false;
+      this.#prefetch.recall(entry);
+      this.#endIfDone(entry);
     }
   }
 
   /** Its job has left nothing behind, and the one that was sent behind it has its turn. */
-  #goOn(slot: PoolSlot, next: Waiter): void {
-    this.#cleaned(slot);
-    this.#grant(slot, next);
+  #goOn(entry: PoolEntry, next: Waiter): void {
+    this.#cleaned(entry);
+    this.#grant(entry, next);
   }
 
-  #fit(slot: PoolSlot, verdict: Verdict, why: string): void {
-    slot.verdict = verdict;
-    slot.why = why;
-    slot.spoiled ||= verdict === 'spoiled';
-    if (verdict === 'spoiled' && why !== '') this.#blame(slot, why);
-    if (slot.state.is === 'settling') this.#settled(slot);
-    else if (slot.spoiled) this.#endIfDone(slot);
-    if (verdict === 'spoiled' && slot.state.is === 'shared') this.#replace(slot);
+  #fit(entry: PoolEntry, verdict: Verdict, why: string): void {
+    entry.verdict = verdict;
+    entry.why = why;
+    if (verdict === 'spoiled') entry.acceptsJobs = false;
+    if (verdict === 'spoiled' && why !== '') this.#blame(entry, why);
+    if (entry.state.is === 'settling') this.#settled(entry);
+    else if (!entry.acceptsJobs) this.#endIfDone(entry);
+    if (verdict === 'spoiled' && entry.state.is === 'shared') this.#replace(entry);
   }
 
-  #blame(slot: PoolSlot, why: string): void {
-    slot.isUnclean = true;
+  #blame(entry: PoolEntry, why: string): void {
+    entry.isUnclean = true;
     this.#replacements.add(why);
   }
 
   /** Its other jobs may run for hours, and new ones must not be refused for that long. So there may be twice as many executors. */
-  #replace(slot: PoolSlot): void {
-    const replaced = [...this.#slots].filter(({ isReplaced }) => isReplaced).length;
-    slot.awaitsReplacement = !slot.isReplaced && replaced >= this.#settings.limits.executors;
-    if (slot.awaitsReplacement) return;
-    slot.isReplaced = true;
-    this.#move(slot);
+  #replace(entry: PoolEntry): void {
+    const replaced = [...this.#entries].filter(({ isReplaced }) => isReplaced).length;
+    entry.awaitsReplacement = !entry.isReplaced && replaced >= this.#settings.limits.executors;
+    if (entry.awaitsReplacement) return;
+    entry.isReplaced = true;
+    this.#move(entry);
     this.#serve();
   }
 
-  #move({ moves }: PoolSlot): void {
+  #move({ moves }: PoolEntry): void {
     const waiting = [...moves];
     moves.clear();
     for (const move of waiting) move();
   }
 
   /** Its job has ended. It is reused if the job left nothing behind. */
-  #settle(slot: PoolSlot): void {
-    slot.state = { is: 'settling' };
+  #settle(entry: PoolEntry): void {
+    entry.state = { is: 'settling' };
     // Even in a spoiled executor, a job that was sent ahead may have begun.
-    const isDecided = slot.verdict !== undefined || (slot.spoiled && (slot.executor?.ahead?.size ?? 0) === 0);
-    if (isDecided) return this.#settled(slot);
-    const isWatched = slot.settlesBy !== undefined;
-    slot.settlesBy = this.#settings.clock.now() + settleTimeoutMs;
-    if (!isWatched) this.#watchSettling(slot, settleTimeoutMs);
+    const isDecided =
+      entry.verdict !== undefined || (!entry.acceptsJobs && (entry.executor?.prefetched?.size ?? 0) === 0);
+    if (isDecided) return this.#settled(entry);
+    const isWatched = entry.settlesBy !== undefined;
+    entry.settlesBy = this.#settings.clock.now() + settleTimeoutMs;
+    if (!isWatched) this.#watchSettling(entry, settleTimeoutMs);
   }
 
   /** One timer serves all jobs of a second. */
-  #watchSettling(slot: PoolSlot, ms: number): void {
+  #watchSettling(entry: PoolEntry, ms: number): void {
     const { clock } = this.#settings;
     clock.after(ms, () => {
-      const left = (slot.settlesBy ?? 0) - clock.now();
-      if (slot.state.is === 'settling' && left > 0) return this.#watchSettling(slot, left);
-      slot.settlesBy = undefined;
-      if (slot.state.is !== 'settling') return;
+      const left = (entry.settlesBy ?? 0) - clock.now();
+      if (entry.state.is === 'settling' && left > 0) return this.#watchSettling(entry, left);
+      entry.settlesBy = undefined;
+      if (entry.state.is !== 'settling') return;
       // After a stall of the agent, the verdict may be unread, and the next job running.
-      if ((slot.executor?.ahead?.size ?? 0) > 0) return this.#settle(slot);
-      slot.isUnclean = true;
-      this.#starts.end(slot, 'it was still busy after its job');
+      if ((entry.executor?.prefetched?.size ?? 0) > 0) return this.#settle(entry);
+      entry.isUnclean = true;
+      this.#spawner.end(entry, 'it was still busy after its job');
     });
   }
 
-  #settled(slot: PoolSlot): void {
-    const { executor, verdict, spoiled } = slot;
+  #settled(entry: PoolEntry): void {
+    const { executor, verdict, acceptsJobs } = entry;
     if (verdict === 'forked' && this.#launcher.hasDescendants(executor as E)) {
-      this.#blame(slot, slot.why || 'a job left a program behind');
-      return this.#starts.end(slot, 'a job has left processes behind');
+      this.#blame(entry, entry.why || 'a job left a program behind');
+      return this.#spawner.end(entry, 'a job has left processes behind');
     }
-    if (spoiled) return this.#starts.end(slot, 'a job has left something behind');
-    this.#cleaned(slot);
-    if (this.#demand.isTooMuch(slot)) return this.#starts.end(slot, 'memory is short');
+    if (!acceptsJobs) return this.#spawner.end(entry, 'a job has left something behind');
+    this.#cleaned(entry);
+    if (this.#demand.isTooMuch(entry)) return this.#spawner.end(entry, 'memory is short');
     const burden = this.#demand.spareTooMuch();
-    if (burden !== undefined) this.#starts.end(burden, 'memory is short');
-    const next = this.#hot.successor(slot);
-    if (next === undefined) this.#makeSpare(slot);
-    else this.#grant(slot, next);
+    if (burden !== undefined) this.#spawner.end(burden, 'memory is short');
+    const next = this.#prefetch.successor(entry);
+    if (next === undefined) this.#makeSpare(entry);
+    else this.#grant(entry, next);
   }
 
   /** The executor is free for any job. */
-  #makeSpare(slot: PoolSlot): void {
-    this.#trim.returning(slot);
-    slot.state = { is: 'spare' };
-    slot.wasComputing = false;
-    this.#hot.remove(slot);
-    this.#load.ended(slot);
-    this.#mayExceed ||= slot.isAside;
-    this.#own.remove(slot);
-    this.#trim.idle(slot);
-    this.#endIfDone(slot);
+  #makeSpare(entry: PoolEntry): void {
+    this.#evictor.returning(entry);
+    entry.state = { is: 'spare' };
+    entry.wasComputing = false;
+    this.#prefetch.remove(entry);
+    this.#cpu.ended(entry);
+    this.#mayExceed ||= entry.isBuiltin;
+    this.#builtins.remove(entry);
+    this.#evictor.idle(entry);
+    this.#endIfDone(entry);
     this.#endUnused();
     if (this.#waiters.size === 0) {
-      this.#hot.spread();
+      this.#prefetch.spread();
       return this.#fill();
     }
     this.#serveFresh();
@@ -735,23 +737,23 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   /** Ends a spare that cannot be reused, and a shared one without tasks that cannot be reused or is retired. */
-  #endIfDone(slot: PoolSlot): void {
-    const { state, spoiled } = slot;
+  #endIfDone(entry: PoolEntry): void {
+    const { state, acceptsJobs } = entry;
     const retired = state.is === 'shared' && state.retired;
-    const free = state.is === 'spare' || (state.is === 'shared' && tasksOf(slot) === 0);
-    if (free && (spoiled || retired)) this.#starts.end(slot, 'it cannot be reused');
+    const free = state.is === 'spare' || (state.is === 'shared' && tasksOf(entry) === 0);
+    if (free && (!acceptsJobs || retired)) this.#spawner.end(entry, 'it cannot be reused');
   }
 
-  #gone(slot: PoolSlot): void {
-    this.#slots.delete(slot);
-    this.#own.remove(slot);
-    this.#metrics.gone(slot);
-    const executor = slot.executor as E;
-    this.#bySlot.delete(executor);
-    this.#cleaned(slot);
+  #gone(entry: PoolEntry): void {
+    this.#entries.delete(entry);
+    this.#builtins.remove(entry);
+    this.#metrics.gone(entry);
+    const executor = entry.executor as E;
+    this.#byExecutor.delete(executor);
+    this.#cleaned(entry);
     this.#launcher.clear(executor).catch((error: unknown) => this.#settings.warn(String(error)));
-    for (const other of this.#slots) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
-    for (const wish of this.#waiters.wishes) this.#makeRoomForFresh(wish);
+    for (const other of this.#entries) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
+    for (const request of this.#waiters.requests) this.#makeRoomForFresh(request);
     this.#fill();
     this.#reviewActors();
   }
@@ -762,7 +764,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   get #hasWaitingActor(): boolean {
-    return this.#waiters.others > 0 && this.#waiters.wishes.some(isActor);
+    return this.#waiters.others > 0 && this.#waiters.requests.some(isActor);
   }
 
   #overloaded(message: string = `All ${this.#settings.limits.executors} executors are in use.`): ClusterError {

@@ -1,9 +1,9 @@
 import type { Timer } from '@muster/rexi';
 import type { PoolSettings } from './pool-options.ts';
-import type { PoolSlot } from './pool-slot.ts';
+import type { PoolEntry } from './pool-slot.ts';
 
 /** Time between looks in ms. They are rare while no job begins or computes, and where each of them starts a program. */
-const lookMs = { often: 100, rarely: 1_000 };
+const pollMs = { often: 100, rarely: 1_000 };
 
 /** Where the system does not say whether a process is runnable, it computes if it uses so much processor time between looks. */
 const computingSeconds = 0.03;
@@ -14,20 +14,20 @@ const computingSeconds = 0.03;
  */
 export class Priorities {
   readonly #settings: PoolSettings;
-  readonly #slots: ReadonlySet<PoolSlot>;
+  readonly #entries: ReadonlySet<PoolEntry>;
   /** The processor time of each executor at its latest look. */
-  readonly #cpu: WeakMap<PoolSlot, number> = new WeakMap();
+  readonly #cpu: WeakMap<PoolEntry, number> = new WeakMap();
   #next: { readonly ms: number; readonly timer: Timer } | undefined;
-  #soonMs: number = lookMs.often;
+  #soonMs: number = pollMs.often;
 
-  constructor(settings: PoolSettings, slots: ReadonlySet<PoolSlot>) {
+  constructor(settings: PoolSettings, entries: ReadonlySet<PoolEntry>) {
     this.#settings = settings;
-    this.#slots = slots;
+    this.#entries = entries;
   }
 
   /** The executor has got a job. */
-  lent(slot: PoolSlot): void {
-    if (mayLower(slot)) this.#lookIn(this.#soonMs);
+  lent(entry: PoolEntry): void {
+    if (mayLower(entry)) this.#pollIn(this.#soonMs);
   }
 
   stop(): void {
@@ -35,38 +35,38 @@ export class Priorities {
     this.#next = undefined;
   }
 
-  #lookIn(ms: number): void {
+  #pollIn(ms: number): void {
     if (this.#next !== undefined && this.#next.ms <= ms) return;
     this.stop();
-    this.#next = { ms, timer: this.#settings.clock.after(ms, () => this.#look()) };
+    this.#next = { ms, timer: this.#settings.clock.after(ms, () => this.#poll()) };
   }
 
-  #look(): void {
+  #poll(): void {
     const { processors } = this.#settings;
     this.#next = undefined;
-    const busy = [...this.#slots].filter((slot) => slot.state.is === 'exclusive' && mayLower(slot));
+    const busy = [...this.#entries].filter((entry) => entry.state.is === 'exclusive' && mayLower(entry));
     if (busy.length <= processors) return;
-    const before = busy.filter((slot) => slot.wasComputing);
-    for (const slot of busy) slot.wasComputing = this.#computes(slot);
-    for (const slot of before.filter((one) => one.wasComputing).slice(processors)) {
-      slot.isLowered = true;
-      slot.executor?.lower?.();
+    const before = busy.filter((entry) => entry.wasComputing);
+    for (const entry of busy) entry.wasComputing = this.#computes(entry);
+    for (const entry of before.filter((one) => one.wasComputing).slice(processors)) {
+      entry.isLowered = true;
+      entry.executor?.lower?.();
     }
-    this.#lookIn(busy.filter((slot) => slot.wasComputing).length > processors ? this.#soonMs : lookMs.rarely);
+    this.#pollIn(busy.filter((entry) => entry.wasComputing).length > processors ? this.#soonMs : pollMs.rarely);
   }
 
-  #computes(slot: PoolSlot): boolean {
-    const usage = slot.executor?.usage();
+  #computes(entry: PoolEntry): boolean {
+    const usage = entry.executor?.usage();
     if (usage === undefined) return false;
     // Only Linux tells this, and only there is a look cheap.
-    if (usage.isRunnable === undefined) this.#soonMs = lookMs.rarely;
-    const used = usage.cpu - (this.#cpu.get(slot) ?? usage.cpu);
-    this.#cpu.set(slot, usage.cpu);
+    if (usage.isRunnable === undefined) this.#soonMs = pollMs.rarely;
+    const used = usage.cpu - (this.#cpu.get(entry) ?? usage.cpu);
+    this.#cpu.set(entry, usage.cpu);
     return usage.isRunnable ?? used >= computingSeconds;
   }
 }
 
 /** All nodes wait for Muster's own actors, so those keep their priority. */
-function mayLower({ executor, isLowered, isAside }: PoolSlot): boolean {
-  return executor?.lower !== undefined && !isLowered && !isAside;
+function mayLower({ executor, isLowered, isBuiltin }: PoolEntry): boolean {
+  return executor?.lower !== undefined && !isLowered && !isBuiltin;
 }

@@ -20,7 +20,7 @@ describe('a pool that reloads its jobs module', () => {
       one.finish([...one.tasks][0] ?? 0);
       b.pool.release(one);
     }
-    busy.keeper.fit('clean', '');
+    busy.listener.fit('clean', '');
     await b.clock.pass(1_000);
     expect(b.alive.filter((one) => before.has(one))).toEqual([]);
     expect([busy.lost, shared.lost, b.warnings]).toEqual([[], [], []]);
@@ -51,7 +51,7 @@ describe('a pool that reloads its jobs module', () => {
     const warnings = [...b.warnings];
     b.habits.loads = 90;
     const loading = b.alive.filter((one) => !before.has(one));
-    for (const one of loading) one.keeper.broken(changedMeanwhile, '');
+    for (const one of loading) one.listener.broken(changedMeanwhile, '');
     await b.clock.pass(1_000);
     expect([loading.length, b.alive.length, b.warnings]).toEqual([1, 1, warnings]);
   });

@@ -1,11 +1,11 @@
 import type { ProcessorTimes } from '../reaper/processes.ts';
 import type { ReuseReport } from '../wire/messages.ts';
-import type { Habit } from './habit.ts';
-import type { PoolSlot } from './pool-slot.ts';
+import type { JobStats } from './habit.ts';
+import type { PoolEntry } from './pool-slot.ts';
 import { tuning } from './tuning.ts';
 import type { Waiter } from './waiters.ts';
 
-const { lookMs, sampleMs, firstSamples } = tuning;
+const { pollMs, sampleMs, firstSamples } = tuning;
 
 /** Where the system does not say what runs, a job is judged by its processor time in so many ms. */
 const coarseMs = 100;
@@ -23,18 +23,18 @@ const longMs = { computed: 400, latest: 5_000, stalled: 100 };
 const overdueMs = 1_000;
 
 /** The other running jobs of a name. */
-export interface Company {
+export interface Peers {
   /** Whether one is `stalled`. */
   readonly isStalled: boolean;
   /** Whether only few are long, so that one which is far longer than usual is an exception. */
-  readonly isUsual: boolean;
+  readonly areFewLong: boolean;
 }
 
 /** A job in its own executor, and how much of a processor it needs. That is its name's share until it is late; then it is looked at. */
-export class Run {
-  readonly slot: PoolSlot;
+export class JobCpuUsage {
+  readonly entry: PoolEntry;
   readonly waiter: Waiter;
-  readonly habit: Habit;
+  readonly stats: JobStats;
   /** It will probably end before a new executor could start. */
   isBrief: boolean;
   /** It has computed for long, and no longer holds others back. */
@@ -42,7 +42,7 @@ export class Run {
   /** It may be waiting for a job that has no executor. */
   isOverdue = false;
   /** When it is worth the next look. */
-  lookAt: number;
+  pollAt: number;
   readonly #since: number;
   readonly #endsBefore: number;
   /** It waits for a permission first, which its executor does not see. */
@@ -53,30 +53,30 @@ export class Run {
   #isLate = false;
   #seen: { readonly at: number; readonly cpuMs: number; readonly sleeps: number } | undefined;
 
-  constructor(slot: PoolSlot, waiter: Waiter, habit: Habit, now: number) {
-    this.slot = slot;
+  constructor(entry: PoolEntry, waiter: Waiter, stats: JobStats, now: number) {
+    this.entry = entry;
     this.waiter = waiter;
-    this.habit = habit;
-    this.isBrief = habit.usualMs < startMs;
-    const isKnown = habit.pace === 'long' && habit.samples >= firstSamples;
-    const marginMs = isKnown ? lookMs.known : Math.min(lookMs.known, lookMs.min + 2 * habit.transferMs);
-    this.lookAt = now + Math.min(longMs.computed, 2 * habit.usualMs + marginMs);
+    this.stats = stats;
+    this.isBrief = stats.averageMs < startMs;
+    const isKnown = stats.pace === 'long' && stats.samples >= firstSamples;
+    const marginMs = isKnown ? pollMs.known : Math.min(pollMs.known, pollMs.min + 2 * stats.transferMs);
+    this.pollAt = now + Math.min(longMs.computed, 2 * stats.averageMs + marginMs);
     this.#since = now;
-    this.#endsBefore = habit.ends;
+    this.#endsBefore = stats.ends;
     this.#wasSent = waiter.isSent;
     this.#isHeld = waiter.job?.isHeld?.() === true;
-    const isDue = now - habit.sampledAt >= (habit.samples < firstSamples ? sampleMs.first : sampleMs.later);
-    if (!isDue || habit.pace === 'short') return;
-    habit.isSampling = true;
+    const isDue = now - stats.sampledAt >= (stats.samples < firstSamples ? sampleMs.first : sampleMs.later);
+    if (!isDue || stats.pace === 'short') return;
+    stats.isSampling = true;
     if (this.#wasSent) return;
-    habit.sampledAt = now;
-    this.#before = slot.executor?.times?.();
+    stats.sampledAt = now;
+    this.#before = entry.executor?.times?.();
   }
 
   /** Number of processors. */
   get need(): number {
-    if (this.isLong || this.slot.suspended > 0 || this.isAsleep) return 0;
-    return this.#seen?.sleeps === 0 ? 1 : this.habit.share;
+    if (this.isLong || this.entry.suspended > 0 || this.isAsleep) return 0;
+    return this.#seen?.sleeps === 0 ? 1 : this.stats.share;
   }
 
   /** An executor also sleeps when its job has just ended, so one look is not enough. */
@@ -91,14 +91,14 @@ export class Run {
 
   /** Whether it will end without any other job: a function, or a finite stream that is being read. */
   get endsAlone(): boolean {
-    const { state, suspended } = this.slot;
-    const isRead = this.waiter.wish.isFinite === true && state.is === 'exclusive' && state.isRead === true;
+    const { state, suspended } = this.entry;
+    const isRead = this.waiter.request.isFinite === true && state.is === 'exclusive' && state.isRead === true;
     return (this.waiter.job !== undefined || isRead) && suspended === 0;
   }
 
   /** Whether it is long, and no job of its name has ended since it began. */
   get isStalled(): boolean {
-    return this.isLong && this.#computedMs >= longMs.computed && this.habit.ends === this.#endsBefore;
+    return this.isLong && this.#computedMs >= longMs.computed && this.stats.ends === this.#endsBefore;
   }
 
   /** Returns whether it has just stopped being brief, or become overdue. */
@@ -106,38 +106,38 @@ export class Run {
     const { isBrief, isOverdue } = this;
     const age = now - this.#since;
     this.isBrief &&= age < startMs;
-    this.isOverdue ||= age >= overdueMs && age >= 3 * this.habit.shortestMs;
+    this.isOverdue ||= age >= overdueMs && age >= 3 * this.stats.shortestMs;
     return this.isBrief !== isBrief || this.isOverdue !== isOverdue;
   }
 
   /** Finds out whether the late job computes, and for how long it has. */
-  look(now: number, company: Company): void {
+  poll(now: number, peers: Peers): void {
     const age = now - this.#since;
     this.#isLate = true;
     this.#measure(now);
-    const pause = this.#seen?.sleeps === 1 ? 0 : Math.min(lookMs.max, age / 4);
-    this.lookAt = now + Math.max(lookMs.min, pause);
-    this.habit.wasAsleep ||= this.isAsleep;
-    this.isLong ||= !this.isAsleep && this.#hasRunLong(age, company);
+    const pause = this.#seen?.sleeps === 1 ? 0 : Math.min(pollMs.max, age / 4);
+    this.pollAt = now + Math.max(pollMs.min, pause);
+    this.stats.wasAsleep ||= this.isAsleep;
+    this.isLong ||= !this.isAsleep && this.#hasRunLong(age, peers);
   }
 
   /** The job has ended. Returns whether it was a sample. */
   timed({ took, waited, computed }: ReuseReport, now: number): boolean {
     if (took === undefined || !(took >= 0 && took < Infinity)) return false;
-    const { habit, slot } = this;
+    const { stats, entry } = this;
     const ms = this.#isHeld ? now - this.#since : took;
-    habit.ran(took, waited === true, this.#wasSent ? 0 : Math.max(0, now - this.#since - took));
-    const [before, after] = [this.#before, this.#before && slot.executor?.times?.()];
+    stats.ran(took, waited === true, this.#wasSent ? 0 : Math.max(0, now - this.#since - took));
+    const [before, after] = [this.#before, this.#before && entry.executor?.times?.()];
     // Time whose wait for a processor is unknown counts twice. Otherwise jobs would seem to sleep the more, the more of them compete.
     if (before !== undefined && after !== undefined)
-      habit.measured(ms, after.ran - before.ran + 2 * (after.children - before.children), after.waited - before.waited);
-    else if (computed !== undefined && computed >= 0 && computed < Infinity) habit.measured(ms, 2 * computed, 0);
+      stats.measured(ms, after.ran - before.ran + 2 * (after.children - before.children), after.waited - before.waited);
+    else if (computed !== undefined && computed >= 0 && computed < Infinity) stats.measured(ms, 2 * computed, 0);
     else return false;
     return true;
   }
 
   #measure(now: number): void {
-    const { executor } = this.slot;
+    const { executor } = this.entry;
     const usage = executor?.usage();
     if (usage === undefined || usage.age === Infinity) return;
     const seen = this.#seen;
@@ -154,12 +154,12 @@ export class Run {
     this.#seen = { at, cpuMs, sleeps: isActive ? 0 : (seen?.sleeps ?? 0) + 1 };
   }
 
-  #hasRunLong(age: number, { isStalled, isUsual }: Company): boolean {
+  #hasRunLong(age: number, { isStalled, areFewLong }: Peers): boolean {
     // The reader of a stream may need a row of every other part first.
-    if (this.waiter.job === undefined && this.waiter.wish.isFinite !== true) return age >= longMs.computed;
-    const { ends, usualMs, shortestMs } = this.habit;
+    if (this.waiter.job === undefined && this.waiter.request.isFinite !== true) return age >= longMs.computed;
+    const { ends, averageMs, shortestMs } = this.stats;
     if (isStalled && age >= longMs.stalled) return true;
-    if (isUsual && ends > 0 && this.#computedMs >= 15 + 5 * usualMs) return true;
+    if (areFewLong && ends > 0 && this.#computedMs >= 15 + 5 * averageMs) return true;
     return (this.#computedMs >= longMs.computed || age >= longMs.latest) && age >= 3 * shortestMs;
   }
 }

@@ -4,9 +4,9 @@ import type { Task } from '../contract/executor.ts';
 import type { ToExecutor, Verdict } from '../wire/messages.ts';
 import { tuning } from './tuning.ts';
 
-const most = tuning.ahead;
+const max = tuning.prefetch;
 
-export interface SentAheadOptions<Item> {
+export interface PrefetchedTasksOptions<Item> {
   readonly clock: Clock;
   readonly send: (message: ToExecutor) => void;
   /** Writes what was sent. Returns whether the kernel has all of it. */
@@ -28,8 +28,8 @@ export interface SentAheadOptions<Item> {
  *
  * Each side writes before it reads, so at least one of them sees what the other wrote.
  */
-export class SentAhead<Item> {
-  readonly #options: SentAheadOptions<Item>;
+export class PrefetchedTasks<Item> {
+  readonly #options: PrefetchedTasksOptions<Item>;
   readonly #waiting: { readonly item: Item; readonly id: number; readonly bytes: number }[] = [];
   #bytes = 0;
   /** The task whose turn has come last. */
@@ -38,7 +38,7 @@ export class SentAhead<Item> {
   /** Those who wait for the running recall. Undefined: there is none. */
   #recall: (() => void)[] | undefined;
 
-  constructor(options: SentAheadOptions<Item>) {
+  constructor(options: PrefetchedTasksOptions<Item>) {
     this.#options = options;
   }
 
@@ -49,8 +49,8 @@ export class SentAhead<Item> {
   /** Sends a task ahead. False: there is no room for it now. */
   add(task: Task, item: Item): boolean {
     const bytes = bytesOf(task);
-    if (this.#recall !== undefined || this.#isBehindLarge || bytes > most.bytesOfOne) return false;
-    if (this.#waiting.length >= most.tasks || this.#bytes + bytes > most.bytes) return false;
+    if (this.#recall !== undefined || this.#isBehindLarge || bytes > max.bytesOfOne) return false;
+    if (this.#waiting.length >= max.tasks || this.#bytes + bytes > max.bytes) return false;
     this.#waiting.push({ item, id: task.id, bytes });
     this.#bytes += bytes;
     this.#options.send(runOf(task, true, true));
@@ -59,7 +59,7 @@ export class SentAhead<Item> {
 
   /** The agent runs this task now. Returns whether the executor has it already. */
   runs(task: Task): boolean {
-    this.#isBehindLarge = bytesOf(task) > most.bytesOfOne;
+    this.#isBehindLarge = bytesOf(task) > max.bytesOfOne;
     return task.id === this.#due;
   }
 

@@ -1,28 +1,28 @@
 import { describe, expect, it } from 'vitest';
 import { Restarts } from './restarts.ts';
-import type { Choice, Slot, SlotState, ExecutorRequest } from './slots.ts';
+import type { Choice, Entry, EntryState, ExecutorRequest } from './slots.ts';
 import { choose as chooseBeside, unneeded } from './slots.ts';
 
 const limits = { executors: 4, shared: 2 };
-const exclusive: ExecutorRequest = { isolation: 'exclusive', incarnation: 'a', parks: true, make: '' };
-const shared: ExecutorRequest = { isolation: 'shared', incarnation: 'a', parks: true, make: '' };
+const exclusive: ExecutorRequest = { isolation: 'exclusive', incarnation: 'a', parks: true, spawnKey: '' };
+const shared: ExecutorRequest = { isolation: 'shared', incarnation: 'a', parks: true, spawnKey: '' };
 
-function slot(state: SlotState, spoiled = false, make = ''): Slot {
+function entry(state: EntryState, acceptsJobs = true, spawnKey = ''): Entry {
   const idle = { aborted: 0, leaving: false, suspended: 0, offered: false };
-  return { state, make, spoiled, verdict: undefined, idleSince: 0, ...idle };
+  return { state, spawnKey, acceptsJobs, verdict: undefined, idleSince: 0, ...idle };
 }
-const spare = (): Slot => slot({ is: 'spare' });
-const taken = (parks = true): Slot => slot({ is: 'exclusive', parks });
-const sharing = (incarnation: string, tasks: number, retired = false): Slot =>
-  slot({ is: 'shared', incarnation, tasks, retired });
+const spare = (): Entry => entry({ is: 'spare' });
+const taken = (parks = true): Entry => entry({ is: 'exclusive', parks });
+const sharing = (incarnation: string, tasks: number, retired = false): Entry =>
+  entry({ is: 'shared', incarnation, tasks, retired });
 
 function choose(
-  slots: readonly Slot[],
+  entries: readonly Entry[],
   waiting: readonly ExecutorRequest[],
-  wish: ExecutorRequest,
-  most: typeof limits,
-): Choice<Slot> {
-  return chooseBeside(slots, () => waiting, wish, most);
+  request: ExecutorRequest,
+  max: typeof limits,
+): Choice<Entry> {
+  return chooseBeside(entries, () => waiting, request, max);
 }
 
 it('A pool that shrinks keeps the executor that has run jobs, and ends a newer one that has run none', () => {
@@ -36,7 +36,7 @@ it('A pool that shrinks keeps the executor that has run jobs, and ends a newer o
 describe('choosing an executor', () => {
   it('takes a spare, waits for a starting one, and refuses beyond the limit', () => {
     const warm = spare();
-    expect(choose([taken(), warm], [], exclusive, limits)).toEqual({ do: 'take', slot: warm });
+    expect(choose([taken(), warm], [], exclusive, limits)).toEqual({ do: 'take', entry: warm });
     expect(choose([taken(), taken(), taken()], [], exclusive, limits)).toEqual({ do: 'wait' });
     expect(choose([taken(), taken(), taken()], [exclusive], exclusive, limits)).toEqual({ do: 'refuse' });
     expect(choose([taken(), taken(), taken(), taken()], [], exclusive, limits)).toEqual({ do: 'refuse' });
@@ -49,46 +49,46 @@ describe('choosing an executor', () => {
     expect(choose([...parked, taken(false)], [], shared, limits)).toEqual({ do: 'wait' });
     expect(choose([...parked, sharing('b', 1)], [], exclusive, limits)).toEqual({ do: 'refuse' });
     expect(choose(parked, [{ ...exclusive, parks: false }], exclusive, limits)).toEqual({ do: 'wait' });
-    expect(choose([taken(), taken(), taken(false), idle], [], exclusive, limits)).toEqual({ do: 'evict', slot: idle });
+    expect(choose([taken(), taken(), taken(false), idle], [], exclusive, limits)).toEqual({ do: 'evict', entry: idle });
   });
 
   it('ignores a spare that cannot be reused', () => {
-    expect(choose([slot({ is: 'spare' }, true)], [], exclusive, limits)).toEqual({ do: 'wait' });
+    expect(choose([entry({ is: 'spare' }, false)], [], exclusive, limits)).toEqual({ do: 'wait' });
   });
 
   it('ends an idle shared executor when its place is needed, but none with tasks', () => {
     const idle = sharing('b', 0);
-    expect(choose([taken(), taken(), taken(), idle], [], exclusive, limits)).toEqual({ do: 'evict', slot: idle });
+    expect(choose([taken(), taken(), taken(), idle], [], exclusive, limits)).toEqual({ do: 'evict', entry: idle });
     expect(choose([taken(), taken(), taken(), sharing('b', 1)], [], exclusive, limits)).toEqual({ do: 'refuse' });
   });
 
   it('shares only within one incarnation, the least loaded one first', () => {
     const least = sharing('a', 3);
-    expect(choose([sharing('a', 5), least, sharing('b', 0)], [], shared, limits)).toEqual({ do: 'take', slot: least });
+    expect(choose([sharing('a', 5), least, sharing('b', 0)], [], shared, limits)).toEqual({ do: 'take', entry: least });
   });
 
   it('adds a spare if all shared ones are busy and more are allowed', () => {
     const warm = spare();
     const idle = sharing('a', 0);
-    expect(choose([sharing('a', 1), warm], [], shared, limits)).toEqual({ do: 'take', slot: warm });
-    expect(choose([sharing('a', 1), idle, warm], [], shared, limits)).toEqual({ do: 'take', slot: idle });
+    expect(choose([sharing('a', 1), warm], [], shared, limits)).toEqual({ do: 'take', entry: warm });
+    expect(choose([sharing('a', 1), idle, warm], [], shared, limits)).toEqual({ do: 'take', entry: idle });
     const [busy, other] = [sharing('a', 2), sharing('a', 1)];
-    expect(choose([busy, other, warm], [], shared, limits)).toEqual({ do: 'take', slot: other });
+    expect(choose([busy, other, warm], [], shared, limits)).toEqual({ do: 'take', entry: other });
   });
 
   it('leaves a place beside the shared jobs of a queue, unless the node has only one', () => {
     const [busy, warm, queued] = [sharing('a', 1), spare(), { ...shared, leavesRoom: true }];
-    expect(choose([busy, warm], [], queued, { executors: 2, shared: 8 })).toEqual({ do: 'take', slot: busy });
-    expect(choose([busy, warm], [], queued, { executors: 3, shared: 8 })).toEqual({ do: 'take', slot: warm });
-    expect(choose([warm], [], queued, { executors: 1, shared: 8 })).toEqual({ do: 'take', slot: warm });
+    expect(choose([busy, warm], [], queued, { executors: 2, shared: 8 })).toEqual({ do: 'take', entry: busy });
+    expect(choose([busy, warm], [], queued, { executors: 3, shared: 8 })).toEqual({ do: 'take', entry: warm });
+    expect(choose([warm], [], queued, { executors: 1, shared: 8 })).toEqual({ do: 'take', entry: warm });
   });
 
   it('puts no job next to an aborted one; it uses another executor, or waits', () => {
     const dying = { ...sharing('a', 1), aborted: 1 };
     const calm = sharing('a', 9);
     const warm = spare();
-    expect(choose([dying, calm], [], shared, limits)).toEqual({ do: 'take', slot: calm });
-    expect(choose([dying, warm], [], shared, { ...limits, shared: 1 })).toEqual({ do: 'take', slot: warm });
+    expect(choose([dying, calm], [], shared, limits)).toEqual({ do: 'take', entry: calm });
+    expect(choose([dying, warm], [], shared, { ...limits, shared: 1 })).toEqual({ do: 'take', entry: warm });
     expect(choose([dying], [], shared, limits)).toEqual({ do: 'wait' });
     // Even without room for another one: the aborted job will end, or the executor will.
     expect(choose([dying, taken(), taken(), taken()], [], shared, limits)).toEqual({ do: 'wait' });
@@ -107,8 +107,8 @@ describe('choosing an executor', () => {
 
   it('uses no more shared executors than allowed, however many exist because of aborted jobs', () => {
     const [busy, other, idle] = [sharing('a', 2), sharing('a', 1), sharing('a', 0)];
-    expect(choose([busy, other, idle, spare()], [], shared, limits)).toEqual({ do: 'take', slot: other });
-    expect(choose([busy, idle, spare()], [], shared, limits)).toEqual({ do: 'take', slot: idle });
+    expect(choose([busy, other, idle, spare()], [], shared, limits)).toEqual({ do: 'take', entry: other });
+    expect(choose([busy, idle, spare()], [], shared, limits)).toEqual({ do: 'take', entry: idle });
   });
 
   it('gives a retired executor to nobody', () => {

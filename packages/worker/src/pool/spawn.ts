@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { os } from '@muster/base/os';
 import type { SocketPair } from './socket-pairs.ts';
 import type { ProcessTree } from '../reaper/processes.ts';
-import type { Make } from '../contract/executor.ts';
+import type { SpawnLimits } from '../contract/executor.ts';
 import { heapReport } from '../contract/heap-report.ts';
 import { markerName } from '../reaper/markers.ts';
 import { capacity } from './capacity.ts';
@@ -23,7 +23,7 @@ export interface SpawnOptions {
   readonly from?: string | undefined;
   /** The path of the executor's own module, `executorModule`, or of a copy. */
   readonly main: string;
-  /** `<node id>/<life>-<number>`, unique; see `Life`. */
+  /** `<node id>/<life>-<number>`, unique; see `Incarnation`. */
   readonly mark: string;
   /** Its scratch directory. */
   readonly cwd: string;
@@ -37,7 +37,7 @@ export interface SpawnOptions {
   readonly compiled: string | undefined;
   readonly env: EnvironmentRules;
   readonly execArgv: readonly string[];
-  readonly make: Make;
+  readonly spawnLimits: SpawnLimits;
   /** For a node inside a service: the variables that jobs may see. They do not keep it alive. */
   readonly ofService?: NodeJS.ProcessEnv | undefined;
   /** The path of a module that Node loads before all preloads, see `writePortGuard`. */
@@ -55,10 +55,10 @@ export interface Spawned {
   /** See `SocketPair`. Undefined: no jobs are sent ahead on this system. */
   readonly drain: (() => boolean) | undefined;
   /** Nothing is said there: its end is the executor's, or its watchdog's. */
-  readonly leash: Socket;
+  readonly watchdogPipe: Socket;
   /** For what the executor's main thread asks and waits for. */
-  readonly aside: Socket;
-  readonly prey: ProcessTree;
+  readonly requestSocket: Socket;
+  readonly tree: ProcessTree;
 }
 
 /** `import.meta.resolve` then answers for other modules as well, which an imprint needs. */
@@ -79,12 +79,25 @@ export const executorModule: string = new URL('../executor/main.js', import.meta
  * @throws the system's error where no process can be had.
  */
 export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
-  const { pair, main, mark, from, cwd, addon = '', compiled = '', env, execArgv, make, ofService, guard } = wanted;
+  const {
+    pair,
+    main,
+    mark,
+    from,
+    cwd,
+    addon = '',
+    compiled = '',
+    env,
+    execArgv,
+    spawnLimits,
+    ofService,
+    guard,
+  } = wanted;
   const directory = from !== undefined && existsSync(from) ? from : cwd;
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
   const [command, ...args] = commandOf(
-    [...options, ...heapLimit(make), main, wanted.workIn, addon, compiled, cwd],
-    make,
+    [...options, ...heapLimit(spawnLimits), main, wanted.workIn, addon, compiled, cwd],
+    spawnLimits,
   );
   const child = spawn(command, args, {
     cwd: directory,
@@ -103,19 +116,19 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     child.on('error', reject);
     const { pid } = child;
     if (pid === undefined) return;
-    const leash = child.stdio[4] as Socket;
+    const watchdogPipe = child.stdio[4] as Socket;
     // The types know of five.
-    const aside = (child.stdio as unknown as Socket[])[5] as Socket;
+    const requestSocket = (child.stdio as unknown as Socket[])[5] as Socket;
     const socket = pair?.near ?? (child.stdio[3] as Socket);
     const receive: Spawned['receive'] = (take) =>
       void (pair === undefined ? socket.on('data', take) : (pair.take = take));
-    quiet(leash);
-    if (ofService !== undefined) for (const held of [child, socket, leash, aside]) held.unref();
+    quiet(watchdogPipe);
+    if (ofService !== undefined) for (const held of [child, socket, watchdogPipe, requestSocket]) held.unref();
     try {
-      const prey = processes.adopt(child as ChildProcess & { pid: number }, `${markerName}=${mark}`, cwd);
+      const tree = processes.adopt(child as ChildProcess & { pid: number }, `${markerName}=${mark}`, cwd);
       // Only Linux tells at once whether a job is stuck, or merely waits for a processor.
       const drain = os.name === 'linux' ? pair?.drain : undefined;
-      resolve({ child, cwd, socket, receive, drain, leash, aside, prey });
+      resolve({ child, cwd, socket, receive, drain, watchdogPipe, requestSocket, tree });
     } catch (error) {
       discard(child);
       reject(error);
@@ -124,12 +137,12 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
 }
 
 /** It must come after the other options, since the last one wins. */
-function heapLimit({ heap }: Make): string[] {
+function heapLimit({ heap }: SpawnLimits): string[] {
   return heap === undefined ? [] : [`--max-old-space-size=${Math.ceil(heap / 2 ** 20)}`];
 }
 
 /** Descriptors beyond the limit, so that who passes it is seen to have done so, and can still be told. */
-const beyond = 32;
+const spareDescriptors = 32;
 
 const shell = '/bin/sh';
 let isShellThere = false;
@@ -144,11 +157,11 @@ function hasShell(): boolean {
  * The command that starts Node with these arguments. Where open files are limited, a shell sets the kernel's limit and is then
  * replaced by Node. Without a shell, the agent alone counts the files.
  */
-function commandOf(args: readonly string[], { files }: Make): [string, ...string[]] {
+function commandOf(args: readonly string[], { files }: SpawnLimits): [string, ...string[]] {
   const node: [string, ...string[]] = [process.execPath, ...args];
   if (files === undefined || !hasShell()) return node;
   // A limit below it would be an error where there is one already.
-  return [shell, '-c', 'ulimit -n "$0" 2>/dev/null; exec "$@"', String(files + beyond), ...node];
+  return [shell, '-c', 'ulimit -n "$0" 2>/dev/null; exec "$@"', String(files + spareDescriptors), ...node];
 }
 
 /** A process that nobody could name for good is of no use: it has run nothing yet, so there is nothing else to end. */

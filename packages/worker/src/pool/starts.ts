@@ -2,25 +2,25 @@ import { messageOf } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { changedMeanwhile, copiesFail } from '../imprint/imprint.ts';
 import type { Demand } from './demand.ts';
-import { makeOf } from './demand.ts';
+import { spawnLimitsOf } from './demand.ts';
 import type { PoolSettings } from './pool-options.ts';
 import type { Waiters } from './waiters.ts';
 import { capacity } from './capacity.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from './pool-slot.ts';
-import { isUp, PoolSlot } from './pool-slot.ts';
+import { isUp, PoolEntry } from './pool-slot.ts';
 import { Restarts } from './restarts.ts';
 import type { JobEntry } from '../contract/executor.ts';
 
 /** The first executor that loads a new version of the jobs module. */
-class Trial {
-  slot: PoolSlot;
+class Canary {
+  entry: PoolEntry;
   /** Resolves when it has loaded the module, and rejects if that fails. */
   readonly over: Promise<void>;
   passed: () => void = () => undefined;
   failed: (error: Error) => void = () => undefined;
 
-  constructor(slot: PoolSlot) {
-    this.slot = slot;
+  constructor(entry: PoolEntry) {
+    this.entry = entry;
     this.over = new Promise((resolve, reject) => {
       this.passed = resolve;
       this.failed = reject;
@@ -29,12 +29,12 @@ class Trial {
   }
 }
 
-export interface StartsOptions<E extends PooledExecutor> extends PoolSettings {
+export interface ExecutorSpawnerOptions<E extends PooledExecutor> extends PoolSettings {
   readonly launcher: ExecutorSource<E>;
-  readonly slots: Set<PoolSlot>;
+  readonly entries: Set<PoolEntry>;
   readonly waiters: Waiters;
   readonly demand: Demand;
-  readonly keeper: (slot: PoolSlot) => ExecutorListener;
+  readonly listener: (entry: PoolEntry) => ExecutorListener;
   /** An executor is ending, or its start has failed. */
   readonly changed: () => void;
   /** Gives out the executors that are between two jobs. Otherwise their next jobs would seem to need further ones. */
@@ -57,28 +57,28 @@ const firstSpareDelayMs = 250;
 const checkMs = 500;
 
 /** How long an idle executor may take to exit, in ms: usually, and if its service has died or it has work that must end. */
-const exitMs = { usual: 2_500, urgent: 250 };
+const exitMs = { normal: 2_500, urgent: 250 };
 
 /** Starts as many executors as needed, as fast as starts succeed. It knows which version of the jobs module they load. */
-export class Starts<E extends PooledExecutor> {
-  readonly #options: StartsOptions<E>;
+export class ExecutorSpawner<E extends PooledExecutor> {
+  readonly #options: ExecutorSpawnerOptions<E>;
   readonly #restarts: Restarts = new Restarts();
   readonly #launches: Set<Promise<void>> = new Set();
   readonly #planned: Set<string> = new Set();
   /** Starts that delay others. */
-  readonly #busy: Set<PoolSlot> = new Set();
+  readonly #busy: Set<PoolEntry> = new Set();
   jobs: ReadonlyMap<string, JobEntry> = new Map();
   jobsRelease: string | undefined;
   #opening: { resolve(): void; reject(error: Error): void } | undefined;
   /** The executor that tries to load a new version of the jobs module. Its success decides for all others. */
-  #reload: Trial | undefined;
+  #reload: Canary | undefined;
   #stopped = false;
   #retrying = false;
   #delayMs = firstSpareDelayMs;
   /** More executors are needed than can be started at once. */
   #held = false;
 
-  constructor(options: StartsOptions<E>) {
+  constructor(options: ExecutorSpawnerOptions<E>) {
     this.#options = options;
   }
 
@@ -113,39 +113,39 @@ export class Starts<E extends PooledExecutor> {
     if (wait > 0) return this.#retryIn(wait);
     this.#options.serve();
     this.#held = false;
-    for (const [make, number] of demand.wanted()) {
-      while (demand.room > 0 && demand.coming(make) < number) {
+    for (const [spawnKey, number] of demand.wanted()) {
+      while (demand.freeCapacity > 0 && demand.coming(spawnKey) < number) {
         this.#held = this.#underWay >= starts;
         if (this.#held) return;
-        this.#start(make);
+        this.#start(spawnKey);
       }
-      const unneeded = demand.coming(make) < number ? demand.makeRoom(make) : undefined;
+      const unneeded = demand.coming(spawnKey) < number ? demand.evictFor(spawnKey) : undefined;
       if (unneeded !== undefined) this.end(unneeded, 'its slot is needed');
     }
   }
 
   get #underWay(): number {
-    return [...this.#busy].filter(({ state, spoiled }) => state.is === 'starting' && !spoiled).length;
+    return [...this.#busy].filter(({ state, acceptsJobs }) => state.is === 'starting' && acceptsJobs).length;
   }
 
   /** Starts one executor. `anew`: it loads the current version of the jobs module. */
-  #start(make: string, anew: boolean = false): PoolSlot {
-    const slot = new PoolSlot(make, anew);
-    this.#busy.add(slot);
-    this.#watch(slot, -1);
-    const launch = this.#launch(slot).finally(() => this.#launches.delete(launch));
+  #start(spawnKey: string, anew: boolean = false): PoolEntry {
+    const entry = new PoolEntry(spawnKey, anew);
+    this.#busy.add(entry);
+    this.#watch(entry, -1);
+    const launch = this.#launch(entry).finally(() => this.#launches.delete(launch));
     this.#launches.add(launch);
-    return slot;
+    return entry;
   }
 
   /** `before`: the processor time at the previous check, in seconds. */
-  #watch(slot: PoolSlot, before: number): void {
+  #watch(entry: PoolEntry, before: number): void {
     this.#options.clock.after(checkMs, () => {
-      if (slot.state.is === 'starting') {
-        const computed = slot.executor?.usage()?.cpu ?? 0;
-        if (computed > before) return this.#watch(slot, computed);
+      if (entry.state.is === 'starting') {
+        const computed = entry.executor?.usage()?.cpu ?? 0;
+        if (computed > before) return this.#watch(entry, computed);
       }
-      this.#busy.delete(slot);
+      this.#busy.delete(entry);
       if (this.#held) this.fill();
     });
   }
@@ -160,49 +160,49 @@ export class Starts<E extends PooledExecutor> {
     );
     return new Promise<void>((resolve, reject) => {
       this.#opening = { resolve, reject };
-      this.#start(this.#options.demand.defaultMake, true);
+      this.#start(this.#options.demand.defaultSpawnKey, true);
     }).finally(() => hint.cancel());
   }
 
   async reload(): Promise<void> {
     if (this.#stopped) throw this.unavailable('The node is closing.');
     await this.#reload?.over.catch(() => undefined); // The running attempt may have read older files.
-    this.#reload ??= new Trial(this.#start(this.#options.demand.defaultMake, true));
+    this.#reload ??= new Canary(this.#start(this.#options.demand.defaultSpawnKey, true));
     return this.#reload.over;
   }
 
   /** An executor has loaded the jobs module. Returns whether that completes a reload. */
-  loaded(slot: PoolSlot, entries: readonly JobEntry[], unkept: string): boolean {
-    if (slot.anew) this.#options.launcher.follow(slot.executor as E);
+  loaded(entry: PoolEntry, jobs: readonly JobEntry[], unkept: string): boolean {
+    if (entry.anew) this.#options.launcher.follow(entry.executor as E);
     // Without an imprint, a later executor may have loaded other files.
-    if (slot.anew || !slot.spoiled) this.jobsRelease = slot.executor?.jobsRelease;
+    if (entry.anew || entry.acceptsJobs) this.jobsRelease = entry.executor?.jobsRelease;
     if (unkept !== '')
       this.#options.warn(
         `The files of the jobs module cannot be copied (${unkept}); after they change, new executors load the changed files.`,
       );
-    const trial = slot === this.#reload?.slot ? this.#reload : undefined;
-    if ((this.#opening ?? trial) !== undefined) this.jobs = new Map(entries.map((entry) => [entry.name, entry]));
+    const canary = entry === this.#reload?.entry ? this.#reload : undefined;
+    if ((this.#opening ?? canary) !== undefined) this.jobs = new Map(jobs.map((job) => [job.name, job]));
     this.#opening?.resolve();
     this.#opening = undefined;
-    if (trial === undefined) return false;
+    if (canary === undefined) return false;
     this.#reload = undefined;
     this.succeeded();
-    trial.passed();
+    canary.passed();
     return true;
   }
 
   /** User code shares the socket, so this is accepted only while the module loads. */
-  broken(slot: PoolSlot, message: string, stack: string): void {
-    if (slot.state.is !== 'starting') return;
+  broken(entry: PoolEntry, message: string, stack: string): void {
+    if (entry.state.is !== 'starting') return;
     const cause = Object.assign(new Error(message), { stack });
-    slot.state = { is: 'ending' };
-    void slot.executor?.kill('the jobs module cannot be loaded');
-    this.#failed(this.unavailable(`The jobs module ${this.#options.jobs} cannot be loaded: ${message}`, cause), slot);
+    entry.state = { is: 'ending' };
+    void entry.executor?.kill('the jobs module cannot be loaded');
+    this.#failed(this.unavailable(`The jobs module ${this.#options.jobs} cannot be loaded: ${message}`, cause), entry);
   }
 
   /** A start has failed. If starts fail repeatedly, waiting jobs are refused. */
-  #failed(error: Error, slot: PoolSlot): void {
-    if (slot === this.#reload?.slot) {
+  #failed(error: Error, entry: PoolEntry): void {
+    if (entry === this.#reload?.entry) {
       const reload = this.#reload;
       this.#reload = undefined;
       reload.failed(error);
@@ -217,39 +217,40 @@ export class Starts<E extends PooledExecutor> {
   }
 
   /** Ends an unused executor. */
-  end(slot: PoolSlot, why: string): void {
-    const unfinished = slot.state.is === 'starting';
-    slot.state = { is: 'ending' };
-    void this.retire(slot, why);
-    if (unfinished) this.#failed(this.unavailable(`An executor was given up: ${why}.`), slot);
+  end(entry: PoolEntry, why: string): void {
+    const unfinished = entry.state.is === 'starting';
+    entry.state = { is: 'ending' };
+    void this.retire(entry, why);
+    if (unfinished) this.#failed(this.unavailable(`An executor was given up: ${why}.`), entry);
     else this.#options.changed();
   }
 
   /** Lets an idle executor exit, and kills any other. Resolves when it is gone. */
-  async retire({ executor, isUnclean }: PoolSlot, why: string): Promise<void> {
-    const ms = isUnclean || this.#options.isOrphaned?.() === true ? exitMs.urgent : exitMs.usual;
+  async retire({ executor, isUnclean }: PoolEntry, why: string): Promise<void> {
+    const ms = isUnclean || this.#options.isOrphaned?.() === true ? exitMs.urgent : exitMs.normal;
     await (executor?.retire?.(why, ms) ?? executor?.kill(why));
   }
 
   /** The executor accepts no more tasks. If nobody had used it yet, its start has failed. */
-  ending(slot: PoolSlot, cause: string, killed: boolean): void {
-    const { state } = slot;
+  ending(entry: PoolEntry, cause: string, killed: boolean): void {
+    const { state } = entry;
     if (state.is === 'ending') return;
-    slot.state = { is: 'ending' };
+    entry.state = { is: 'ending' };
     const failed = state.is === 'starting' || (state.is === 'spare' && !killed);
     const when = state.is === 'starting' ? 'before it had loaded the jobs module' : 'while it had no job';
     if (!failed || this.#stopped) return this.#options.changed();
     const error = this.unavailable(`An executor died ${when}: ${cause}.`);
-    const isAwaited = state.is === 'starting' && slot.anew;
-    if (isAwaited && !this.#restarts.hopeless && this.#options.launcher.hasLapsed?.(slot.since)) this.#loadAgain(error);
-    else this.#failed(error, slot);
+    const isAwaited = state.is === 'starting' && entry.anew;
+    if (isAwaited && !this.#restarts.hopeless && this.#options.launcher.hasLapsed?.(entry.since))
+      this.#loadAgain(error);
+    else this.#failed(error, entry);
   }
 
   /** The module is not to blame: a node in a service stands still while that is blocked. */
   #loadAgain(error: Error): void {
     this.#restarts.failed(error, this.#options.clock.now());
-    const slot = this.#start(this.#options.demand.defaultMake, true);
-    if (this.#reload !== undefined) this.#reload.slot = slot;
+    const entry = this.#start(this.#options.demand.defaultSpawnKey, true);
+    if (this.#reload !== undefined) this.#reload.entry = entry;
   }
 
   unavailable(message: string, cause: unknown = this.#restarts.cause): ClusterError {
@@ -262,13 +263,13 @@ export class Starts<E extends PooledExecutor> {
 
   get trouble(): string | undefined {
     const { hopeless, cause } = this.#restarts;
-    if (!hopeless || [...this.#options.slots].some(isUp)) return undefined;
+    if (!hopeless || [...this.#options.entries].some(isUp)) return undefined;
     return `No executor can be started${cause === undefined ? '.' : `: ${cause.message}`}`;
   }
 
   /** Starts fail repeatedly, and none is running that could still succeed. */
   get hopeless(): boolean {
-    const coming = [...this.#options.slots].some(({ state }) => state.is === 'starting' || state.is === 'settling');
+    const coming = [...this.#options.entries].some(({ state }) => state.is === 'starting' || state.is === 'settling');
     return !coming && this.#restarts.hopeless;
   }
 
@@ -287,30 +288,30 @@ export class Starts<E extends PooledExecutor> {
     });
   }
 
-  async #launch(slot: PoolSlot): Promise<void> {
-    const { jobs, clock, launcher, slots, loadTimeout, keeper } = this.#options;
-    slots.add(slot);
+  async #launch(entry: PoolEntry): Promise<void> {
+    const { jobs, clock, launcher, entries, loadTimeout, listener } = this.#options;
+    entries.add(entry);
     let missing = 'its process did not start';
     // This timer comes first, so that waiting jobs get an error in any case.
     clock.after(loadTimeout, () => {
-      if (slot.state.is === 'starting') this.end(slot, `${missing} within ${loadTimeout / 1_000} s`);
+      if (entry.state.is === 'starting') this.end(entry, `${missing} within ${loadTimeout / 1_000} s`);
     });
     try {
-      const executor = await launcher.launch(keeper(slot), makeOf(slot.make));
-      slot.executor = executor;
-      slot.since = clock.now();
+      const executor = await launcher.launch(listener(entry), spawnLimitsOf(entry.spawnKey));
+      entry.executor = executor;
+      entry.since = clock.now();
       // The start was given up, or the node began to close, before the process existed.
-      if (slot.state.is === 'ending') void executor.kill('it started too late');
-      if (this.#stopped || slot.state.is !== 'starting') return;
+      if (entry.state.is === 'ending') void executor.kill('it started too late');
+      if (this.#stopped || entry.state.is !== 'starting') return;
       missing = 'the reaper did not answer';
       void launcher
-        .load(executor, slot.anew)
+        .load(executor, entry.anew)
         .then(() => (missing = `the jobs module ${jobs} was not loaded (does it await something that never happens?)`));
     } catch (error) {
-      slots.delete(slot);
+      entries.delete(entry);
       this.#failed(
         this.unavailable(`An executor cannot be started. The system says: ${messageOf(error)}`, error),
-        slot,
+        entry,
       );
     }
   }

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/rexi';
 import type { Suspension } from '../contract/executor.ts';
-import type { PoolSlot } from './pool-slot.ts';
+import type { PoolEntry } from './pool-slot.ts';
 import type { Limits } from './slots.ts';
 import { isSuspended, mayResume } from './slots.ts';
 
@@ -10,7 +10,7 @@ export const defaultSuspended = 64;
 export interface SuspensionsOptions {
   readonly node: string;
   readonly limits: Limits;
-  readonly slots: ReadonlySet<PoolSlot>;
+  readonly entries: ReadonlySet<PoolEntry>;
   /** An executor was suspended, so another one may run in its place. */
   readonly freed: () => void;
   /** An executor has resumed. */
@@ -31,17 +31,17 @@ export class Suspensions {
   }
 
   /** @throws ClusterError `overloaded` if too many are suspended. */
-  suspend(slot: PoolSlot): Suspension {
+  suspend(entry: PoolEntry): Suspension {
     const { freed } = this.#options;
-    slot.suspended += 1;
+    entry.suspended += 1;
     try {
-      this.#check(slot);
+      this.#check(entry);
     } catch (error) {
-      slot.suspended -= 1;
+      entry.suspended -= 1;
       throw error;
     }
     freed();
-    return this.#suspension(slot);
+    return this.#suspension(entry);
   }
 
   /** Whether no executor waits to resume. */
@@ -51,40 +51,40 @@ export class Suspensions {
 
   /** Resumes executors in order while there is room. */
   serve(): void {
-    const { slots, limits } = this.#options;
+    const { entries, limits } = this.#options;
     for (const continueNow of this.#returning) {
-      if (!mayResume(slots, limits)) return;
+      if (!mayResume(entries, limits)) return;
       continueNow();
     }
   }
 
-  #check(slot: PoolSlot): void {
-    const { node, limits, slots } = this.#options;
+  #check(entry: PoolEntry): void {
+    const { node, limits, entries } = this.#options;
     const { suspended: max = defaultSuspended } = limits;
-    if (!isSuspended(slot) || [...slots].filter(isSuspended).length <= max) return;
+    if (!isSuspended(entry) || [...entries].filter(isSuspended).length <= max) return;
     const message = `${max} executors already wait for jobs that their own jobs requested, which is the maximum.`;
     throw new ClusterError('overloaded', message, { node, detail: 'parents' });
   }
 
-  #suspension(slot: PoolSlot): Suspension {
-    const { slots, limits, resumed } = this.#options;
+  #suspension(entry: PoolEntry): Suspension {
+    const { entries, limits, resumed } = this.#options;
     let wait: { readonly continueNow: () => void; readonly over: () => void } | undefined;
     let isOver = false;
     const end = (): void => {
       if (isOver) return;
       isOver = true;
-      slot.suspended -= 1;
+      entry.suspended -= 1;
       if (wait === undefined) return;
       this.#returning.delete(wait.continueNow);
       wait.over();
     };
     const continueNow = (): void => {
-      const wasSuspended = isSuspended(slot);
+      const wasSuspended = isSuspended(entry);
       end();
       if (wasSuspended) resumed();
     };
     const resume = (): void | Promise<void> => {
-      if (isOver || !isSuspended(slot) || mayResume(slots, limits)) return continueNow();
+      if (isOver || !isSuspended(entry) || mayResume(entries, limits)) return continueNow();
       return new Promise((over) => {
         wait = { continueNow, over };
         this.#returning.add(continueNow);

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@muster/rexi';
-import type { PoolSlot } from './pool-slot.ts';
+import type { PoolEntry } from './pool-slot.ts';
 import type { Limits } from './slots.ts';
 import { unneeded } from './slots.ts';
 
@@ -12,30 +12,30 @@ const unfinishedTime = 60_000;
 /** How often memory is measured while executors stay only for their values of `ctx.local`, in ms. */
 const memoryCheckTime = 1_000;
 
-export interface TrimOptions {
+export interface IdleEvictorOptions {
   readonly clock: Clock;
-  readonly slots: ReadonlySet<PoolSlot>;
+  readonly entries: ReadonlySet<PoolEntry>;
   /** Number of spares per start options. */
-  readonly spares: (make: string) => number;
+  readonly spares: (spawnKey: string) => number;
   readonly limits: Limits;
   readonly isMemoryShort: () => boolean;
   /** Ends an unused executor. */
-  readonly end: (slot: PoolSlot, why: string) => void;
+  readonly end: (entry: PoolEntry, why: string) => void;
 }
 
 /** Ends executors that were not needed for a while, e.g. after a burst. */
-export class Trim {
-  readonly #options: TrimOptions;
+export class IdleEvictor {
+  readonly #options: IdleEvictorOptions;
   #timer: Timer | undefined;
 
-  constructor(options: TrimOptions) {
+  constructor(options: IdleEvictorOptions) {
     this.#options = options;
   }
 
   /** The executor is idle now. */
-  idle(slot: PoolSlot): void {
+  idle(entry: PoolEntry): void {
     const { clock } = this.#options;
-    slot.idleSince = clock.now();
+    entry.idleSince = clock.now();
     this.#timer ??= clock.after(idleTime, () => this.#check());
   }
 
@@ -43,11 +43,11 @@ export class Trim {
    * The executor is about to become a spare. If there were none too many beside it, those were needed until now. Otherwise a pool whose
    * jobs come every second would end its spares between two of them, and start new ones for the next.
    */
-  returning({ make }: PoolSlot): void {
-    const { clock, slots, spares } = this.#options;
-    const others = [...slots].filter((slot) => slot.state.is === 'spare' && slot.make === make);
-    if (others.length === 0 || others.length > spares(make)) return;
-    for (const slot of others) slot.idleSince = clock.now();
+  returning({ spawnKey }: PoolEntry): void {
+    const { clock, entries, spares } = this.#options;
+    const others = [...entries].filter((entry) => entry.state.is === 'spare' && entry.spawnKey === spawnKey);
+    if (others.length === 0 || others.length > spares(spawnKey)) return;
+    for (const entry of others) entry.idleSince = clock.now();
   }
 
   stop(): void {
@@ -57,20 +57,20 @@ export class Trim {
   #check(): void {
     const { clock, end, isMemoryShort } = this.#options;
     this.#timer = undefined;
-    const timeLeft = ({ idleSince, executor }: PoolSlot): number =>
+    const timeLeft = ({ idleSince, executor }: PoolEntry): number =>
       idleSince + (executor?.hasUnfinished === true ? unfinishedTime : idleTime) - clock.now();
-    const isWarm = ({ idleSince, executor }: PoolSlot): boolean => clock.now() < idleSince + (executor?.warmMs ?? 0);
-    const due = this.#unneeded().filter((slot) => timeLeft(slot) <= 0);
-    for (const slot of due) if (!isWarm(slot)) end(slot, 'it was not needed for long');
+    const isWarm = ({ idleSince, executor }: PoolEntry): boolean => clock.now() < idleSince + (executor?.warmMs ?? 0);
+    const due = this.#unneeded().filter((entry) => timeLeft(entry) <= 0);
+    for (const entry of due) if (!isWarm(entry)) end(entry, 'it was not needed for long');
     // One at a time, since that may be enough. The job that needs the room may be on another node of this machine.
     const warm = due.find(isWarm);
     if (warm !== undefined && isMemoryShort()) end(warm, 'memory is short');
-    const times = this.#unneeded().map((slot) => (timeLeft(slot) > 0 ? timeLeft(slot) : memoryCheckTime));
+    const times = this.#unneeded().map((entry) => (timeLeft(entry) > 0 ? timeLeft(entry) : memoryCheckTime));
     if (times.length > 0) this.#timer = clock.after(Math.min(idleTime, ...times), () => this.#check());
   }
 
-  #unneeded(): readonly PoolSlot[] {
-    const { slots, spares, limits } = this.#options;
-    return unneeded(slots, spares, limits);
+  #unneeded(): readonly PoolEntry[] {
+    const { entries, spares, limits } = this.#options;
+    return unneeded(entries, spares, limits);
   }
 }

@@ -7,11 +7,11 @@ export const tuning = {
   /** Steady jobs compute for this part of their time. With less, more executors are better than a queue in each. */
   steadyShare: 0.85,
   /** So much steady work waits in one executor. It bridges the time in which a busy service gets no processor. */
-  aheadMs: 12,
+  prefetchMs: 12,
   /** What may wait in one executor. All of it fits into the socket, with room for a `hold` behind it. */
-  ahead: { tasks: 32, bytes: 49_152, bytesOfOne: 16_384 },
+  prefetch: { tasks: 32, bytes: 49_152, bytesOfOne: 16_384 },
   /** Time between two looks at a job. Each wakes the agent and reads several files, so a `known` name may be later before the first. */
-  lookMs: { min: 4, known: 50, max: 1_000 },
+  pollMs: { min: 4, known: 50, max: 1_000 },
   /** A name is known after so many samples, since one may be an exception. */
   firstSamples: 4,
   /** Time between two samples of a name. Each takes about half a millisecond, and lets the queues in its executors run empty. */

@@ -1,12 +1,12 @@
 import type { Queue, QueueAddOptions } from 'p-queue';
 
 /** The client and priority of a waiting job. */
-export interface TurnOptions extends QueueAddOptions {
+export interface FairJobOptions extends QueueAddOptions {
   readonly client?: string;
 }
 
 /** The waiting jobs of a client with one priority, oldest first. */
-interface Line<Item> {
+interface ClientQueue<Item> {
   /** The last turn of the client. The lowest number is next. */
   served: number;
   /** Whether the client had a turn recently. */
@@ -18,21 +18,21 @@ interface Line<Item> {
 interface Next<Item> {
   readonly priority: number;
   readonly client: string;
-  readonly line: Line<Item>;
+  readonly queue: ClientQueue<Item>;
   readonly id: string;
-  readonly run: Item;
+  readonly job: Item;
 }
 
 /** The clients that wait with one priority. */
 class Round<Item> {
-  readonly lines: Map<string, Line<Item>> = new Map();
+  readonly queues: Map<string, ClientQueue<Item>> = new Map();
   /** Number of these clients that had a turn recently. */
   known = 0;
 
   /** The client whose last turn was longest ago. Among equal ones, the first in the queue. */
-  get next(): [client: string, line: Line<Item>] | undefined {
-    let next: [string, Line<Item>] | undefined;
-    for (const one of this.lines) if (next === undefined || one[1].served < next[1].served) next = one;
+  get next(): [client: string, queue: ClientQueue<Item>] | undefined {
+    let next: [string, ClientQueue<Item>] | undefined;
+    for (const one of this.queues) if (next === undefined || one[1].served < next[1].served) next = one;
     return next;
   }
 }
@@ -43,7 +43,7 @@ class Round<Item> {
  * running jobs. A new client counts as served one round ago. If it counted as never served, a stream of new clients
  * could block the others forever.
  */
-export class Turns<Item> implements Queue<Item, TurnOptions> {
+export class FairJobQueue<Item> implements Queue<Item, FairJobOptions> {
   readonly #rounds: Map<number, Round<Item>> = new Map();
   /** Number of waiting jobs per client. */
   readonly #waiting: Map<string, number> = new Map();
@@ -51,7 +51,7 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
   readonly #served: Map<string, number> = new Map();
   /** The client of the latest turn. */
   #latest: string | undefined;
-  #turn = 0;
+  #servings = 0;
   /** Number of waiting jobs. */
   size = 0;
 
@@ -65,61 +65,61 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
     return this.#rounds.has(priority);
   }
 
-  enqueue(run: Item, { id = '', client = '', priority = 0 }: Partial<TurnOptions> = {}): void {
+  enqueue(job: Item, { id = '', client = '', priority = 0 }: Partial<FairJobOptions> = {}): void {
     const round = this.#rounds.get(priority) ?? new Round<Item>();
     this.#rounds.set(priority, round);
-    const line = round.lines.get(client) ?? this.#join(round, client);
-    line.jobs.set(id, run);
+    const queue = round.queues.get(client) ?? this.#join(round, client);
+    queue.jobs.set(id, job);
     this.#count(client, 1);
   }
 
   dequeue(): Item | undefined {
     const next = this.#next;
     if (next === undefined) return undefined;
-    const { priority, client, line, id, run } = next;
+    const { priority, client, queue, id, job } = next;
     this.served(client);
-    line.served = this.#turn;
+    queue.served = this.#servings;
     const round = this.#rounds.get(priority);
-    if (round !== undefined && !line.known) round.known += 1;
-    line.known = true;
+    if (round !== undefined && !queue.known) round.known += 1;
+    queue.known = true;
     this.#leave(priority, client, id);
-    return run;
+    return job;
   }
 
   /** Returns the next job without removing it. */
   peek(): Item | undefined {
-    return this.#next?.run;
+    return this.#next?.job;
   }
 
   /** The client got a slot, with or without waiting. */
   served(client: string): void {
-    this.#turn += 1;
+    this.#servings += 1;
     if (client !== this.#latest) this.#served.delete(client);
     this.#latest = client;
-    this.#served.set(client, this.#turn);
+    this.#served.set(client, this.#servings);
     if (this.#served.size === 1) return;
-    for (const [other, turn] of this.#served) {
-      if (turn >= this.#turn - this.#waiting.size) return;
+    for (const [other, serving] of this.#served) {
+      if (serving >= this.#servings - this.#waiting.size) return;
       this.#served.delete(other);
     }
   }
 
   remove(id: string): void {
-    for (const [priority, { lines }] of this.#rounds)
-      for (const [client, { jobs }] of lines) if (jobs.has(id)) return this.#leave(priority, client, id);
+    for (const [priority, { queues }] of this.#rounds)
+      for (const [client, { jobs }] of queues) if (jobs.has(id)) return this.#leave(priority, client, id);
   }
 
-  filter({ priority = 0 }: Readonly<Partial<TurnOptions>>): Item[] {
-    return [...(this.#rounds.get(priority)?.lines.values() ?? [])].flatMap(({ jobs }) => [...jobs.values()]);
+  filter({ priority = 0 }: Readonly<Partial<FairJobOptions>>): Item[] {
+    return [...(this.#rounds.get(priority)?.queues.values() ?? [])].flatMap(({ jobs }) => [...jobs.values()]);
   }
 
   setPriority(id: string, priority: number): void {
-    for (const { lines } of this.#rounds.values()) {
-      for (const [client, { jobs }] of lines) {
-        const run = jobs.get(id);
-        if (run === undefined) continue;
+    for (const { queues } of this.#rounds.values()) {
+      for (const [client, { jobs }] of queues) {
+        const job = jobs.get(id);
+        if (job === undefined) continue;
         this.remove(id);
-        return this.enqueue(run, { id, client, priority });
+        return this.enqueue(job, { id, client, priority });
       }
     }
   }
@@ -128,30 +128,30 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
     const [only] = this.#rounds.keys();
     if (only === undefined) return undefined;
     const priority = this.#rounds.size === 1 ? only : Math.max(...this.#rounds.keys());
-    const [client, line] = this.#rounds.get(priority)?.next ?? [];
-    if (client === undefined || line === undefined) return undefined;
-    const [id, run] = line.jobs.entries().next().value as [string, Item];
-    return { priority, client, line, id, run };
+    const [client, queue] = this.#rounds.get(priority)?.next ?? [];
+    if (client === undefined || queue === undefined) return undefined;
+    const [id, job] = queue.jobs.entries().next().value as [string, Item];
+    return { priority, client, queue, id, job };
   }
 
-  #join(round: Round<Item>, client: string): Line<Item> {
-    const roundAgo = this.#turn - round.known;
+  #join(round: Round<Item>, client: string): ClientQueue<Item> {
+    const roundAgo = this.#servings - round.known;
     const last = this.#served.get(client) ?? -Infinity;
-    const line: Line<Item> = { served: Math.max(last, roundAgo), known: last >= roundAgo, jobs: new Map() };
-    if (line.known) round.known += 1;
-    round.lines.set(client, line);
-    return line;
+    const queue: ClientQueue<Item> = { served: Math.max(last, roundAgo), known: last >= roundAgo, jobs: new Map() };
+    if (queue.known) round.known += 1;
+    round.queues.set(client, queue);
+    return queue;
   }
 
   #leave(priority: number, client: string, id: string): void {
     const round = this.#rounds.get(priority);
-    const line = round?.lines.get(client);
-    if (round === undefined || line?.jobs.delete(id) !== true) return;
+    const queue = round?.queues.get(client);
+    if (round === undefined || queue?.jobs.delete(id) !== true) return;
     this.#count(client, -1);
-    if (line.jobs.size > 0) return;
-    round.lines.delete(client);
-    if (line.known) round.known -= 1;
-    if (round.lines.size === 0) this.#rounds.delete(priority);
+    if (queue.jobs.size > 0) return;
+    round.queues.delete(client);
+    if (queue.known) round.known -= 1;
+    if (round.queues.size === 0) this.#rounds.delete(priority);
   }
 
   #count(client: string, more: 1 | -1): void {

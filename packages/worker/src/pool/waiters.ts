@@ -1,22 +1,22 @@
-import { Turns } from './turns.ts';
-import type { Applicant, Executor, Ticket } from '../contract/executor.ts';
-import type { Habit, Pace } from './habit.ts';
+import { FairJobQueue } from './turns.ts';
+import type { PendingJob, Executor, Ticket } from '../contract/executor.ts';
+import type { JobStats, Pace } from './habit.ts';
 import type { ExecutorRequest } from './slots.ts';
 
 /** That of a cast which names none. Actors wait with it. */
-const usualPriority = 128;
+const defaultPriority = 128;
 
 /** A request for an executor, until it is granted, refused or withdrawn. */
 export class Waiter implements Ticket {
-  readonly wish: ExecutorRequest;
-  readonly applicant: Applicant | Pick<Applicant, 'granted' | 'refused'>;
+  readonly request: ExecutorRequest;
+  readonly receiver: PendingJob | Pick<PendingJob, 'granted' | 'refused'>;
   /** Undefined: it has come through `acquire`. */
-  readonly job: Applicant | undefined;
-  /** Requests with the same text here wait for each other, see `Load`. Empty: it waits for no job. */
+  readonly job: PendingJob | undefined;
+  /** Requests with the same text here wait for each other, see `CpuAdmission`. Empty: it waits for no job. */
   flow = '';
   pace: Pace = 'long';
   /** That of a long job, if it may keep an executor hot. */
-  habit: Habit | undefined;
+  stats: JobStats | undefined;
   /** When it has joined the line. */
   since = -Infinity;
   /** The executor in which it waits. */
@@ -25,10 +25,10 @@ export class Waiter implements Ticket {
   isWithdrawn = false;
   readonly #withdraw: (waiter: Waiter) => void;
 
-  constructor(wish: ExecutorRequest, applicant: Waiter['applicant'], withdraw: (waiter: Waiter) => void) {
-    this.wish = wish;
-    this.applicant = applicant;
-    this.job = 'name' in applicant ? applicant : undefined;
+  constructor(request: ExecutorRequest, receiver: Waiter['receiver'], withdraw: (waiter: Waiter) => void) {
+    this.request = request;
+    this.receiver = receiver;
+    this.job = 'name' in receiver ? receiver : undefined;
     this.#withdraw = withdraw;
   }
 
@@ -56,31 +56,35 @@ export class Waiters {
   /** Number of waiting requests, and of those that have come through `acquire`, such as the ones of actors. */
   size = 0;
   others = 0;
-  /** Each with its id in `Turns`. */
+  /** Each with its id in `FairJobQueue`. */
   readonly #waiters: Map<Waiter, string> = new Map();
   /** Grouped by kind. If one request cannot be served, the others of its kind cannot either. */
-  readonly #kinds: Map<string, Turns<Waiter>> = new Map();
+  readonly #kinds: Map<string, FairJobQueue<Waiter>> = new Map();
   /** Cached until a request is added or removed. */
-  #wishes: readonly ExecutorRequest[] | undefined;
+  #requests: readonly ExecutorRequest[] | undefined;
   #ids = 0;
 
   get all(): Iterable<Waiter> {
     return this.#waiters.keys();
   }
 
-  get wishes(): readonly ExecutorRequest[] {
-    return (this.#wishes ??= Array.from(this.all, ({ wish }) => wish));
+  get requests(): readonly ExecutorRequest[] {
+    return (this.#requests ??= Array.from(this.all, ({ request }) => request));
   }
 
   add(waiter: Waiter): void {
-    const { wish } = waiter;
+    const { request } = waiter;
     const id = String((this.#ids += 1));
     this.#waiters.set(waiter, id);
     waiter.isWaiting = true;
     this.size += 1;
     if (waiter.job === undefined) this.others += 1;
-    this.#turnsOf(wish).enqueue(waiter, { id, client: wish.incarnation, priority: wish.priority ?? usualPriority });
-    this.#wishes = undefined;
+    this.#queueOf(request).enqueue(waiter, {
+      id,
+      client: request.incarnation,
+      priority: request.priority ?? defaultPriority,
+    });
+    this.#requests = undefined;
     this.#list(waiter);
   }
 
@@ -94,40 +98,40 @@ export class Waiters {
   }
 
   /** A request was served without waiting. */
-  served(wish: ExecutorRequest): void {
-    if (wish.isolation === 'exclusive') this.#turnsOf(wish).served(wish.incarnation);
+  served(request: ExecutorRequest): void {
+    if (request.isolation === 'exclusive') this.#queueOf(request).served(request.incarnation);
   }
 
   /** Serves requests while `give` returns executors, one of each kind in turn. Those that are held back let other flows pass. */
   serve(give: (waiter: Waiter) => Executor | undefined, isHeld: (waiter: Waiter) => boolean = () => false): void {
     const open = new Set(this.#kinds.values());
     while (open.size > 0) {
-      for (const turns of open) {
-        const first = turns.peek();
+      for (const queue of open) {
+        const first = queue.peek();
         const waiter = first !== undefined && isHeld(first) ? this.#passing(first, isHeld) : first;
         const executor = waiter && give(waiter);
         if (waiter === undefined || executor === undefined) {
-          open.delete(turns);
+          open.delete(queue);
           continue;
         }
-        if (waiter === first) turns.dequeue();
-        else turns.served(waiter.wish.incarnation);
+        if (waiter === first) queue.dequeue();
+        else queue.served(waiter.request.incarnation);
         this.remove(waiter);
-        waiter.applicant.granted(executor, false);
+        waiter.receiver.granted(executor, false);
       }
     }
   }
 
   /** The request of the same kind that may pass this one: of the highest priority, and then the oldest. */
-  #passing({ wish: { make }, flow: held }: Waiter, isHeld: (waiter: Waiter) => boolean): Waiter | undefined {
+  #passing({ request: { spawnKey }, flow: held }: Waiter, isHeld: (waiter: Waiter) => boolean): Waiter | undefined {
     const rank = (a: Waiter, b: Waiter): number =>
-      (b.wish.priority ?? usualPriority) - (a.wish.priority ?? usualPriority) ||
+      (b.request.priority ?? defaultPriority) - (a.request.priority ?? defaultPriority) ||
       Number(this.#waiters.get(a)) - Number(this.#waiters.get(b));
     let best: Waiter | undefined;
     for (const [flow, waiters] of this.flows) {
       if (flow === held) continue;
       for (const waiter of waiters) {
-        if (waiter.wish.isolation !== 'exclusive' || waiter.wish.make !== make) continue;
+        if (waiter.request.isolation !== 'exclusive' || waiter.request.spawnKey !== spawnKey) continue;
         if ((best === undefined || rank(waiter, best) < 0) && !isHeld(waiter)) best = waiter;
         break;
       }
@@ -136,10 +140,10 @@ export class Waiters {
   }
 
   /** Refuses matching requests. Default: all. */
-  refuse(error: Error, matches: (wish: ExecutorRequest) => boolean = () => true): void {
-    const refused = [...this.all].filter(({ wish }) => matches(wish));
+  refuse(error: Error, matches: (request: ExecutorRequest) => boolean = () => true): void {
+    const refused = [...this.all].filter(({ request }) => matches(request));
     for (const waiter of refused) this.remove(waiter);
-    for (const waiter of refused) waiter.applicant.refused(error);
+    for (const waiter of refused) waiter.receiver.refused(error);
   }
 
   #list(waiter: Waiter): void {
@@ -152,13 +156,13 @@ export class Waiters {
     if (others?.delete(waiter) === true && others.size === 0) this.flows.delete(flow);
   }
 
-  #turnsOf(wish: ExecutorRequest): Turns<Waiter> {
-    const kind = kindOf(wish);
+  #queueOf(request: ExecutorRequest): FairJobQueue<Waiter> {
+    const kind = kindOf(request);
     const known = this.#kinds.get(kind);
     if (known !== undefined) return known;
-    const turns = new Turns<Waiter>();
-    this.#kinds.set(kind, turns);
-    return turns;
+    const queue = new FairJobQueue<Waiter>();
+    this.#kinds.set(kind, queue);
+    return queue;
   }
 
   remove(waiter: Waiter): void {
@@ -169,15 +173,15 @@ export class Waiters {
     waiter.isWaiting = false;
     this.size -= 1;
     if (waiter.job === undefined) this.others -= 1;
-    this.#wishes = undefined;
-    const kind = kindOf(waiter.wish);
-    const turns = this.#kinds.get(kind);
-    turns?.remove(id);
+    this.#requests = undefined;
+    const kind = kindOf(waiter.request);
+    const queue = this.#kinds.get(kind);
+    queue?.remove(id);
     // Queues for exclusive executors are kept, because they remember the order of clients.
-    if (turns?.size === 0 && waiter.wish.isolation === 'shared') this.#kinds.delete(kind);
+    if (queue?.size === 0 && waiter.request.isolation === 'shared') this.#kinds.delete(kind);
   }
 }
 
-function kindOf({ isolation, make, incarnation }: ExecutorRequest): string {
-  return isolation === 'exclusive' ? `exclusive ${make}` : `shared ${make} ${incarnation}`;
+function kindOf({ isolation, spawnKey, incarnation }: ExecutorRequest): string {
+  return isolation === 'exclusive' ? `exclusive ${spawnKey}` : `shared ${spawnKey} ${incarnation}`;
 }

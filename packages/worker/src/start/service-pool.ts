@@ -4,7 +4,7 @@ import { os } from '@muster/base/os';
 import { Registry } from '@muster/metrics';
 import { isQueuedPart } from '@muster/rexi';
 import type { JobEntry } from '../contract/executor.ts';
-import { beginLife } from '../pool/life.ts';
+import { beginIncarnation } from '../pool/life.ts';
 import type { ServiceOptions, Suspension } from '../pool/launcher.ts';
 import type { PoolOptions } from '../pool/pool-options.ts';
 import { startPool } from '../pool/pool.ts';
@@ -67,7 +67,7 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
   const executors = await startPool({ ...options, service, metrics });
   const lock: ServicePool['lock'] = async (dataDir) => {
     const { node, warn } = options;
-    const { scratch, end } = await beginLife({ node, dataDir, treeKiller: processes.killer(clock), warn });
+    const { scratch, end } = await beginIncarnation({ node, dataDir, treeKiller: processes.killer(clock), warn });
     locked(scratch);
     return () => removeTree(scratch).finally(end);
   };

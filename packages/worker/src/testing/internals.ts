@@ -11,7 +11,7 @@ export { CastDeduplicator } from '../node/jobs/counters.ts';
 export { Termination } from '../node/jobs/termination.ts';
 export { Lane } from '../node/lanes/lane.ts';
 export { LaneWatch } from '../node/lanes/lane-watch.ts';
-export { Turns } from '../pool/turns.ts';
+export { FairJobQueue } from '../pool/turns.ts';
 export { Streams } from '../node/jobs/streams.ts';
 export { Poison } from '../node/jobs/poison.ts';
 export { ObjectTable } from '@muster/store';

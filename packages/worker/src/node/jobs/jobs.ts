@@ -1,7 +1,7 @@
 import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
 import { ClusterError, formatRef, largeMemory, mapCallsPerNode, spill } from '@muster/rexi';
 import { Crash } from '../../contract/crash.ts';
-import type { Applicant, Executor, ExecutorEvents, Executors, Task } from '../../contract/executor.ts';
+import type { PendingJob, Executor, ExecutorEvents, Executors, Task } from '../../contract/executor.ts';
 import { isSampled } from '../../contract/limits.ts';
 import type { Log } from '../../log/log.ts';
 import { noLog } from '../../log/log.ts';
@@ -228,14 +228,14 @@ export class Jobs implements JobsContext {
   }
 
   /** What the pool needs to know of a function that runs alone. */
-  #applicantOf(job: Job): Applicant {
+  #pendingJobOf(job: Job): PendingJob {
     return {
       name: job.entry.name,
       incarnation: job.session.incarnation,
       lane: job.entry.lane,
       priority: job.priority,
       map: job.map,
-      make: this.limiter.makeFor(job),
+      spawnLimits: this.limiter.spawnLimitsFor(job),
       isMetered: isSampled(job.limits),
       isHeld: job.kind.gate && (() => job.kind.gate?.holds(job) === true),
       waitsForProcessor: () => this.#ping(job),
@@ -274,7 +274,7 @@ export class Jobs implements JobsContext {
 
   #acquire(job: Job): void | Promise<void> {
     if (job.isolation === 'exclusive' && !job.entry.stream && this.executors.request !== undefined) {
-      const ticket = this.executors.request(this.#applicantOf(job));
+      const ticket = this.executors.request(this.#pendingJobOf(job));
       if (job.executor === undefined) job.slotWait = ticket;
       if (ticket.isWaiting === true) this.#offerSlot(job);
       return;
@@ -287,7 +287,7 @@ export class Jobs implements JobsContext {
       isRead: takesTurns(job),
       leavesRoom: job.kind.leavesRoom === true,
       priority: job.priority,
-      make: this.limiter.makeFor(job),
+      spawnLimits: this.limiter.spawnLimitsFor(job),
     });
     if (!(executor instanceof Promise)) return this.#withExecutor(job, executor);
     let asksAgain = false;

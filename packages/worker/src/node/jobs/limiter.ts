@@ -1,10 +1,10 @@
-import type { Executor, Fault, Make } from '../../contract/executor.ts';
+import type { Executor, Fault, SpawnLimits } from '../../contract/executor.ts';
 import type { Breach } from '../../contract/limits.ts';
 import { describeBreach } from '../../contract/limits.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun } from './job.ts';
 import type { JobsContext } from './context.ts';
-import { makeOf } from './limits.ts';
+import { spawnLimitsOf } from './limits.ts';
 import type { JobCall } from './poison.ts';
 import { Poison } from './poison.ts';
 import { Sampler } from './sampler.ts';
@@ -28,8 +28,8 @@ export class Limiter {
   }
 
   /** The start options that the job's executor needs. Undefined: the default ones. */
-  makeFor({ limits }: Job): Make | undefined {
-    return limits.heap === undefined && limits.files === undefined ? undefined : makeOf(limits);
+  spawnLimitsFor({ limits }: Job): SpawnLimits | undefined {
+    return limits.heap === undefined && limits.files === undefined ? undefined : spawnLimitsOf(limits);
   }
 
   /** The jobs have other code now. */

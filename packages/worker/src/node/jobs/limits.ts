@@ -1,4 +1,4 @@
-import type { JobEntry, Make } from '../../contract/executor.ts';
+import type { JobEntry, SpawnLimits } from '../../contract/executor.ts';
 import type { JobLimits } from '../../contract/limits.ts';
 import { sampled, strictest } from '../../contract/limits.ts';
 import type { LaneOptions } from '../lanes/lanes.ts';
@@ -24,8 +24,8 @@ export class Limits {
   }
 
   /** The start options of executors for jobs without own limits. */
-  get defaultMake(): Make {
-    return makeOf(this.#node);
+  get defaultSpawnLimits(): SpawnLimits {
+    return spawnLimitsOf(this.#node);
   }
 
   /** The names of all limits that are set anywhere, including for these jobs. */
@@ -42,6 +42,6 @@ export function unenforced(names: ReadonlySet<string>, measures: readonly string
 }
 
 /** The limits that are start options of an executor. */
-export function makeOf({ heap, files }: JobLimits): Make {
+export function spawnLimitsOf({ heap, files }: JobLimits): SpawnLimits {
   return { ...(heap !== undefined && { heap }), ...(files !== undefined && { files }) };
 }

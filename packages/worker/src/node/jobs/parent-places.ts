@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/rexi';
 import type { Executors } from '../../contract/executor.ts';
-import { Turns } from '../../pool/turns.ts';
+import { FairJobQueue } from '../../pool/turns.ts';
 import type { JobTable } from './job-table.ts';
 import type { Job } from './job.ts';
 import { releaseSlot } from './job.ts';
@@ -31,7 +31,7 @@ const maxPinged = 64;
 /** The calls of one job that has had children. */
 interface Calls {
   readonly running: Set<Job>;
-  readonly held: Turns<Job>;
+  readonly held: FairJobQueue<Job>;
   /** They were held back, and have not begun yet. */
   readonly released: Set<Job>;
   /** How many parents one call has lately led to, and when that was seen. */
@@ -91,7 +91,7 @@ export class ParentAdmission {
     if (!this.#calls.has(name)) {
       this.#calls.set(name, {
         running: new Set(),
-        held: new Turns(),
+        held: new FairJobQueue(),
         released: new Set(),
         size: 1,
         sizeAt: 0,

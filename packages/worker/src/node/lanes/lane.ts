@@ -1,6 +1,6 @@
 import PQueue from 'p-queue';
-import type { TurnOptions } from '../../pool/turns.ts';
-import { Turns } from '../../pool/turns.ts';
+import type { FairJobOptions } from '../../pool/turns.ts';
+import { FairJobQueue } from '../../pool/turns.ts';
 
 /** Above the highest priority of casts, so that started jobs continue before new ones start. */
 const resumePriority = 256;
@@ -11,14 +11,14 @@ type QueuedJob = () => Promise<unknown>;
 export type Slot = () => void;
 
 /**
- * A limited number of slots, and a queue ordered by priority and then by `Turns`. p-queue runs the queue. A job that
+ * A limited number of slots, and a queue ordered by priority and then by `FairJobQueue`. p-queue runs the queue. A job that
  * finds a free slot bypasses it: the queue would cost 5.5 µs of CPU time instead of 0.1 µs, a twentieth of a short
  * call.
  */
 export class Lane {
   readonly #slots: number;
-  readonly #turns: Turns<QueuedJob> = new Turns();
-  readonly #queue: PQueue<Turns<QueuedJob>, TurnOptions>;
+  readonly #turns: FairJobQueue<QueuedJob> = new FairJobQueue();
+  readonly #queue: PQueue<FairJobQueue<QueuedJob>, FairJobOptions>;
   /** Number of slots that were taken without waiting. */
   #direct = 0;
   /** Slots whose jobs wait for an executor, oldest first. Each with the way to ask for it, which fails once the job has begun. */
@@ -33,7 +33,7 @@ export class Lane {
         constructor() {
           return turns;
         }
-      } as new () => Turns<QueuedJob>,
+      } as new () => FairJobQueue<QueuedJob>,
     });
   }
 
