@@ -1,4 +1,4 @@
-// What `muster` needs of this package until it connects. Nobody imports it by name: see scripts/bundle.mjs.
+// The exports that `muster` needs before it connects. Nobody imports it by name: see scripts/bundle.mjs.
 export { placeOf, rendezvous } from '@muster/rexi';
 export { Cluster } from './api/cluster.ts';
 export { connect } from './api/connect.ts';

@@ -1,3 +1,4 @@
+// Adds `Cluster.local` and `Cluster.start` to the coordinator's `Cluster`.
 import { Cluster } from '@muster/coordinator';
 import { localCluster } from './local/local-cluster.ts';
 import { startCluster } from './start/start-cluster.ts';

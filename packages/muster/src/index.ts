@@ -137,7 +137,7 @@ export type {
   SupervisorRules,
 } from '@muster/worker';
 
-// What can go wrong.
+// Errors.
 export type {
   Constants,
   FailureFacts,

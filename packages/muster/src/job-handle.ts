@@ -1,7 +1,8 @@
+// The type of `ctx.cluster`: the part of `Cluster` that a job may use.
 import type { ActorHandle, ActorOf, Cluster, ClusterJobs, QueuedJobs } from '@muster/coordinator';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 
-/** What a job can ask of its cluster. */
+/** The methods that a job can call on its cluster. */
 type Verb =
   | 'call'
   | 'hedged'

@@ -16,13 +16,13 @@ export type {
   MessageContext,
 } from '@muster/worker/jobs';
 
-// The verbs of `ctx.cluster`.
+// The methods of `ctx.cluster`.
 export type { JobHandle } from './job-handle.ts';
 
 // Values that stay where they were made.
 export { isLazy, lazy, ObjectRef, refOf, resolve, StoreError } from '@muster/store';
 export type { LazyOptions, StoreErrorCode } from '@muster/store';
 
-// What can go wrong.
+// Errors.
 export { ClusterError, JobError } from '@muster/rexi';
 export type { ErrorCode, Trace } from '@muster/rexi';

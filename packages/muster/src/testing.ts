@@ -30,7 +30,7 @@ export interface TestContextOptions<Part = unknown, Row = unknown>
   readonly apply?: (event: never) => void;
 }
 
-/** What the code under test has done with its context, in order. */
+/** The uses of its context by the code under test, in order. */
 interface Seen {
   readonly logs: { readonly message: string; readonly fields?: Readonly<Record<string, unknown>> }[];
   readonly progress: unknown[];
@@ -43,7 +43,7 @@ interface Seen {
   readonly published: unknown[];
   /** The messages of `ctx.send`. */
   readonly sent: { readonly kind: string; readonly key: string; readonly handler: string; readonly args: unknown }[];
-  /** What `ctx.after` has planned, and nobody has cancelled. The test calls `run`. */
+  /** The messages that `ctx.after` has scheduled and that were not cancelled. The test calls `run`. */
   readonly timers: { readonly ms: number; readonly run: () => unknown }[];
   isDeleted: boolean;
 }
@@ -55,7 +55,7 @@ export type TestContext<Part = never, Row = never> = JobContext<any, { part: Par
   ActorContext &
   Omit<CheckpointContext, Exclude<keyof JobContext, 'log' | 'progress'>> & { readonly seen: Seen };
 
-/** What `testContext` returns. It also has the members that a `TestContext` which is written by hand may lack. */
+/** The result of `testContext`. It also has the members that a `TestContext` which is written by hand may lack. */
 export type FullTestContext<Part = never, Row = never> = TestContext<Part, Row> & Pick<HandlerContext, 'publish'>;
 
 /**
@@ -81,7 +81,7 @@ export function testContext<Part = never, Row = never>(
   return contextOf(given, node) as FullTestContext<Part, Row>;
 }
 
-/** What a job shares with those that it asks for. */
+/** The state that a job shares with its child jobs. */
 interface Node {
   readonly store: Store;
   readonly locals: Locals;

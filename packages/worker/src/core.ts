@@ -1,4 +1,4 @@
-// What a service needs of this package until it starts a node in its own process. Nobody imports it by name: see scripts/bundle.mjs.
+// The exports that a service needs before it starts a node in its own process. Nobody imports it by name: see scripts/bundle.mjs.
 export { isSharedKind } from './actor/log-code.ts';
 export { readSecret } from './bin/secret.ts';
 export { makeIgnoredDirectory } from './contract/ignored-directory.ts';

@@ -24,7 +24,7 @@ import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.
 import { finishMessages, shutdown } from './shutdown.ts';
 import { followSessions } from './http2-sessions.ts';
 
-/** What the methods of a cluster do with its coordinator. */
+/** The operations that the methods of a cluster run on its coordinator. */
 export interface Operations {
   readonly all: typeof all;
   readonly broadcast: typeof broadcast;
@@ -71,7 +71,7 @@ export interface ClusterParts {
   readonly children: Children;
 }
 
-/** What the parts need of their cluster. */
+/** The members of a cluster that its parts use. */
 export type Handle = EventEmitter<ClusterEvents> &
   ChildrenOptions['caller'] & { actor(kind: string, key: string): PlainActor };
 

@@ -69,7 +69,7 @@ export interface ClusterStarters {}
 
 type Starter<Name extends string> = ClusterStarters extends Record<Name, infer Start> ? Start : never;
 
-/** What a coordinator has to do, and holds. */
+/** The current load of a coordinator, and the resources that it holds. */
 export interface ClusterLoad {
   /** Requests in flight, and requests that wait for one of them to end. */
   readonly running: number;
@@ -86,9 +86,9 @@ export interface ClusterLoad {
 }
 
 /**
- * A coordinator's handle on its cluster. The end of its `await using` scope, or `close()`, kills what is left and waits
- * until that is confirmed; what does not answer is left to the guardian, which outlives the process if it must. Requests
- * in flight keep the process alive, the handle alone does not.
+ * A service's handle on its cluster: it runs jobs on the nodes, and reports their state. The end of its `await using`
+ * scope, or `close()`, kills what is left and waits until that is confirmed; what does not answer is left to the
+ * guardian, which outlives the process if it must. Requests in flight keep the process alive; the handle does not.
  */
 export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterEvents> implements AsyncDisposable {
   declare static readonly start: Starter<'start'>;
@@ -149,7 +149,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * What the requests in flight have done so far, the oldest first. Attempts that have failed are only there if the request has `explain`,
+   * The plans of the requests in flight so far, the oldest first. Attempts that have failed are only there if the request has `explain`,
    * or somebody listened for `request` when it began.
    * @example
    * for (const plan of cluster.requests({ limit: 10 })) console.log(String(plan));
@@ -161,7 +161,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * What this handle has counted and measured so far, with the stores, logs and streams of this process, for Prometheus. `metricProducer`
+   * The metrics of this handle, with those of the stores, logs and streams of this process, for Prometheus. `metricProducer`
    * of `muster/metrics` gives it to OpenTelemetry. It can also be read after `close()`.
    * @example
    * response.setHeader('Content-Type', 'text/plain').end(cluster.metrics().text());
@@ -170,7 +170,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     return new MetricsSnapshot([...this.#coordinator.metrics.registry.collect(), ...shared.collect()]);
   }
 
-  /** What identifies this coordinator's present life: 16 hexadecimal digits. */
+  /** The ID of this coordinator's current incarnation: 16 hexadecimal digits. */
   get incarnation(): string {
     return this.#coordinator.current().id;
   }

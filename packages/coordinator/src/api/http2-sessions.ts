@@ -11,6 +11,7 @@ export function followSessions(): void {
   accepted.subscribe(follow);
 }
 
+/** Returns the HTTP/2 sessions of a server that were noted, so that a shutdown can close them. */
 export function sessionsOf(server: Server): Iterable<Http2Session> {
   return sessions.get(server) ?? [];
 }

@@ -22,7 +22,7 @@ export function newCluster<Jobs = Record<string, never>>(
   return new Cluster<Jobs>(options, seams, hold);
 }
 
-/** Does the work of `connect`. */
+/** Implements `connect`: checks the options, creates the cluster handle, and waits for its nodes. */
 export async function open<Jobs>(given: Partial<ConnectOptions>): Promise<Cluster<Jobs>> {
   expectNode();
   const options = withEnvironment(checkConnect(given));

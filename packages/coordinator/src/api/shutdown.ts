@@ -28,7 +28,10 @@ const closeMs = 5_000;
 /** After this share of the timeout, background jobs no longer wait for requests, since a WebSocket may never end. */
 const requestShare = 3 / 4;
 
-/** Does the work of `cluster.shutdown`. @throws ClusterError `bad_options`, at once */
+/**
+ * Implements `cluster.shutdown`: drains the service's HTTP servers and running requests, then closes the cluster.
+ * @throws ClusterError `bad_options`, at once
+ */
 export function shutdown(
   coordinator: Coordinator,
   options: ShutdownOptions,

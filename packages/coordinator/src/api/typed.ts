@@ -1,3 +1,4 @@
+// The types that derive `cluster.jobs` from a jobs module, so that the compiler checks arguments and results.
 import type { QueuedJob } from '@muster/queue/client';
 import type { MapStream, ReservedName } from '@muster/rexi';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
@@ -37,7 +38,7 @@ import type { RowStream } from '../request/row-stream.ts';
 type JobFunction = (args: never, context: never) => unknown;
 type FunctionOf<J> = J extends { readonly run: infer R extends JobFunction } ? R : J extends JobFunction ? J : never;
 
-/** What callers pass: the input that `job()` or a schema declares, otherwise what the function takes. */
+/** The type that callers pass: the input that `job()` or a schema declares, otherwise the function's parameter. */
 type ArgsOf<J> = J extends { readonly run: JobFunction; readonly '~types'?: { readonly input: infer Input } }
   ? Input
   : J extends { readonly args: { readonly '~standard': { readonly types?: infer Types } } }
@@ -105,7 +106,7 @@ type One<Args, Value, Own> = CallForKey<Args, Value, Own> &
 
 type ResultOption = CallOptions['result'];
 
-/** What the option `result` makes of a value. */
+/** The type of a value after the option `result` is applied. */
 type As<Result, Value> = Result extends 'key'
   ? Kept<Value>
   : Result extends 'value' | undefined
@@ -227,7 +228,7 @@ type GroupStreamVerb<Args, Row, Own> = [Row] extends [GroupPart<infer Key, infer
       Call<Args, For<Own, GroupStreamOptions<Results>>, GroupStream<Group<Key, Results>>>
   : never;
 
-/** What you can do with a job that returns one value. */
+/** The ways to run a job that returns one value. */
 export interface FunctionVerbs<Args, Value, Own = unknown> {
   /**
    * The same as calling the job directly. If an attempt fails, another node or replica is tried.
@@ -279,7 +280,7 @@ export interface FunctionVerbs<Args, Value, Own = unknown> {
   readonly reduce: FoldVerb<Args, Value, Own>;
 }
 
-/** What you can do with a job that yields rows. */
+/** The ways to run a job that yields rows. */
 export interface GeneratorVerbs<Args, Row, Own = unknown> {
   /**
    * The rows of one job, from one node or shard. Leaving the loop stops the job.
@@ -327,7 +328,7 @@ export interface GeneratorVerbs<Args, Row, Own = unknown> {
   readonly groups: GroupStreamVerb<Args, Row, Own>;
 }
 
-/** What you can do with one job. */
+/** The ways to run one job. */
 export type JobVerbs<J> = [FunctionOf<J>] extends [never]
   ? never
   : [RowsOf<J>] extends [never]

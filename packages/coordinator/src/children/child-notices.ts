@@ -7,8 +7,8 @@ const maxNotices = 1_024;
 type Notice = ChildNotice & { readonly from: Pick<NoticeSource, 'ref'> };
 
 /**
- * The notices of a request that wait for the job that made it. Once there are too many, each child keeps only its
- * newest progress, and one line that counts its dropped lines.
+ * Buffers the progress and log lines of child jobs until their parent reads them. Once there are too many, each child
+ * keeps only its newest progress, and one line that counts its dropped lines.
  */
 export class ChildNotices {
   readonly #waiting: Notice[] = [];

@@ -29,7 +29,7 @@ export interface Casts {
   readonly counters: readonly number[];
 }
 
-/** One request of a job. */
+/** Runs one request that a job has made through `ctx.cluster`, and answers that job. */
 export class ChildRequest {
   readonly target: Pick<ChildBegin, 'job' | 'actor'>;
   /** The jobs that were cast for it, including those that have ended. */

@@ -212,7 +212,7 @@ export class Children {
     return (node ?? name) === name ? this.#options.actor({ kind, key, node: name, joins: true }) : undefined;
   }
 
-  /** What one message can carry: the answer, the offer to fetch it in pieces, or the reason why it cannot be sent. */
+  /** The content of one message: the answer, an offer to fetch it in chunks, or the reason why it cannot be sent. */
   #packed(parent: Parent, request: number, reply: ChildReply): Pick<Ask, 'head' | 'body'> {
     const codec = this.#gathered;
     try {

@@ -14,7 +14,7 @@ export interface DirectCastSpec {
   readonly job: string;
   /** Packed. They have no owned or borrowed objects. */
   readonly args: Uint8Array;
-  /** What the job is told about itself. */
+  /** The facts about itself that the job receives. */
   readonly part: unknown;
   /** Milliseconds, which the node enforces. Undefined: none. */
   readonly timeout: number | undefined;
@@ -33,7 +33,7 @@ export type DirectCastEnd =
 export interface DirectCastEvents {
   /** Packed. */
   progress(value: Uint8Array): void;
-  /** Called once and in a later turn, when nothing runs any more of the job and of those that it has asked for. */
+  /** Called once and in a later tick, when neither the job nor any of its descendants runs any more. */
   ended(end: DirectCastEnd): void;
 }
 
@@ -47,7 +47,7 @@ export function warnWithoutMap(cluster: object, warn: (job: string) => void): vo
 
 const killed: DirectCastEnd = { is: 'killed' };
 
-/** Runs single jobs at named nodes, and answers for their death. It never repeats one. */
+/** Runs single jobs on named nodes for the queue runner, and reports when each is certainly dead. It never retries. */
 export class DirectCasts {
   readonly #coordinator: Coordinator;
 
@@ -205,7 +205,7 @@ export class DirectCast extends Ancestor implements CastHandler {
     if (this.#job !== undefined) await whenDead(this.#job, this.#incarnation, true);
     this.#job = undefined;
     if (this.#descendants === undefined) return;
-    // Its open requests are cancelled within this turn, and cast nothing afterwards.
+    // Its open requests are cancelled within this tick, and cast nothing afterwards.
     await new Promise<void>((resolve) => this.#incarnation.clock.soon(resolve));
     await this.#descendants.whenDead();
   }

@@ -26,9 +26,12 @@ export function isInSession({ node, session }: CastJob): boolean {
   return node.session.isOpen && node.session.number === session;
 }
 
-/** The jobs that were cast for one job, however indirectly, until each is surely dead. Messages to actors are none of them. */
+/**
+ * Tracks all jobs that one job has started, directly or not, until each is certainly dead. Messages to actors do not
+ * count.
+ */
 export class Descendants {
-  /** The kin of jobs that may ask for more, by their node and counter. */
+  /** The descendants of jobs that may still make requests, by node and counter. */
   static readonly #members: WeakMap<ClusterNode, Map<number, Descendants>> = new WeakMap();
   /** Those that may still run. */
   readonly open: Set<CastJob> = new Set();

@@ -36,7 +36,7 @@ interface OfNode {
   readonly byActor: Map<string, Parent>;
 }
 
-/** The running jobs that have made requests, and the actors that they hold. */
+/** Tracks the running jobs that have made requests, and the actors that they hold. */
 export class Parents {
   readonly #nodes: WeakMap<ClusterNode, OfNode> = new WeakMap();
   /** The latest holder of each actor, on whichever node. */

@@ -1,7 +1,7 @@
 import { ProtocolError } from '@muster/base';
 import { CloseCode } from '@muster/rexi';
 
-/** Heads and answers of one job's requests that no message can carry. They travel piece by piece, at the job's pace. */
+/** Transfers a job's requests and their answers in chunks if they are too large for one message. The job sets the pace. */
 export class ChunkedTransfers {
   readonly #arriving: Map<number, { bytes: number; readonly chunks: Uint8Array[] }> = new Map();
   readonly #leaving: Map<number, { readonly request: number; readonly rest: Uint8Array[] }> = new Map();

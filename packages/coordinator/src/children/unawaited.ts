@@ -5,7 +5,7 @@ import type { ChildReply, ChildRequest } from './child-request.ts';
 /** How long the coordinator stands in for the sender, in ms. A long poll that lost a race must not stay for ever. */
 const maxWaitMs = 600_000;
 
-/** Messages to actors whose senders have ended without awaiting them. */
+/** Tracks messages to actors whose senders have ended without awaiting them. */
 export class Unawaited {
   readonly #clock: Clock;
   readonly #open: Map<ChildRequest, Timer> = new Map();

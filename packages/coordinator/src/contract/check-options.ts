@@ -1,3 +1,4 @@
+// Validates the options of requests before anything is sent.
 import type { Rule, Rules, Trace } from '@muster/base';
 import {
   aFunction,

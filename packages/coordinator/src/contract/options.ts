@@ -1,9 +1,10 @@
+// The public types of the options that callers pass to requests.
 import type { ErrorCode, Trace } from '@muster/base';
 import type { MapManner, Selection, SortField, Sorting } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark, PartReply, QuorumResult } from './results.ts';
 
-/** What a node can be asked about itself. */
+/** The kinds of request about a node's own state. */
 export type NodeQuestion = 'stats' | 'jobs' | 'errors' | 'ping';
 
 /** The job that reports progress or logs a line. */
@@ -212,7 +213,7 @@ export type QuorumOptions<Value> = RequestOptions &
     readonly read?: number;
     /** How many replicas are asked, best first. Default: all. */
     readonly copies?: number;
-    /** What makes two answers equal: one of their fields, or what this function returns. Default: the whole answer. */
+    /** The key by which answers are compared: one of their fields, or what this function returns. Default: the whole answer. */
     readonly digest?: (keyof Value & string) | ((value: Value) => unknown);
     /** Called once if some answers differed from the result, so that you can repair those replicas. */
     readonly onDiffering?: (differing: readonly PartReply<Value>[], result: QuorumResult<Value>) => void;

@@ -1,3 +1,4 @@
+// The public types of the results that requests return.
 import type { ClusterError } from '@muster/base';
 import type { RowReader } from '@muster/rexi';
 import type { GroupKey } from '@muster/rexi/reduction';
@@ -86,7 +87,7 @@ export interface Bookmark {
   readonly unique?: string;
 }
 
-/** What `groups` returns. */
+/** The result of `groups`. */
 export type GroupStream<Item = Group> = RowReader<Item> & {
   /** The plan of the request so far, with `explain`. */
   readonly plan?: RequestPlan | undefined;

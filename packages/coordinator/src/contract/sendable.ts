@@ -22,8 +22,7 @@ type Atom = string | number | bigint | boolean | null | undefined | Date | Error
 type Ref = ObjectRef<unknown> | Owned<unknown> | Borrowed<unknown>;
 
 /**
- * `T` as it arrives at the other end of a wire. An object with `toJSON` becomes what that returns, so a `URL` is a string. What does not
- * arrive (functions, methods, symbols, promises) becomes `never`, so that using it does not compile.
+ * `T` as it arrives at the other end of a wire. An object with `toJSON` becomes what that returns, so a `URL` is a string. A member that cannot be sent (functions, methods, symbols, promises) becomes `never`, so that using it does not compile.
  */
 export type Wire<T> = Arriving<T, true>;
 

@@ -2,9 +2,9 @@ import { ClusterError } from '@muster/base';
 import type { Range } from './filling.ts';
 import { contains, cut, fill, overlap, sizeOf, without } from './filling.ts';
 
-/** What to do so that each hash is answered for exactly once. `askedRange` numbers the asked ranges from 0. */
+/** The effects by which each hash is answered for exactly once. `askedRange` numbers the asked ranges from 0. */
 export type CoverEffect =
-  /** Ask the shard's replicas for a range. `behind`: the failed strand after whose rows it resumes. */
+  /** Ask the shard's replicas for a range. `behind`: the failed range after whose rows it resumes. */
   | {
       readonly do: 'ask';
       readonly askedRange: number;
@@ -12,12 +12,12 @@ export type CoverEffect =
       readonly range: Range;
       readonly behind: number | undefined;
     }
-  /** The strand's rows count. */
+  /** The rows of the asked range count. */
   | { readonly do: 'start'; readonly askedRange: number }
-  /** Others answer for the strand's hashes. */
+  /** Other shards answer for the hashes of the asked range. */
   | { readonly do: 'drop'; readonly askedRange: number }
   /**
-   * No shard is left for the range, or to resume after the strand `behind`. `error`: the error of a shard that held it.
+   * No shard is left for the range, or to resume after the asked range `behind`. `error`: the error of a shard that held it.
    */
   | {
       readonly do: 'miss';
@@ -45,7 +45,7 @@ export interface AskedRangeEnd {
   readonly error: ClusterError;
   /** Every other replica would fail the same way. */
   readonly isFinal: boolean;
-  /** Strands with delivered rows, including this one. No other shard can answer for their ranges from the start. */
+  /** Asked ranges with delivered rows, including this one. No other shard can answer for their ranges from the start. */
   readonly begun: Begun;
 }
 
@@ -64,11 +64,11 @@ interface AskedRange {
 interface Gap {
   readonly range: Range;
   readonly behind: number | undefined;
-  /** Total size of the ready strands. They can only cover the gap if they are at least as large. */
+  /** Total size of the asked ranges that are ready. They can only cover the gap if they are at least as large. */
   ready: number;
 }
 
-/** A way to cover a piece of a gap: an existing strand, or a shard that can be asked. */
+/** A way to cover a piece of a gap: a range that was asked for, or a shard that can be asked. */
 interface Candidate {
   readonly range: Range;
   readonly cost: number;
@@ -77,8 +77,8 @@ interface Candidate {
 }
 
 /**
- * Chooses which shards answer for which hashes if shards overlap. As soon as the ready strands cover a gap exactly,
- * they start and the others are dropped. The range of a failed strand becomes a gap again.
+ * Chooses which shards answer for which hashes if shards overlap. As soon as the asked ranges that are ready cover a gap
+ * exactly, they start and the others are dropped. A range that fails becomes a gap again.
  */
 export class Cover {
   readonly #options: CoverOptions;
@@ -102,7 +102,7 @@ export class Cover {
     return this.#fill(this.#options.whole, { behind: undefined, begun: new Set() });
   }
 
-  /** An attempt of the strand is ready to start or has its value. */
+  /** An attempt of the asked range is ready to start or has its value. */
   ready(id: number): CoverEffect[] {
     const askedRange = this.#askedRanges.get(id);
     if (askedRange === undefined) return [];
@@ -121,7 +121,7 @@ export class Cover {
     askedRange.gap.ready -= sizeOf(askedRange.range);
   }
 
-  /** No replica of the strand is left. */
+  /** No replica of the asked range is left. */
   failed(id: number, { error, isFinal, begun }: AskedRangeEnd): CoverEffect[] {
     const askedRange = this.#askedRanges.get(id);
     if (askedRange === undefined) return [];
@@ -140,13 +140,13 @@ export class Cover {
       return this.#fill(askedRange.range, { behind, begun });
     }
     const { range, behind } = askedRange.gap;
-    // After the timeout, other shards would not help, but strands that have answered still count.
+    // After the timeout, other shards would not help, but asked ranges that have answered still count.
     const dropped = error.code === 'deadline' ? [] : this.#dropLost(range);
     if (dropped.length === 0 && this.#isAlone(askedRange)) return this.#leaveOut(askedRange);
     return [...dropped, ...this.#fill(range, { behind, begun })];
   }
 
-  /** Whether no other shard has any hash of the strand's shard. */
+  /** Whether no other shard has any hash of this range's shard. */
   #isAlone({ shard: own = 0, range }: AskedRange): boolean {
     const { shards } = this.#options;
     return shards.every((other, shard) => shard === own || !overlap(other, shards[own] ?? range));
@@ -163,7 +163,7 @@ export class Cover {
     return [missed, ...gaps.flatMap((rest) => this.#decide(rest))];
   }
 
-  /** Drops other strands of shards without a working replica. */
+  /** Drops other asked ranges of shards without a working replica. */
   #dropLost(range: Range): CoverEffect[] {
     // The shards that replace them would run at the same time.
     if (this.#options.exclusive) return [];
@@ -197,7 +197,7 @@ export class Cover {
     ];
   }
 
-  /** Existing strands and shards within the range. A shard costs more if it makes existing strands useless. */
+  /** Existing asked ranges and shards within the range. A shard costs more if it makes existing asked ranges useless. */
   #candidates(range: Range): Candidate[] {
     const live = [...this.#askedRanges.values()].filter((askedRange) => contains(range, askedRange.range));
     const asked = new Set(live.map(({ shard }) => shard));
@@ -228,7 +228,7 @@ export class Cover {
     return [Math.max(from, ...before), Math.min(to, ...behind)];
   }
 
-  /** Keeps, asks and drops strands so that the chosen ones can cover the range. */
+  /** Keeps, asks and drops asked ranges so that the chosen ones can cover the range. */
   #choose({ range, behind }: Gap, candidates: readonly Candidate[], chosen: readonly Candidate[]): CoverEffect[] {
     const isChosen = new Set(chosen);
     const kept = chosen.flatMap(({ askedRange }) => (askedRange?.state === 'started' ? [askedRange] : []));
@@ -279,7 +279,7 @@ export class Cover {
       : [];
   }
 
-  /** Starts the ready strands and drops the others if they cover the gap exactly. */
+  /** Starts the ready asked ranges and drops the others if they cover the gap exactly. */
   #decide(gap: Gap): CoverEffect[] {
     if (gap.ready < sizeOf(gap.range)) return [];
     const all = [...this.#askedRanges.values()].filter((askedRange) => askedRange.gap === gap);

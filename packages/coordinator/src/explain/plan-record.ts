@@ -150,7 +150,7 @@ interface KnownPart {
   readonly over: boolean;
 }
 
-/** What a part can tell that was not recorded: its attempts without those that have failed. `began`: when the request was made. */
+/** The state of a part that was not recorded: its attempts, except for those that have failed. `began`: when the request was made. */
 export function runningPart({ spec: { shard }, attempts, over }: KnownPart, began: number, race: boolean): PartPlan {
   const copies = attempts.map(({ ordinal, castAt, heard, origin: { ref, node } }, at): CopyPlan => {
     const again: CopyReason = at > 0 ? 'hedge' : 'replacement';

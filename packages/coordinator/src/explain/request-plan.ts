@@ -1,3 +1,4 @@
+// The plan that `explain` returns for a request, and its text form.
 import type { ErrorCode, Trace } from '@muster/base';
 
 /** Why an attempt was made: the first one of its part, a race, a slow attempt, or a failed one. */
@@ -32,7 +33,7 @@ export interface PartPlan {
   readonly copies: readonly CopyPlan[];
 }
 
-/** What a request did: which nodes it asked, when, why, and with which result. */
+/** The record of a request: which nodes it asked, when, why, and with which result. */
 export interface RequestPlan {
   /** The coordinator's incarnation and the request's number. */
   readonly id: string;

@@ -1,3 +1,5 @@
+// The failpoints of test builds, which kill the process at a named point.
+
 /* oxlint-disable no-restricted-globals -- only loaded under the export condition of test builds */
 import { writeSync } from 'node:fs';
 import type { Failpoint } from './off.ts';

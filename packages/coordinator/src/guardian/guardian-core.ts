@@ -74,7 +74,7 @@ export class GuardianCore {
     this.#lastSignAt = this.#lastTickAt = now;
   }
 
-  /** Handles a line from the coordinator. Each line is a sign of life. */
+  /** Handles a line from the coordinator. Each line counts as a heartbeat. */
   told(message: ToGuardian, now: number): GuardianEffect[] {
     this.#lastSignAt = now;
     // Also while it fences, so that the coordinator does not consider it stopped.
@@ -179,7 +179,7 @@ export class GuardianCore {
     const late = now - this.#lastTickAt > 2 * this.#constants.heartbeat;
     this.#lastTickAt = now;
     if (this.#fencing !== undefined) return this.#exitIfDone(now);
-    // After a stop of the guardian itself, signs of life may wait in its pipe. It decides at the next tick.
+    // After a stop of the guardian itself, heartbeats may wait in its pipe. It decides at the next tick.
     if (late || now - this.#lastSignAt <= this.#constants.vouch) return this.#dropDead(now);
     return this.#fence('stall', now);
   }

@@ -43,7 +43,7 @@ export interface GuardianSupervisorOptions {
 const maxStillborn = 3;
 /** The same for guardians that were killed: they may just have been hit early. */
 const maxKilledEarly = 10;
-/** Deaths within a minute after which the next guardian starts later each time. What runs goes on without one, on its lease. */
+/** Deaths within a minute after which the next guardian starts later each time. Running jobs continue without one, on their lease. */
 const quickRestarts = 2;
 const failureWindow = 60_000;
 const restartBackoff: BackoffPolicy = { first: 1_000, max: 8_000 };

@@ -1,3 +1,6 @@
+// The entry of the guardians' process. It reads the coordinators' messages from standard input, and runs their
+// guardians.
+
 /* oxlint-disable no-restricted-globals -- this is the guardians' process */
 import { holdProcess, systemClock as clock, systemEntropy as entropy } from '@muster/base';
 import { prepareTransport, wsTransport } from '@muster/rexi';

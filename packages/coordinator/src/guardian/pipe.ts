@@ -27,7 +27,7 @@ export type ToGuardian =
   | Begin
   /**
    * Link to this node, then answer `linked`. No job is cast to it before. Repeated: the node has these addresses now.
-   * Without an id, the coordinator is connecting as well: link to whoever answers, once, and say nothing.
+   * Without an id, the coordinator is connecting as well: link to the node that answers, once, and say nothing.
    */
   | {
       readonly do: 'node';
@@ -57,7 +57,7 @@ export type ToGuardian =
   | { readonly do: 'forget'; readonly address: string; readonly bound: number }
   /** The coordinator's secrets from now on, in base64. */
   | { readonly do: 'secrets'; readonly secrets: readonly string[] }
-  /** A sign of life, answered with `alive`. */
+  /** A heartbeat, answered with `alive`. */
   | { readonly do: 'beat' }
   /** The coordinator closes normally: fence the remaining jobs and exit. */
   | { readonly do: 'release' };

@@ -1,3 +1,5 @@
+// Starts the process in which guardians run.
+
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the guardians' process */
 import program from '#guardian';
 import { ClusterError, systemClock } from '@muster/base';

@@ -12,7 +12,7 @@ export interface WardOptions extends Pick<GuardianOptions, 'clock' | 'entropy'> 
   readonly exit: () => void;
 }
 
-/** The guardians of one process: one per incarnation of its coordinators. */
+/** Runs the guardians inside their process, one for each incarnation of its coordinators, and routes messages to them. */
 export class Guardians {
   readonly #options: WardOptions;
   readonly #guardians: Map<number, Guardian> = new Map();

@@ -1,3 +1,4 @@
+// The options of `connect`, and their validation.
 import type { Clock, Entropy, Rule, Rules } from '@muster/base';
 import {
   anObject,

@@ -30,7 +30,7 @@ import { MapFollower } from './map-follower.ts';
 import { Callers } from './callers.ts';
 import type { NodeOwner } from './node-owner.ts';
 
-/** What a cluster handle emits. */
+/** The events of a cluster handle. */
 export interface ClusterEvents {
   /** A node's state has changed. */
   node: [NodeInfo];
@@ -41,7 +41,7 @@ export interface ClusterEvents {
   trouble: [NodeInfo];
   /** This coordinator was declared dead, for the reason given; its jobs were stopped, and the next request reconnects. */
   fenced: [string];
-  /** A request is over, for logs: who was asked, who has answered, what was hedged or replaced. Kept only where somebody listens. */
+  /** A request is over, for logs: which nodes were asked, which answered, and which attempts were hedged or replaced. Kept only where somebody listens. */
   request: [RequestPlan];
 }
 
@@ -57,7 +57,7 @@ export interface CoordinatorOwner {
   asked(node: ClusterNode, message: Ask): void;
 }
 
-/** What lasts from `connect` to `close`: options, codecs, the shard map and the list of nodes. It begins each `Incarnation`. */
+/** Holds the state that lasts from `connect` to `close`: options, codecs, the shard map and the list of nodes. It begins each `Incarnation`. */
 export class Coordinator {
   readonly options: ConnectOptions;
   readonly constants: Constants;

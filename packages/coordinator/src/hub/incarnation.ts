@@ -62,7 +62,7 @@ const maxNamed = 10;
 /** Memory for batches that nobody has needed for so long is given back, in ms. */
 const trimMs = 5_000;
 
-/** What admission needs to know of a request. See `RequestSpec`. */
+/** A request as admission sees it. See `RequestSpec`. */
 interface AdmissionSpec {
   readonly priority: number;
   readonly isOrder?: boolean | undefined;
@@ -90,8 +90,8 @@ interface OpenState {
 }
 
 /**
- * One life of a coordinator, and the hub of its work: the guardian, the nodes, the memory for rows, and the running requests. If the
- * coordinator is declared dead, all of them end together.
+ * One lifetime of a coordinator. It owns the guardian, the nodes, the memory for rows, and the running requests. If
+ * the coordinator is declared dead, all of them end together.
  */
 export class Incarnation {
   readonly clock: Clock;
@@ -264,7 +264,7 @@ export class Incarnation {
     });
   }
 
-  /** What the oldest requests under way have done so far. */
+  /** The plans of the oldest running requests so far. */
   plans(limit: number): RequestPlan[] {
     const plans: RequestPlan[] = [];
     for (const request of this.#requests.keys()) {

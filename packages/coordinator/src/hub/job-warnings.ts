@@ -14,7 +14,7 @@ export type WarnOfJob = (
   },
 ) => void;
 
-/** Passes each warning of jobs on once. */
+/** Forwards each warning about a job to the service only once. */
 export function jobWarnings(report: NodeOwner['warn'] = (text, code) => warn(text, { code })): WarnOfJob {
   const warned = new Set<string>();
   return ({ message, code, overShards, ordersKey }, { job, parts, selection = {} }) => {

@@ -26,7 +26,7 @@ export interface MapAnswer {
   readonly map: StoredMap | undefined;
 }
 
-/** Milliseconds between two looks for a newer map. Each asks one node of the present map, and one of the others. */
+/** Milliseconds between two polls for a newer map. Each asks one node of the present map, and one of the others. */
 export const followInterval = 1_000;
 const maxUnpacked = 2 ** 24;
 
@@ -44,7 +44,7 @@ export function unpackMap({ bytes }: StoredMap, codec: ValueCodec): { map: Shard
   return { map: checkedMapOf(map), former };
 }
 
-/** What is stored with `next`, so that a service can tell a shard that is gone from one that is new. */
+/** The data that is stored with `next`, so that a service can tell a removed shard from a new one. */
 export function formerShards(next: ShardMap, before: ReturnType<typeof unpackMap>): Former {
   if (next.hash !== undefined || before.former === undefined) return undefined;
   const kept = new Set(next.shards.map(({ id }) => id));
@@ -61,7 +61,10 @@ function isNewer(own: ShardMap, stored: ShardMap, former: Former): boolean {
   return further.length > (own.version === stored.version ? 0 : known.size);
 }
 
-/** Keeps a service on the newest map that nodes have stored. Only speed depends on it: nodes refuse what an old map gets wrong. */
+/**
+ * Keeps a service's shard map up to date with the newest one that nodes have stored. Only speed depends on it, since
+ * nodes refuse requests that an old map sends to the wrong replica.
+ */
 export class MapFollower implements MapSource {
   /** The stored map that the service has. Undefined: none yet. */
   map: ShardMap | undefined;
@@ -75,7 +78,7 @@ export class MapFollower implements MapSource {
   #timer: Timer | undefined;
   #turn = 0;
   #isClosed = false;
-  /** The look that is under way, and the one that waits for it. */
+  /** The running poll, and the one that waits for it. */
   #looking: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
 
@@ -109,7 +112,7 @@ export class MapFollower implements MapSource {
     this.#timer?.cancel();
   }
 
-  /** Resolves when a node has a newer map, or none has. A look that is under way may have begun too early, so callers share the next. */
+  /** Resolves when a node has a newer map, or none has. A running poll may have begun too early, so callers share the next. */
   look(): Promise<void> {
     this.follow();
     return (this.#next ??= this.#looking.then(() => {

@@ -1,7 +1,7 @@
 import type { CallerContext } from '@muster/base';
 import type { ShardMap } from '../placement/shard-map.ts';
 
-/** What the code that has started the nodes of a coordinator asks of it, and wants to hear. @internal */
+/** Options and callbacks for the code that has started a coordinator's nodes. @internal */
 export interface NodeOwner {
   /** Requests of queued jobs over shards are refused while no node has stored a map. Default: yes. */
   readonly needsShardMap?: boolean;
@@ -15,7 +15,7 @@ export interface NodeOwner {
   readonly findsCallers?: (find: (ref: string) => CallerContext | undefined) => void;
   /** The secret of page tokens, for a cluster whose own does not last. Undefined: there is none now. */
   readonly pageSecret?: () => string | undefined;
-  /** What the error for a foreign token advises while there is none. */
+  /** The advice in the error for a foreign token while there is none. */
   readonly pageAdvice?: string;
   /** Called by `reshard()`. */
   readonly resharded?: (map: ShardMap) => void;

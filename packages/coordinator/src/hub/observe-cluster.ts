@@ -3,7 +3,7 @@ import type { Coordinator } from './coordinator.ts';
 
 const nodeStates: readonly NodeState[] = ['dialling', 'opening', 'up', 'suspect', 'draining', 'closed', 'resting'];
 
-/** Adds what a cluster handle can tell at any time without counting. */
+/** Registers the metrics that are read from a cluster handle's current state when they are collected. */
 export function observeCluster(coordinator: Coordinator): void {
   const { registry } = coordinator.metrics;
   registry.observed('muster_requests', () => {

@@ -10,7 +10,7 @@ export interface AdmissionLimits {
 
 export const admissionDefaults: Required<AdmissionLimits> = { running: 16_384, waiting: 16_384 };
 
-/** What the coordinator has to do with a request. */
+/** The decision about a request. */
 export type AdmissionEffect<Request> =
   | { readonly do: 'run'; readonly request: Request }
   /** `retryAfter`: ms. */

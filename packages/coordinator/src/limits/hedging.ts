@@ -10,7 +10,7 @@ const maxCredit = 10;
 /** Number of jobs whose durations are kept. */
 const maxJobs = 1_024;
 
-/** The durations of a job, and its budget of second attempts. */
+/** Records a job's durations and its budget of second attempts, to decide when a slow attempt is hedged. */
 export class JobTimes {
   readonly #times: number[] = [];
   #at = 0;
@@ -52,7 +52,7 @@ export class JobTimes {
   }
 }
 
-/** The durations of recently used jobs. */
+/** Keeps the `JobTimes` of recently used jobs, for hedged requests. */
 export class Hedging {
   readonly #jobs: Map<string, JobTimes> = new Map();
   #last: { readonly job: string; readonly times: JobTimes } | undefined;

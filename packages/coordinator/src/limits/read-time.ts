@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/base';
 
 /**
- * Time that readers of rows may use per turn of the event loop, in ms, all together. Small requests wait no longer than
+ * Time that readers of rows may use per tick of the event loop, in ms, all together. Small requests wait no longer than
  * this.
  */
 const maxMs = 4;

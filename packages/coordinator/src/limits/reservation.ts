@@ -19,8 +19,8 @@ export class Reservation {
   }
 
   /**
-   * Returns a wider window for the same attempt, if there is room for a considerably wider one. `needed`: what the
-   * distance to the node asks for.
+   * Returns a wider window for the same attempt, if the budget allows a considerably wider one. `needed`: the window
+   * that the round trip to the node requires.
    */
   wider(needed?: Window): Window | undefined {
     const wider = this.#window && this.#budget.widen(this.#window, needed);

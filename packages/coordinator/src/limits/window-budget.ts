@@ -20,7 +20,7 @@ const guaranteed = 1 / 80;
  * no stream gets everything, and each gets less the more streams there are. Together, the windows never exceed the
  * budget.
  *
- * A stream can always receive one row, even if it is larger than its window. To leave room for those rows, windows take
+ * A stream can always receive one row, even if it is larger than its window. To leave capacity for those rows, windows take
  * three eighths of the budget for up to 4,096 streams.
  */
 export class WindowBudget {
@@ -73,7 +73,7 @@ export class WindowBudget {
   }
 
   /**
-   * Returns a window at least twice as wide, if there is room now: a stream that began among many others has a small
+   * Returns a window at least twice as wide, if the budget allows it now: a stream that began among many others has a small
    * one, and one with a distant node needs a large one. Undefined: the window stays.
    */
   widen(window: Window, needed?: Window): Window | undefined {

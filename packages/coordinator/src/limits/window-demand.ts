@@ -7,8 +7,8 @@ const roundTrips = 4;
 const leastTime = 10;
 
 /**
- * Decides when the window of a stream is too small for the way to its node: when the reader consumes so much within
- * one round trip that the node would wait for the next ack.
+ * Decides when a stream's window is too small for its latency: the reader consumes so much within one round trip that
+ * the node would wait for the next ack.
  */
 export class WindowDemand {
   /** From the start of the stream to its first rows, in ms. */

@@ -11,7 +11,7 @@ export interface AcceptedNodesOptions extends Omit<AcceptOptions, 'changed' | 'r
 
 const reportInterval = 60_000;
 
-/** A list of nodes with those that have dialled this service. It is a source, since they come and go. */
+/** A source of node lists that adds the nodes which have dialled this service, as they come and go. */
 export class AcceptedNodes implements NodeSource {
   readonly #options: AcceptedNodesOptions;
   #entrance!: Entrance;

@@ -19,7 +19,7 @@ interface Idle {
 /** Number of checks within the limit. */
 const checks = 4;
 
-/** Ends sessions that nobody uses: a service with many nodes would otherwise keep a connection to each. */
+/** Closes unused sessions. A service with many nodes would otherwise keep a connection to each. */
 export class IdleSessionCloser {
   readonly #options: IdleSessionCloserOptions;
   readonly #idle: WeakMap<ClusterNode, Idle> = new WeakMap();
@@ -53,7 +53,7 @@ export class IdleSessionCloser {
   /** If the node stores objects, it is asked again after the same time. */
   async #end(node: ClusterNode): Promise<void> {
     const answer = this.#options.keepsObjects(node).catch(() => true);
-    const { uses } = node.session; // The question is a use.
+    const { uses } = node.session; // This request counts as a use.
     const isFree = !(await answer) && node.state === 'up' && node.session.uses === uses && node.load === 0;
     if (isFree) node.rest();
   }

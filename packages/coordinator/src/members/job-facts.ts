@@ -7,7 +7,7 @@ type Declared = (typeof declared)[number];
 type Counts = { nodes: number } & Partial<Record<Declared, number>>;
 
 /**
- * What the nodes declare about each job. It is updated with each change, so that requests can read it quickly in a
+ * Indexes what the nodes declare about each job. It is updated with each change, so that requests can read it quickly in a
  * cluster of any size.
  */
 export class JobCatalog {

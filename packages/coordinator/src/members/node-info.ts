@@ -1,3 +1,4 @@
+// The state of nodes and of their discovery, as a cluster handle reports it to users.
 import type { ClusterError } from '@muster/base';
 import { shownJobs } from '@muster/rexi';
 import type { CircuitState } from '../session/circuit.ts';

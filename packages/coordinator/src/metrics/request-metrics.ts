@@ -38,7 +38,7 @@ export class RequestMetrics {
   /** Lost sessions. Each ended its jobs with `down`. */
   readonly sessionsLost: Counter = this.registry.counter('muster_sessions_lost_total').of();
   readonly fenced: Counter = this.registry.counter('muster_fenced_total').of();
-  /** What lists of nodes have changed. */
+  /** The changes that lists of nodes have caused. */
   readonly listed: Family<Counter, readonly [string]> = this.registry.counter('muster_discovery_changes_total');
   readonly #clock: Clock;
   readonly #jobs: () => KnownJobs | undefined;

@@ -8,7 +8,7 @@ const what = 'moveShards';
 /** A node flushes each order, while the copies may keep its disk busy. One that is lost ends the wait with its session. */
 const orderMs = 60_000;
 
-/** The nodes that obey one mover. They refuse whatever a mover with a smaller term still sends. */
+/** Locks nodes for one shard mover with a term. The nodes then refuse commands of movers with a smaller term. */
 export class MoveLock {
   readonly holdings: Map<string, Holdings> = new Map();
   /** Nodes of the plan, or with replicas, that do not take part. The new map has none of them. */

@@ -23,7 +23,7 @@ import { WriteGuard } from './write-guard.ts';
 //   switch   store the map at each node             services learn it from any of them
 //   drop     retire, wait for readers, drop, forget a service that still asks is refused, and fetches the map
 
-/** Milliseconds between two looks at what a mover waits for. */
+/** Milliseconds between two polls while a mover waits. */
 const patience = 100;
 /** The most bytes of rows in one call of the import, unless one row has more. */
 const maxBatch = 4 * 2 ** 20;
@@ -38,6 +38,7 @@ const maxFruitless = 5;
 /** The last move of each coordinator. Nodes cannot tell its moves apart, so they take turns here. */
 const lastMoves = new WeakMap<Coordinator, Promise<unknown>>();
 
+/** Moves the replicas of shards between nodes until they match a plan. */
 export async function moveShards(coordinator: Coordinator, given: MovePlan, options: MoveOptions): Promise<MoveResult> {
   const plan = checkMove(given, options, coordinator.codec);
   const before = lastMoves.get(coordinator);
@@ -81,7 +82,7 @@ async function isBack(coordinator: Coordinator, node: string | undefined, { sign
   return false;
 }
 
-/** What all moves of one call have done. A replica may be copied twice. */
+/** The totals of all moves of one call. A replica may be copied twice. */
 interface Tally {
   readonly copied: Set<string>;
   dropped: number;

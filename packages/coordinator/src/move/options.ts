@@ -1,3 +1,4 @@
+// The options of a shard move, and their validation.
 import type { Rules } from '@muster/base';
 import { aFunction, anInteger, aSwitch, aText, badOptions, checkOptions, ClusterError, isObject } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
@@ -65,7 +66,7 @@ const rules: Rules<MoveOptions> = {
   signal: { holds: (value) => value instanceof AbortSignal, is: 'an AbortSignal' },
 };
 
-/** What a request to a node can carry. */
+/** The size that a request to a node can carry. */
 const maxBytes = 250_000;
 const maxKey = 1_024;
 

@@ -5,7 +5,7 @@ import type { MovePlan } from '../placement/rebalance.ts';
 import { noReplica } from '../placement/rebalance.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 
-/** What a claimed node has. */
+/** The holdings of a locked node. */
 export interface Stock {
   readonly held: readonly string[] | undefined;
   readonly stale: readonly string[];
@@ -19,7 +19,7 @@ export interface Copy {
   readonly sources: readonly string[];
 }
 
-/** What one node is told. */
+/** The steps for one node. */
 export interface NodeSteps {
   readonly node: string;
   /** Replicas that users have loaded, and that it does not know of yet. */
@@ -40,7 +40,7 @@ export interface Situation {
 }
 
 /**
- * What is left to do until the nodes match the plan's map: pure. It follows from what the nodes have, so a mover records no progress of its own.
+ * Computes the steps that are left until the nodes match the plan's map, without I/O. It follows from what the nodes have, so a mover records no progress of its own.
  * @throws ClusterError `bad_options` for an outdated plan, `incomplete` for a shard without a whole replica
  */
 export function stepsOf(situation: Situation): { readonly copies: Copy[]; readonly nodes: NodeSteps[] } {

@@ -1,6 +1,6 @@
 import type { MoveLock } from './claim.ts';
 
-/** Keeps jobs that write away from shards that move. Nodes without such jobs get no orders. */
+/** Keeps jobs that write away from shards that move. Nodes without such jobs get no commands. */
 export class WriteGuard {
   readonly #lock: MoveLock;
   /** The shards that this move has frozen at each node. */
@@ -20,7 +20,7 @@ export class WriteGuard {
     if (this.guards(node)) await this.#lock.order(node, { do: 'freeze', shards });
   }
 
-  /** The move has failed before its switch. What an earlier one has frozen stays so, since that one may have switched. */
+  /** The move has failed before its switch. Shards that an earlier mover has frozen stay frozen, since it may have switched the map. */
   async undo(): Promise<void> {
     const thawing = [...this.#frozen].map(([node, own]) => {
       const earlier = new Set(this.#earlier(node));

@@ -103,7 +103,7 @@ class Call implements OpenRequest, CastHandler {
     this.#ownsLargeArgs = spec.args.length > maxArgs && spec.isChild !== true;
   }
 
-  /** The incarnation must have room for it. */
+  /** The incarnation must have capacity for it. */
   begin(): void {
     const { job, parts, timeout, signal } = this.spec;
     const incarnation = this.#incarnation;

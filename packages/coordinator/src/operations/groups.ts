@@ -28,7 +28,7 @@ import { reducingNodes, ShardBundles } from './shard-bundles.ts';
 
 /** The service combines partial groups itself if they have no more bytes than so many windows of a stream: 8 MiB by default. */
 const fittingWindows = 8;
-/** Meanwhile it gives its other work a turn after so many ms. */
+/** Meanwhile it yields to the event loop after so many ms. */
 const maxTurnMs = 4;
 /** A reducer is worth its cast for so many bytes of partial groups. */
 const reducerBytes = 256 * 2 ** 10;
@@ -36,7 +36,10 @@ const maxReducers = 32;
 /** So often in a row may a reducer fail without a page. */
 const maxFailures = 6;
 
-/** The groups of a job that yields `partials`. @throws ClusterError if the request cannot be made */
+/**
+ * Runs a job that yields `partials` on all parts, and combines their groups.
+ * @throws ClusterError if the request cannot be made
+ */
 export function groups(coordinator: Coordinator, job: string, args: unknown, options: GroupStreamOptions): GroupStream {
   checkRequest('groups', job, options);
   const { placement, codec } = coordinator;
@@ -268,7 +271,7 @@ class GroupsRequest implements RowSource<Group> {
     const at = turn % holders.length;
     const nodes = [...new Set([...holders.slice(at), ...holders.slice(0, at)])];
     const part = { shard: undefined, value: this.#coordinator.codec.pack({ shuffle }), nodes, anywhere: true };
-    // Like requests of jobs, reducers take no place among the running requests: they would wait for each other.
+    // Like requests of jobs, reducers bypass admission: they would wait for each other.
     const manner = {
       single: true,
       isChild: true,

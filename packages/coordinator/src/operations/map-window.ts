@@ -6,7 +6,7 @@ import type { ClusterNode } from '../session/node.ts';
 
 const maxCalls = 1_024;
 
-/** Calls are judged together for a period, and are short if each place has ended one in this time on average. Both in ms. */
+/** Calls are judged together for a period, and are short if each slot has ended one in this time on average. Both in ms. */
 const judged = { period: 100, short: 10 };
 
 /** So many times as many short calls are sent as may run. That leaves a quarter of a default lane to others. */
@@ -16,7 +16,7 @@ let maps = 0;
 
 /**
  * Decides how many calls a map without `concurrency` sends. Short ones go further ahead, with a mark by which nodes limit how many of them
- * run. Calls with a timeout would use it up there, so they never do, and long ones are only sent when a node has a place for them.
+ * run. Calls with a timeout would use it up there, so they never do, and long ones are only sent when a node has a free slot for them.
  */
 export class MapWindow {
   readonly #id: number = (maps = (maps + 1) % 2 ** 32);
@@ -29,7 +29,7 @@ export class MapWindow {
   readonly #unmarked: Map<string, number> = new Map();
   #period: { readonly since: number; ended: number } | undefined;
   #areShort = false;
-  /** What the next call carries as `ofMap`. */
+  /** The `ofMap` of the next call. */
   mark: number | undefined;
 
   constructor(coordinator: Coordinator, job: string, options: MapOptions) {
@@ -52,7 +52,7 @@ export class MapWindow {
     return this.#areShort ? this.running : this.#places();
   }
 
-  /** Moves a call that would wait at its best node to one with a place. */
+  /** Moves a call that would wait at its best node to one with a free slot. */
   place(part: PartSpec): PartSpec {
     if (!this.#isTimed || !this.#goesAnywhere || this.#areShort) return part;
     const node = part.nodes.find((name) => this.#hasPlace(name));

@@ -1,3 +1,4 @@
+// Counts equal answers of replicas until a quorum is reached or has become impossible, without I/O.
 import { isSameValue } from '@muster/rexi';
 import type { MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 

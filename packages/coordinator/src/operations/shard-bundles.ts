@@ -8,7 +8,7 @@ import { isRepeatable } from '../request/repeats.ts';
 import type { PartBuffer, RequestSpec } from '../request/request-spec.ts';
 import type { Request } from '../request/request.ts';
 
-/** What the job of one part has left at its node. */
+/** The bundles that the job of one part has stored at its node. */
 export interface Output {
   readonly part: PartSpec;
   readonly bundles: readonly [Bundle, ...Bundle[]];
@@ -24,7 +24,10 @@ export function reducingNodes(outputs: readonly Output[]): string[] {
 /** A node that does not answer keeps its objects for as long as its session may return. So a drop is tried so often, a second apart. */
 const drops = 10;
 
-/** The bundles of all parts of a request of `groups`. It has them made, made again when their node is lost, and dropped. */
+/**
+ * Manages the partial groups (bundles) that the parts of a `groups` request store at their nodes: it runs the jobs
+ * that make them, reruns one whose node is lost, and drops them.
+ */
 export class ShardBundles implements PartBuffer<Output> {
   readonly #coordinator: Coordinator;
   readonly #spec: RequestSpec<unknown>;

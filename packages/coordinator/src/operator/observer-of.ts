@@ -10,7 +10,7 @@ export function observerOf(
   cluster: object,
 ): { readonly observer: Operator; readonly leaving: AbortSignal } | undefined {
   const coordinator = coordinatorOf.get(cluster);
-  // What stands for a cluster while a framework builds the service has no nodes yet.
+  // The stand-in for a cluster has no nodes while a framework builds the service.
   if (coordinator === undefined)
     return Reflect.get(cluster, Symbol.for('muster.observer')) as ReturnType<typeof observerOf>;
   const { nodes, secret, secretFile, tls, constants = {} } = coordinator.options;

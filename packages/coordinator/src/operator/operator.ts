@@ -61,7 +61,7 @@ export interface JobSelection {
 
 /** Selects events of a node. */
 export interface EventSelection {
-  /** The `next` of its answer before. Default: whatever it remembers. */
+  /** The `next` of its answer before. Default: all that it remembers. */
   readonly after?: number | undefined;
   /** How long the node may hold the answer until something happens, in ms: at most 10,000. Default: 0. */
   readonly wait?: number | undefined;
@@ -138,7 +138,7 @@ export class Operator implements AsyncDisposable {
   }
 
   /**
-   * What has happened at the nodes, such as the starts and ends of jobs. A node remembers that only while somebody has asked
+   * The events of the nodes, such as the starts and ends of jobs. A node remembers that only while somebody has asked
    * within 30 s. Each counts its own events, so ask them one by one for what follows.
    */
   events({ after, wait, limit, rate, ...selection }: Selection & EventSelection = {}): Asked<'node-events'> {
@@ -200,12 +200,12 @@ export class Operator implements AsyncDisposable {
     return answers[0]?.value.resolved ?? 0;
   }
 
-  /** What the dashboard shows of a queue. @internal */
+  /** The state of a queue, for the dashboard. @internal */
   queue(question: OperationTakes['node-queue'], selection: Selection): Promise<Answers<unknown>> {
     return this.#ask('node-queue', question, selection);
   }
 
-  /** Who owns objects at the nodes, the largest owners first. */
+  /** The owners of objects at the nodes, the largest first. */
   objects({ limit, ...selection }: Limited = {}): Asked<'node-objects'> {
     return this.#ask('node-objects', given({ limit }), selection);
   }

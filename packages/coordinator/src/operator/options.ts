@@ -1,3 +1,4 @@
+// The options of an operator's or observer's handle, and their validation.
 import type { Clock, Entropy, Rules } from '@muster/base';
 import { anInteger, anObject, anything, aText, badOptions, checkOptions, oneOf } from '@muster/base';
 import type { Constants, Credential, TlsOptions, Transport } from '@muster/rexi';

@@ -5,7 +5,10 @@ import type { ListedNodes, NodeSource } from '../members/node-source.ts';
 import { defaultInterval, pollingSource } from '../members/node-source.ts';
 import type { ResolvedOptions } from './options.ts';
 
-/** The nodes that dial services themselves, with those that an operator dials. They are reached through one of these services. */
+/**
+ * Lists an operator's nodes together with those that dial services themselves. The operator reaches the latter through
+ * one of these services.
+ */
 export class ProxiedNodeSource implements NodeSource {
   readonly #service: string;
   readonly #about: ResolvedOptions;

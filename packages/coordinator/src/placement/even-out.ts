@@ -10,7 +10,10 @@ export interface Wanted {
   readonly at: readonly number[];
 }
 
-/** The nodes of each shard: spread over zones first, then as even as possible, then with the fewest moves. `zones` has that of each node. */
+/**
+ * Assigns the replicas of each shard to nodes: spread over zones first, then as evenly as possible, then with the
+ * fewest moves. `zones` has the zone of each node.
+ */
 export function evenOut(shards: readonly Wanted[], zones: readonly unknown[]): number[][] {
   const layout = new Layout(shards, zones);
   for (let chain = layout.nextChain(); chain !== undefined; chain = layout.nextChain()) layout.shift(chain);
@@ -22,7 +25,7 @@ interface Placed extends Wanted {
   nodes: number[];
 }
 
-/** What an exchange adds to the number of moves. */
+/** The number of moves that an exchange adds. */
 const costs = [-1, 0, 1] as const;
 
 class Layout {

@@ -5,7 +5,10 @@ import { rankOf } from './candidates.ts';
 /** Counters in one message. */
 const maxCounters = 1_000;
 
-/** Gives a node that has come up its share of the calls that wait elsewhere. Only a call's node knows whether it has begun, so that decides. */
+/**
+ * Moves calls that wait at other nodes to a node that has come up, until it has its share. A call's node decides,
+ * since only it knows whether the call has begun.
+ */
 export class CallRebalancer {
   readonly #targets: WeakMap<FreeCast['part'], ClusterNode> = new WeakMap();
 

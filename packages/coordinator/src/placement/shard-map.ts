@@ -1,3 +1,4 @@
+// The types of a shard map, and the validation of a shard.
 import { badOptions, isObject, shown } from '@muster/base';
 import { isId } from '@muster/rexi';
 

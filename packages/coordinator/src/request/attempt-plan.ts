@@ -4,7 +4,7 @@ import type { RetryPolicy } from '../contract/options.ts';
 import { retold } from './exit-error.ts';
 import { isRefusal } from './repeats.ts';
 
-/** What the shell has to do for one part. `ordinal` numbers the attempts of the part, from 0. */
+/** The effects that `Attempts` carries out for one part. `ordinal` numbers the attempts of the part, from 0. */
 export type PlanEffect =
   | { readonly do: 'cast'; readonly ordinal: number; readonly node: string }
   | { readonly do: 'start'; readonly ordinal: number }

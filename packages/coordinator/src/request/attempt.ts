@@ -29,7 +29,7 @@ interface Batch {
 /** A reader keeps up as long as fewer batches wait for it. So many arrive at once. */
 const maxAtOnce = 5;
 
-/** Returns a wider window if there is room. `needed`: the one without which the node would wait for acks. */
+/** Returns a wider window if the budget allows it. `needed`: the one without which the node would wait for acks. */
 type Wider = (needed: Window | undefined) => Window | undefined;
 
 const nothing = { count: 0, size: 0 };
@@ -38,7 +38,7 @@ const noBytes = new Uint8Array(0);
 const closed: Window = { rows: 0, bytes: 0 };
 const noWider: Wider = () => undefined;
 
-/** What an attempt knows of the part that it tries. */
+/** A part as its attempts see it. */
 interface TriedPart {
   readonly spec: PartSpec;
 }
@@ -57,7 +57,7 @@ export interface AttemptEvents<P extends TriedPart> {
   log(attempt: Attempt<P>, value: unknown): void;
 }
 
-/** What all attempts of a request share. There may be thousands of them. */
+/** The state that all attempts of a request share. There may be thousands of them. */
 export interface AttemptOptions<P extends TriedPart> {
   readonly job: string;
   readonly codec: ValueCodec;
@@ -109,7 +109,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   #lastRead: { readonly count: number; readonly size: number } = nothing;
   /** The batch that was read last. */
   lastBatch: { readonly bytes: Uint8Array; readonly count: number } | undefined;
-  /** Whether it was stopped to make room. Its rows count, but the part may have more. */
+  /** Whether it was stopped to free an executor. Its rows count, but the part may have more. */
   wasStopped = false;
   /** Whether `lastBatch` is kept. */
   keeps = false;

@@ -36,7 +36,7 @@ import { isRepeatable } from './repeats.ts';
 import type { GatherStats, RequestSpec } from './request-spec.ts';
 import type { RequestSpans } from './spans.ts';
 
-/** What the parts of a request learn about their attempts. */
+/** The callbacks by which the parts of a request hear of their attempts. */
 export interface AttemptsEvents {
   /** An attempt of the part waits for its start. */
   ready(part: Part): void;
@@ -323,7 +323,7 @@ export class Attempts {
     part.hedge = clock.after(backoff(retry, entropy), () => this.perform(part, part.plan.rested()));
   }
 
-  /** Casts of one turn share a message per node, as far as they fit. */
+  /** Casts of one tick share a message per node, as far as they fit. */
   #want(part: Part, { ordinal, node }: { readonly ordinal: number; readonly node: string }): void {
     if (ordinal > 0) {
       this.options.request.stats.replaced += 1;

@@ -1,3 +1,4 @@
+// Bookmarks: the position of each part of a request, after which a later request resumes.
 import { badOptions, isObject } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { isSameValue } from '@muster/rexi';

@@ -1,3 +1,4 @@
+// Builds the errors that callers get for failed jobs and parts.
 import type { ErrorCode, ErrorContext, Trace } from '@muster/base';
 import { ClusterError, codes, JobError, keepHttpAnswer } from '@muster/base';
 import type { Exit, ValueCodec } from '@muster/rexi';

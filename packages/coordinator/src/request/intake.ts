@@ -24,7 +24,10 @@ export interface RowGathererOptions<T> {
   readonly exhausted: (part: Part, attempt: PartAttempt) => void;
 }
 
-/** Takes rows from the parts, in turn or merged in order, and acks the rows that the caller consumed. */
+/**
+ * Reads rows from the parts of a request, round robin or merged in order, and acks the rows that the caller has
+ * consumed.
+ */
 export class RowGatherer<T> {
   /** Number of decoded rows. */
   received = 0;
@@ -269,7 +272,7 @@ class ReadyParts {
   #first: Part | undefined;
   #last: Part | undefined;
 
-  /** A part that is in the line keeps its place. */
+  /** A part that is already queued keeps its position. */
   add(part: Part): void {
     if (part === this.#last || part.behind !== undefined) return;
     if (this.#last === undefined) this.#first = part;

@@ -7,7 +7,7 @@ import type { MergeBy } from '../contract/options.ts';
 import type { Bookmark, Position } from '../contract/results.ts';
 import { fingerprintOf, namesOf } from './row-order.ts';
 
-/** What bookmarks need of their coordinator. */
+/** The members of a coordinator that bookmarks use. */
 export interface BookmarkKeeper {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know, for each secret. New tokens use the first. */

@@ -6,7 +6,7 @@ export interface PartTimeoutsOptions {
   readonly clock: Clock;
   readonly constants: Constants;
   readonly parts: readonly Part[];
-  /** The time without a sign of life after which an awaited part fails, in ms. Infinity: no limit. */
+  /** The time of silence after which an awaited part fails, in ms. Infinity: no limit. */
   readonly messageTimeout: number;
   /** `message`: the attempt was silent for too long. `ready`: ready attempts wait for it, and soon their nodes would give them up. */
   readonly timedOut: (part: Part, attempt: PartAttempt, detail: 'message' | 'ready', text: string) => void;

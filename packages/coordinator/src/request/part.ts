@@ -13,7 +13,7 @@ type AttemptRules = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'r
   readonly args?: Uint8Array;
 };
 
-/** The part's strand of a cover, and the row of another part after which it resumes. */
+/** The part's asked range in a cover, and the row of another part after which it resumes. */
 interface AskedRange {
   readonly askedRange: number;
   readonly before: Mark | undefined;

@@ -1,7 +1,7 @@
 import { mostListed } from '@muster/rexi';
 import type { Part } from './part.ts';
 
-/** An attempt that is about to leave. A class, for the reason given at `listOf`. */
+/** An attempt whose cast has not been sent yet. A class, for the reason given at `listOf`. */
 export class PendingCast {
   readonly part: Part;
   readonly ordinal: number;
@@ -33,7 +33,7 @@ export class PendingCasts {
     this.#cast = cast;
   }
 
-  /** Returns whether the caller has to arrange a flush: the first cast of a turn needs one. */
+  /** Reticks whether the caller has to arrange a flush: the first cast of a turn needs one. */
   want(cast: PendingCast): boolean {
     if (this.#wanted.length === 0) this.#wanted = [cast];
     else this.#wanted.push(cast);

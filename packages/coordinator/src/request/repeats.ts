@@ -31,7 +31,7 @@ export function isRefusal({ code, detail }: Pick<ClusterError, 'code' | 'detail'
     // The job ran until the time limit of a drain.
     case 'maintenance':
       return detail !== 'drain';
-    // Its value found no room, or its executor could not wait for its child jobs.
+    // Its value did not fit, or its executor could not wait for its child jobs.
     case 'overloaded':
       return detail !== 'objects' && detail !== 'parents';
     // Its lane went down while it ran.

@@ -1,3 +1,4 @@
+// Turns a caller's options into the `RequestSpec` from which a request runs.
 import type { Carrier, Trace } from '@muster/base';
 import { CallerContext, ClusterError, hasTracer } from '@muster/base';
 import { isOwnName, maxCounter, withConversion } from '@muster/rexi';
@@ -73,7 +74,7 @@ export interface RequestSpec<T> {
    * the running requests, and its duration says nothing about the node's speed.
    */
   readonly isOrder?: boolean | undefined;
-  /** If the job turns out to give rows, another request takes the place of this one, which then is neither counted nor explained. */
+  /** If the job turns out to give rows, another request replaces this one, which then is neither counted nor explained. */
   readonly isFirstTry?: boolean | undefined;
   /** Nobody in this process waits for it, so it does not keep the process alive. */
   readonly isBackground?: boolean | undefined;
@@ -130,7 +131,7 @@ export interface RequestSpec<T> {
   readonly onWarning?: Coordinator['warnOfJob'] | undefined;
 }
 
-/** What a request has done so far. */
+/** The statistics of a request so far. */
 export interface GatherStats {
   readonly parts: number;
   /** Rows that the caller got, and rows that had arrived. */
@@ -164,7 +165,7 @@ export class ChildArgs {
   }
 }
 
-/** What an operation decides, as opposed to its caller. */
+/** The settings that an operation chooses, as opposed to its caller. */
 export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'limit'> & {
   readonly [
     Name in Exclude<

@@ -22,18 +22,18 @@ import { specOf } from './request-spec.ts';
 import { fingerprintOf } from './row-order.ts';
 import { RequestSpans } from './spans.ts';
 
-/** How far a plain call has come: it has its place; its node is up and has the job; its cast has left. */
+/** How far a plain call has come: it is admitted; its node is up and has the job; its cast has left. */
 export type CallProgress = { readonly is: 'admitted' | 'ready' } | ({ readonly is: 'sent' } & SentCast);
 
-/** What a request continues: a call, or only the time of an earlier request. */
+/** The predecessor of a request: a call, or only the time of an earlier request. */
 interface Takeover {
-  /** What the incarnation has admitted. */
+  /** The object that the incarnation has admitted. */
   readonly call?: OpenRequest;
   readonly began: number;
   readonly progress?: CallProgress;
 }
 
-/** A request waits for its place and its nodes, runs, and is over. While it waits, nothing was cast. */
+/** A request waits for admission and its nodes, runs, and is over. While it waits, nothing was cast. */
 type RequestState =
   | { readonly is: 'waiting' | 'running'; readonly error?: undefined }
   | { readonly is: 'over'; readonly error: ClusterError | undefined };
@@ -55,8 +55,8 @@ export function startRequest<T>(
 }
 
 /**
- * The life of one request: it is admitted, waits for its nodes, begins its parts, delivers their rows, and ends. However it ends,
- * everything that it started has ended or was killed by then.
+ * Runs one request: it is admitted, waits for its nodes, begins its parts, delivers their rows, and ends. However it
+ * ends, everything that it started has ended or was killed by then.
  */
 export class Request<T> implements OpenRequest, PartsOwner<T> {
   readonly spec: RequestSpec<T>;
@@ -68,7 +68,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   isEmpty = false;
   #state: RequestState = waiting;
   #incarnation: Incarnation;
-  /** What the incarnation knows it as. */
+  /** The object by which the incarnation knows it. */
   readonly #admitted: OpenRequest;
   readonly #parts: Parts<T>;
   readonly #began: number;
@@ -187,7 +187,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     );
   }
 
-  /** The request has a place and a timer by now, so an unexpected error must end it like any other. */
+  /** The request is admitted and has a timer by now, so an unexpected error must end it like any other. */
   #step(step: () => void): void {
     try {
       step();
@@ -221,7 +221,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
       if (this.#state.error !== undefined) throw this.#state.error;
       return undefined;
     } catch (error) {
-      this.end(); // Whatever failed, the caller's own comparison included: nobody will pull again.
+      this.end(); // After any failure, also of the caller's own comparison, nobody will pull again.
       // The error was made when a message arrived. Taken here, its stack shows the caller.
       if (error === this.#state.error) Error.captureStackTrace(error as ClusterError);
       throw error;
@@ -293,7 +293,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     const error = new ClusterError('deadline', `The overall timeout of ${timeout} ms has passed.`, { job });
     if (!settles) return this.#finish(error);
     this.#parts.expire(error);
-    if (this.#isDone()) this.end(); // Nobody may ever read that there is nothing, and others wait for its place.
+    if (this.#isDone()) this.end(); // The caller may never read the empty result, and other requests wait for admission.
   }
 
   fail(code: ErrorCode, message: string, context?: ErrorContext): void {
@@ -363,12 +363,12 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     return this.#parts.missing;
   }
 
-  /** What the request has done so far, if the caller asked for an explanation. */
+  /** The plan of the request so far, if the caller asked for an explanation. */
   get plan(): RequestPlan | undefined {
     return this.#record?.plan;
   }
 
-  /** What the request has done so far. Unless it is recorded, attempts that have failed are missing. */
+  /** The statistics of the request so far. Unless it is recorded, attempts that have failed are missing. */
   currentPlan(): RequestPlan {
     if (this.#record !== undefined) return this.#record.plan;
     const { job, trace, race } = this.spec;

@@ -2,8 +2,8 @@ import { types } from 'node:util';
 import { isObject, shown } from '@muster/base';
 
 /**
- * No caller gets what a generator returns, so rows in there would be missing in silence. After rows, another value may be a summary.
- * Undefined: nothing is lost.
+ * Detects a generator that returns rows instead of yielding them. No caller gets the return value, so they would be
+ * lost silently. After yielded rows, another value may be a summary. Undefined: nothing is lost.
  */
 export function returnedRowsFault(value: unknown, yielded: number): string | undefined {
   // Drivers of databases return a list, or a result that has one.

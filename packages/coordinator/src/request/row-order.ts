@@ -45,7 +45,7 @@ export class RowOrder<T> implements KeyOrder<unknown> {
     return this.#context === undefined ? compare() : this.#context.run(compare);
   }
 
-  /** What these rows are ordered by: fields of each, or the rows themselves. */
+  /** The sort keys of these rows: fields of each, or the rows themselves. */
   keys(rows: readonly T[]): readonly unknown[] {
     const fields = this.#fields;
     if (fields.length > 1) return rows.map((row) => fields.map(({ field }) => valueIn(row, field as string)));
@@ -144,7 +144,7 @@ function valueIn(row: unknown, field: string): unknown {
   return (row as Readonly<Record<string, unknown>> | null | undefined)?.[field];
 }
 
-/** What the merge itself says is the default of its fields. */
+/** The settings of the merge are the defaults of its fields. */
 function fieldsOf<T>(merge: MergeBy<T>): [Field, ...Field[]] {
   const by = merge.by as string | readonly (string | SortField)[] | undefined;
   return (typeof by === 'object' ? by : [by]).map((each): Field => {

@@ -9,9 +9,12 @@ interface PartSpan {
   error: ClusterError | undefined;
 }
 
-/** A client span for each part, over all its attempts. Those of a scatter have one more span around them. */
+/**
+ * Creates the tracing spans of a request: a client span for each part, over all its attempts, and one around all parts
+ * of a scatter.
+ */
 export class RequestSpans {
-  /** What its casts carry. */
+  /** The trace context that its casts carry. */
   readonly carrier: Carrier | undefined;
   readonly #job: string;
   readonly #span: Span;

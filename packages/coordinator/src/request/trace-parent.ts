@@ -1,8 +1,9 @@
+// Finds the parent span of a request, for tracing.
 import type { Carrier, Trace, TraceContext } from '@muster/base';
 import { activeContext, carrierOf, hasTracer, remoteContext } from '@muster/base';
 import { isCarrier } from '@muster/rexi';
 
-/** The place of a request in a trace. */
+/** The parent of a request in a trace. */
 export interface TraceParent {
   /** Undefined: this process has no tracer, and only passes the trace on. */
   readonly context: TraceContext | undefined;

@@ -16,8 +16,9 @@ export interface StreamSchedulerOptions {
 }
 
 /**
- * Lets the streams of a request take turns where a node has too few executors. The node queues them while the running ones are read, and
- * refuses them otherwise. A merge reads nothing before every part has a row, so its running parts must make room.
+ * Lets the streams of a request share a node that has too few executors for all of them. The node queues them while
+ * the running ones are read, and refuses them otherwise. A merge reads nothing before every part has a row, so its
+ * running parts must give up their executors.
  */
 export class StreamScheduler {
   readonly #options: StreamSchedulerOptions;
@@ -38,7 +39,7 @@ export class StreamScheduler {
       stop(attempt);
   }
 
-  /** Whether the attempt was refused for lack of an executor, and one will be free. Makes room if that is necessary. */
+  /** Whether the attempt was refused for lack of an executor, and one will be free. Frees an executor if that is necessary. */
   mayWait(refused: PartAttempt, error: ClusterError): boolean {
     const { code, detail } = error;
     if (lacksConnection(error)) this.#freeConnections();

@@ -43,7 +43,7 @@ const castBytes = 2_048;
 /** Whether the arguments travel in a message of their own. `message`: the bytes of the largest one. */
 export function argsFollow(spec: CastSpec, message: number): boolean {
   const { length } = spec.args;
-  // What no message can carry is sent whole, which throws before anything was registered.
+  // A cast that no message can carry is sent whole, which throws before anything was registered.
   const isLong = length > maxArgs && length <= message - castBytes;
   return isLong && !staysInOrder(spec);
 }
@@ -99,7 +99,7 @@ export interface CastHandler {
   down(error: ClusterError): void;
 }
 
-/** The running casts of one session, by their counters. */
+/** Tracks the running casts of one session by their counters, and passes each answer to its cast. */
 export class Casts {
   readonly #handlers: SerialMap<CastHandler> = new SerialMap();
   /** Callers that wait for the end of a cast. */

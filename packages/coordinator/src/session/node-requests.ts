@@ -13,7 +13,7 @@ export interface NodeRequestsOptions {
   readonly max: number;
 }
 
-/** Requests to nodes about their own state. */
+/** Sends control requests, which ask nodes about their own state, and matches their answers. */
 export class NodeRequests {
   readonly #options: NodeRequestsOptions;
   readonly #byNode: Map<ClusterNode, ControlRequestLimiter<Response>> = new Map();

@@ -23,7 +23,7 @@ import { endedProcess, isPermanent, isViolation, lostSession, refusedSession, ve
  */
 export type NodeState = 'dialling' | 'opening' | 'up' | 'suspect' | 'draining' | 'closed' | 'resting';
 
-/** What a node needs, and whom it tells of what happens. */
+/** The dependencies of a node, and the listeners of its events. */
 export interface NodeOptions extends SessionOptions {
   /** The node's addresses, at least one, dialled in turn. Until its id is known, the first one is its name. */
   readonly addresses: readonly string[];
@@ -54,7 +54,7 @@ export interface NodeOptions extends SessionOptions {
   readonly lost?: () => void;
 }
 
-/** One node as its coordinator sees it: who it is, whether it takes jobs, and how it is reached again. Its jobs run in its `session`. */
+/** One node as its coordinator sees it: its identity, whether it takes jobs, and how it is reached again. Its jobs run in its `session`. */
 export class ClusterNode {
   /** Known after the first handshake. Another node may answer at its addresses later. */
   id: string | undefined;
@@ -173,7 +173,7 @@ export class ClusterNode {
     return this.state === 'up' || this.state === 'suspect' || this.state === 'draining';
   }
 
-  /** This process stood still. The node gets no new jobs until it has shown that it still has the session. */
+  /** This process was paused. The node gets no new jobs until it has shown that it still has the session. */
   doubt(): void {
     const { session } = this;
     if (!session.isOpen) return;

@@ -29,7 +29,7 @@ export interface ClusterObjectsOptions {
   readonly own: () => ServiceObjects;
 }
 
-/** Whoever holds an object. */
+/** The owner of an object. */
 type Holder = Pick<ObjectClient, 'get' | 'exists' | 'drop'>;
 
 /** The access to one node's objects, through the session with it. */

@@ -1,26 +1,26 @@
 import type { Clock, ClusterError } from '@muster/base';
 
-/** A question to a node. Exactly one of `answered` and `over` is called, once, unless the question was given up. */
+/** A control request to a node. Exactly one of `answered` and `over` is called, once, unless the request was given up. */
 export interface ControlRequest<Answer> {
-  /** Sends the question with this id. */
+  /** Sends the request with this id. */
   ask(id: number): void;
   answered(answer: Answer): void;
   /** The session has ended before the answer. */
   over(error: ClusterError): void;
 }
 
-/** How a question is asked, and how long it may take, including the time in the queue. */
+/** How a request is sent, and how long it may take, including the time in the queue. */
 export interface ControlRequestOptions {
   readonly clock: Clock;
   readonly timeout: number;
-  /** Sends the question with this id. */
+  /** Sends the request with this id. */
   readonly send: (id: number) => void;
   readonly late: () => ClusterError;
 }
 
 /**
- * Limits the open questions of a session, because a node closes a session with too many. The others wait in a queue. A
- * question that was given up stays open until the node has answered it.
+ * Limits the open control requests of a session, because a node closes a session with too many. The others wait in a queue. A
+ * request that was given up stays open until the node has answered it.
  *
  * Not on p-queue: a confirmed kill or a request takes 0.2 µs of CPU time here, and would take 2.3 µs. p-queue also cannot drop
  * all questions together with their session.
@@ -28,7 +28,7 @@ export interface ControlRequestOptions {
 export class ControlRequestLimiter<Answer> {
   readonly #max: number;
   readonly #waiting: Set<ControlRequest<Answer>> = new Set();
-  /** Open questions by id. Undefined: given up. */
+  /** Open requests by id. Undefined: given up. */
   readonly #open: Map<number, ControlRequest<Answer> | undefined> = new Map();
   #last = 0;
 

@@ -27,7 +27,7 @@ export interface SessionOptions {
   readonly discard?: ((reply: Uint8Array) => void) | undefined;
 }
 
-/** What a session reports to its node. */
+/** The events that a session reports to its node. */
 export interface SessionEvents {
   /** A message that concerns neither a cast nor the lease. */
   message(message: Message): void;
@@ -50,7 +50,7 @@ interface Open {
   silence?: Timer;
   /** Present while jobs go on after their replies. It lets the process end again. */
   release?: (() => void) | undefined;
-  /** The open question whether the node still has the session. */
+  /** The open request that asks whether the node still has the session. */
   probe?: Promise<unknown> | undefined;
 }
 
@@ -58,8 +58,9 @@ type SessionState =
   { readonly is: 'none'; readonly channel?: undefined } | { readonly is: 'opening'; readonly channel: Channel } | Open;
 
 /**
- * The conversation with one node: casts jobs, passes each answer to its cast, kills jobs, and renews the lease. A node has one session at a
- * time, so this object serves them all in turn. `ClusterNode` supplies the links and decides when a session is given up.
+ * The coordinator's session with one node: it casts jobs, passes each answer to its cast, kills jobs, and renews the
+ * lease. A node has one session at a time, so this object serves them all in turn. `ClusterNode` supplies the links
+ * and decides when a session is given up.
  */
 export class Session {
   /** The number of the current or last session. */
@@ -112,7 +113,7 @@ export class Session {
     if (follow) channel?.send(message, atHandOver, () => this.#sendArgs(counters, spec.args), spec.args.length);
     else channel?.send(message, atHandOver);
     parts.forEach(({ handler }, i) => this.casts.add(counters[i] ?? 0, handler));
-    // The node is waiting for work. But large arguments would take the link before the other casts of this turn.
+    // The node is waiting for work. But large arguments would take the link before the other casts of this tick.
     if (this.casts.size === parts.length && !follow) this.#state.channel?.hurry();
     this.#leaseExpiry.cast(counters);
     this.note('cast', () => ({
@@ -331,7 +332,7 @@ export class Session {
   }
 
   /**
-   * After this process stood still, only the answer to a question shows that the node still has the session; messages that arrived meanwhile
+   * After this process was paused, only the answer to a request shows that the node still has the session; messages that arrived meanwhile
    * do not. Calls `settled` after the answer, or when there is none in time: then the link's own silence decides.
    */
   probe(answer: Promise<unknown>, settled: () => void): void {

@@ -5,13 +5,13 @@ import { judging } from '../limits/silence.ts';
 export interface PauseDetectorOptions {
   readonly clock: Clock;
   readonly constants: Constants;
-  /** Called when this process stood still for so long that nodes may have ended its sessions. */
+  /** Called when this process was paused for so long that nodes may have ended its sessions. */
   readonly noticed: () => void;
 }
 
 /**
- * Notices that this process stood still, because it was stopped or blocked, or because its machine slept. It looks at each
- * heartbeat. A request may come earlier, so each request looks as well.
+ * Detects that this process was paused: it was stopped or blocked, or its machine slept. It checks at each heartbeat,
+ * and at each request, since one may come earlier.
  */
 export class PauseDetector {
   readonly #options: PauseDetectorOptions;

@@ -26,7 +26,7 @@ export const lastRenewal = {
 
 const none = { first: 1, last: 0 };
 
-/** Waits until the jobs of lost sessions are dead. */
+/** Waits until the lease of a lost session must have expired, so that its jobs are certainly dead. */
 export class LeaseExpiryWaiter {
   readonly #clock: Clock;
   readonly #lost: Map<LostSession, Promise<void>> = new Map();

@@ -1,3 +1,4 @@
+// Builds and classifies the errors of links and sessions to nodes.
 import type { ErrorCode } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import type { LinkEnd, Peer, SessionRefused } from '@muster/rexi';

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+// The entry of the `muster` command. It connects the command line to this process's streams, signals and exit code.
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -20,7 +21,7 @@ for (const signal of ['SIGINT', 'SIGTERM'])
 reserveSignal('SIGHUP', () => end.abort());
 // nodemon restarts a program with it. A profiler may use it instead.
 if (process.listenerCount('SIGUSR2') === 0) reserveSignal('SIGUSR2', () => end.abort());
-// Who no longer reads wants no more.
+// A reader that has closed the pipe wants no more output.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => end.abort());
 
 /**
@@ -92,7 +93,7 @@ else end.signal.addEventListener('abort', exitSoon);
 
 // The module of a run may keep something open, such as a pool of connections. A node of muster dev may still wait for its module.
 if (['run', 'runs', 'dev'].includes(process.argv[2] ?? '')) {
-  // What was said may still be on its way into a pipe.
+  // The output may still be on its way into a pipe.
   for (const stream of [process.stdout, process.stderr]) await new Promise((resolve) => void stream.write('', resolve));
   exitSoon();
 }

@@ -13,6 +13,7 @@ const flags = {
   ...serviceFlags(),
 };
 
+/** `muster call`: runs a job, and prints its value or rows as JSON. */
 export const call = command({
   says: 'runs a job, and prints its value or its rows',
   about:

@@ -2,6 +2,7 @@ import { ClusterError, messageOf } from '@muster/base';
 import { badUsage, commaList, defined, group, nonEmptyText, option, repeated, toggle, whole } from '@muster/base/cli';
 import { command, milliseconds, timeSpan } from './command.ts';
 
+/** `muster chaos`: runs a user's service and load repeatedly, with a fault at each step of a job. */
 export const chaos = command({
   says: 'kills your service at each step of a job, and looks for what is left',
   about:

@@ -24,7 +24,7 @@ export interface Terminal {
   readonly columns?: number | undefined;
   /** The error stream is a screen. */
   readonly isErrorScreen?: boolean;
-  /** Resolves when standard output has room, or the command is to end. */
+  /** Resolves when standard output accepts more, or the command is to end. */
   drained?(): Promise<unknown>;
   /** Prints a question, and resolves with the next line: empty if none comes. Absent: nobody is there to answer. */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
@@ -36,7 +36,7 @@ export interface Terminal {
 
 /** One command of `muster`. */
 export interface Command {
-  /** What it does, in a line. */
+  /** A summary of one line. */
   readonly says: string;
   /** All of its help, under the name that the list of commands gives it. */
   help(name: string, columns?: number): string;
@@ -57,6 +57,7 @@ interface Declaration<Table extends Flags> extends Omit<Help, 'about'>, Pick<Com
   run(args: Given<Table>, terminal: Terminal): number | Promise<number>;
 }
 
+/** Defines a command from its table of flags, its help and its action. */
 export function command<Table extends Flags>(declared: Declaration<Table>): Command {
   const { says, about = `${says}.`, flags } = declared;
   return {
@@ -81,7 +82,7 @@ export function timeSpan(text: string, name: string): number {
   return Number(count) * ms;
 }
 
-/** What to print: as JSON, and for people. */
+/** The output: as JSON, and as text for people. */
 export type Said = readonly [json: unknown, lines: readonly string[]];
 
 export function printSaid(terminal: Terminal, { json }: Given<typeof jsonFlag>, [value, lines]: Said): void {

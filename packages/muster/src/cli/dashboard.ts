@@ -28,6 +28,7 @@ const flags = {
 
 type Arguments = Given<typeof flags>;
 
+/** `muster dashboard`: serves the page that shows the state of a cluster. */
 export const dashboard = command({
   says: 'a page that shows what the cluster does, and what is wrong',
   about:

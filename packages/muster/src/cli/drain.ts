@@ -7,6 +7,7 @@ import { defaults } from '@muster/rexi';
 import { command, milliseconds, type Terminal } from './command.ts';
 import { chosenNodes, looking, lookingFlags, printAnswers } from './looking.ts';
 
+/** `muster drain`: tells nodes to finish their running jobs and end. */
 export const drain = command({
   says: 'lets nodes finish their jobs, and then ends them',
   about: 'nodes take no new jobs, finish the running ones, and then end, as on SIGTERM.',

@@ -10,6 +10,7 @@ type Failure = FailureFacts & { readonly node: string };
 /** How many failures a search shows in full. */
 const mostInFull = 10;
 
+/** `muster errors`: lists the recent failed attempts of each node. */
 export const errors = command({
   says: 'the last 100 failed attempts of each node, newest first',
   about: 'the last 100 failed attempts of each node, and the newest of them in full.',

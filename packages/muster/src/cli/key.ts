@@ -4,6 +4,7 @@ import { formatRoleKey, Keyring } from '@muster/rexi';
 import { command } from './command.ts';
 import { clusterSecret, secretFlag } from './looking.ts';
 
+/** `muster key`: prints the key of the role `observer` or `operator`. */
 export const key = command({
   says: 'prints the key of a role, for people who should not have the secret',
   about:

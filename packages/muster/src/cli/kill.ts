@@ -12,6 +12,7 @@ const flags = {
   ...lookingFlags,
 };
 
+/** `muster kill`: kills the selected jobs on all nodes. */
 export const kill = command({
   says: 'kills jobs, or all jobs of a service',
   about: 'kills jobs on all nodes. Their callers get an error that says who did it, and why.',

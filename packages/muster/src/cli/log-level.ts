@@ -4,6 +4,7 @@ import { logLevels } from '@muster/rexi';
 import { command } from './command.ts';
 import { looking, lookingFlags, printAnswers } from './looking.ts';
 
+/** `muster log-level`: sets how much nodes log, until they restart. */
 export const logLevel = command({
   says: 'sets how much nodes log, while they run',
   about: 'sets how much nodes log, until they restart.',

@@ -1,4 +1,4 @@
-/** What all commands share that look into a cluster: their options, the handle, and how they say what is missing. */
+/** Shared by all commands that inspect a cluster: their options, their handle, and their messages about missing nodes. */
 import { orUndefined } from '@muster/base';
 import {
   badUsage,
@@ -34,7 +34,7 @@ const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from st
 
 export const secretFlag = { secret: option('FILE', `${secretHelp} (default: MUSTER_SECRET_FILE)`) };
 
-/** The flags of every command that reaches nodes. `subject`: what its certificate must say. */
+/** The flags of every command that reaches nodes. `subject`: the subject that its certificate must have. */
 function reachFlags(subject: string, usualNodes = "this project's muster dev or service", moreVariables = '') {
   return {
     ...group('Nodes', {
@@ -53,7 +53,7 @@ function reachFlags(subject: string, usualNodes = "this project's muster dev or 
   };
 }
 
-/** The flags that `clusterOf` needs. `usualNodes`: what the command uses if it is given none. */
+/** The flags that `clusterOf` needs. `usualNodes`: the default if it is given none. */
 export const serviceFlags = (usualNodes?: string) =>
   reachFlags('OU=coordinator', usualNodes, ', and before those MUSTER_TLS_COORDINATOR_CERT and …_KEY');
 
@@ -148,7 +148,7 @@ function certificates(args: Reach, roles: string): TlsOptions | undefined {
 
 const subjectOf = (cert: string): string => orUndefined(() => new X509Certificate(readGiven(cert)).subject) ?? '';
 
-/** Whose certificate it is: who shows it cannot be anybody else. Undefined for a file that TLS will complain of. */
+/** The identity in the certificate, which its holder cannot change. Undefined for a file that TLS will complain of. */
 function nameIn(cert: string): string | undefined {
   return /^CN=(.+)$/m.exec(subjectOf(cert))?.[1];
 }
@@ -208,7 +208,7 @@ export function failuresOf(failures: readonly NodeFailure[]): unknown[] {
   return failures.map(({ node, address, error: { code, text } }) => ({ node, address, code, message: text }));
 }
 
-/** What commands share that act on the nodes that their words name. */
+/** Shared by commands that act on the nodes that their arguments name. */
 export const chosenNodes = {
   terms: { Arguments: { NODE: 'name or address of a node in --nodes' } },
   flags: { all: toggle('all nodes of --nodes') },

@@ -28,7 +28,7 @@ import { watch } from './watch.ts';
 //
 //   main            finds the command, prints its help, and turns its error into an exit code
 //   command.ts      reads the line with the command's table of flags. To add a flag, add a row to `flags` in the command's file
-//   verbs.ts        finds the verb of a command that has several, and checks its words. A flag for only some verbs also goes into their `flags`
+//   verbs.ts        finds the subcommand of a command that has several, and checks its arguments. A flag for only some verbs also goes into their `flags`
 //   looking.ts      has the flags that commands share to reach nodes, and connects with them
 //   whereabouts.ts  finds the nodes and the secret that the line leaves out
 //
@@ -73,7 +73,7 @@ export async function main(argv: readonly string[], terminal: Terminal, version:
     terminal.err(`muster: ${what}. Commands: ${Object.keys(commands).join(', ')} (see --help).\n`);
     return 2;
   }
-  // What follows `--` may be the command line of another program.
+  // The arguments after `--` may be the command line of another program.
   if (rest.find((word) => word === '--help' || word === '--') === '--help')
     return say(terminal, command.help(name, terminal.columns));
   try {

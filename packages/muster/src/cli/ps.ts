@@ -4,6 +4,7 @@ import { command } from './command.ts';
 import { looking, lookingFlags, printAnswers } from './looking.ts';
 import { jobLines, jobsOf } from './views.ts';
 
+/** `muster ps`: lists the jobs of all nodes. */
 export const ps = command({
   says: 'running and waiting jobs, the oldest first',
   forms: { 'muster ps [options]': '' },

@@ -7,6 +7,7 @@ import { reloadInTurn } from './rolling-reload.ts';
 /** Milliseconds for an answer: as long as a jobs module may take to load, and some. */
 const patience = 35_000;
 
+/** `muster reload`: tells nodes to load their jobs module and certificates again. */
 export const reload = command({
   says: 'nodes load their new jobs, while running ones finish',
   about:

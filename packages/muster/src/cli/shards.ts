@@ -7,6 +7,7 @@ import type { NodeShare, Ring, Shard, ShardMap } from '@muster/coordinator';
 import { checkedMap, shardOf, sharesOf } from '@muster/coordinator';
 import { command } from './command.ts';
 
+/** `muster shards`: prints a shard map, and how evenly it spreads the shards. */
 export const shards = command({
   says: 'prints a shard map, and how even it is',
   about:

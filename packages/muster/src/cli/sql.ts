@@ -26,6 +26,7 @@ const flags = {
   ...serviceFlags(),
 };
 
+/** `muster sql`: runs one SELECT over the declared tables, and prints its rows. */
 export const sql = command({
   says: 'runs one SELECT over all shards, and prints its rows',
   about:

@@ -27,7 +27,7 @@ const flags = {
 type Arguments = Given<typeof flags>;
 
 interface Action extends Subcommand {
-  /** `args.words`: those behind the verb. */
+  /** `args.words`: those behind the subcommand. */
   run(events: Topics, args: Arguments, terminal: Terminal): Promise<number>;
 }
 
@@ -53,6 +53,7 @@ const subcommands = new Subcommands<Action>('muster topics', {
 
 const brokers = ['redis', 'nats', 'events'] as const;
 
+/** `muster topics`: shows and repairs the topics of streams and their groups. */
 export const topics = command({
   says: 'shows the topics of streams, removes a group, sends dead letters again',
   about: 'shows the topics of streams, with their groups and how far these are behind, and repairs them.',

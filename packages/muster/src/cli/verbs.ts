@@ -5,16 +5,16 @@ export interface Subcommand {
   /** The words behind it. `[WORD]` may be left out, and `WORD...` may be repeated. */
   readonly words?: string;
   readonly says: string;
-  /** The flags that it takes, of those that not all verbs take. */
+  /** The flags that it takes, of those that not all subcommands take. */
   readonly flags?: readonly string[];
 }
 
-/** The verbs of a command, in the order of its help. The empty name stands for the command without a verb. */
+/** Parses the subcommands of a command, and lists them in the order of its help. The empty name stands for the command without a subcommand. */
 export class Subcommands<V extends Subcommand> {
   readonly #front: string;
   readonly #all: ReadonlyMap<string, V>;
 
-  /** `front`: the words before a verb. */
+  /** `front`: the words before a subcommand. */
   constructor(front: string, all: Readonly<Record<string, V>>) {
     this.#front = front;
     this.#all = new Map(Object.entries(all));
@@ -24,7 +24,7 @@ export class Subcommands<V extends Subcommand> {
     return Object.fromEntries(Array.from(this.#all, ([name, { says }]) => [this.#formOf(name), says]));
   }
 
-  /** The verb with which the words begin. @throws ClusterError `bad_options` for words and flags that it does not take */
+  /** The subcommand with which the arguments begin. @throws ClusterError `bad_options` for arguments and flags that it does not take */
   find([name = '', ...words]: readonly string[], flags: readonly string[]): V {
     const [subcommand, names] = [this.#all.get(name), [...this.#all.keys()].filter(Boolean)];
     if (subcommand === undefined) {

@@ -1,4 +1,4 @@
-/** What commands show, as lines for people. */
+/** Formats the answers of nodes as lines of text, for commands. */
 import { duration, many, printable, shortened, table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import type { Answers, NodeFailure } from '@muster/coordinator';

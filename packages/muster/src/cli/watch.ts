@@ -6,6 +6,7 @@ import { command, milliseconds, type Terminal } from './command.ts';
 import { failuresOf, looking, lookingFlags } from './looking.ts';
 import { jobLines, jobsOf, nodeLines } from './views.ts';
 
+/** `muster watch`: shows nodes and the oldest jobs, and refreshes them until Ctrl-C. */
 export const watch = command({
   says: 'nodes and the oldest jobs, until Ctrl-C',
   about: 'shows nodes and the oldest jobs until Ctrl-C. It dials unreachable nodes again each time.',

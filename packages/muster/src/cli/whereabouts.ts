@@ -1,3 +1,5 @@
+// Finds the nodes, the secret and the certificates for a command whose flags leave them out.
+
 /* oxlint-disable no-restricted-globals -- this shell reads the environment, and looks for a process */
 /** Finds the nodes, the secret and the certificates that a command line leaves out. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,7 +8,7 @@ import { badUsage } from '@muster/base/cli';
 import { livenessOf } from '@muster/base/os';
 import { isInSweep, localClusters } from './local-clusters.ts';
 
-/** What `muster dev` tells other commands in its folder. `secret`: the path of a file. */
+/** The file by which other commands in its folder find `muster dev`. `secret`: the path of a file. */
 export interface DevNodes {
   readonly pid: number;
   readonly nodes: readonly string[];

@@ -7,7 +7,7 @@ import { Reading } from './rows.ts';
 /** Characters of a chunk, about: large enough to be cheap, small enough for a slow client. */
 const enough = 2 ** 16;
 
-/** The body of a response, in chunks that are made as they are asked for: whoever does not ask slows the rows. */
+/** The body of a response. Its chunks are made on demand, so a slow client slows the rows. */
 export class Body<Row> {
   readonly #reading: Reading<Row>;
   readonly #format: Format<Row>;
@@ -41,7 +41,7 @@ export class Body<Row> {
     return this.#write();
   }
 
-  /** What stands in the place of the rest after an error, where the format has words for it. */
+  /** The text that replaces the remaining rows after an error, if the format has one. */
   failure(error: unknown): string | undefined {
     return this.#format.failure?.(error);
   }

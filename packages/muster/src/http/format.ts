@@ -1,3 +1,4 @@
+// The formats in which rows are sent over HTTP.
 import { ClusterError } from '@muster/base';
 
 /** How rows are written as text. */

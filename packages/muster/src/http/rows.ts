@@ -4,7 +4,7 @@ import { badOptions } from '@muster/base';
 export interface Rows<Row> extends AsyncIterable<Row> {
   /** The same by the batch, where it has them: cheaper than one by one. */
   batches?(): AsyncIterable<readonly Row[]>;
-  /** Ends it, whoever waits for a row of it. */
+  /** Ends it, even if a reader waits for a row. */
   return?(): Promise<unknown>;
 }
 
@@ -16,7 +16,7 @@ export function checkRows(rows: unknown): void {
   );
 }
 
-/** Rows that are being read, by the batch. */
+/** Reads rows in batches for an HTTP response, and ends their source when the response ends. */
 export class Reading<Row> {
   readonly #rows: Rows<Row>;
   readonly #batches: AsyncIterator<readonly Row[]>;
@@ -35,12 +35,12 @@ export class Reading<Row> {
     return undefined;
   }
 
-  /** Nobody wants more: what makes the rows is ended. May be called twice. */
+  /** The reader wants no more rows, so their source is ended. May be called twice. */
   end(): void {
     if (this.#over) return;
     this.#over = true;
     const ended = this.#rows.return === undefined ? this.#batches.return?.() : this.#rows.return();
-    // It has no one to tell: who wanted the rows is gone.
+    // There is nobody to tell, since the reader is gone.
     ended?.catch(() => undefined);
   }
 }

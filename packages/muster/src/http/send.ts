@@ -115,7 +115,7 @@ class Sending {
     this.#raw.end();
   }
 
-  /** Where nothing was sent, whoever has called will answer. */
+  /** If nothing was sent, the caller will answer. */
   fail(text: string | undefined): void {
     if (!this.#raw.headersSent) return;
     if (text !== undefined) this.#raw.end(text);

@@ -25,7 +25,10 @@ const startTime = 35_000;
 
 const database = 'a database in the option logs';
 
-/** Does the work of `Cluster.local`. `temporary`: the folder for temporary files at the time of that call. */
+/**
+ * Implements `Cluster.local`: starts nodes as child processes, and connects to them. `temporary`: the folder for
+ * temporary files at the time of that call.
+ */
 export async function startChildren<Jobs>(settings: Settings, temporary: string): Promise<Cluster<Jobs>> {
   const { dataDir, logs } = settings;
   const directory = await ClusterDirectory.make(temporary);
@@ -193,7 +196,7 @@ class ChildNodes implements ManagedNodes {
 
   #admit(node: NodeProcess): void {
     node.meet(this.#addresses);
-    // What a node prints before it fails to start is part of the error.
+    // The output of a node that fails to start is part of the error.
     if (this.#settings.output) node.show(print);
   }
 

@@ -40,15 +40,15 @@ const duringBuild = {
   acceptsJobs: true,
 };
 
-/** What a framework's plugin decides in place of the node. */
+/** The settings that a framework's plugin chooses instead of the node. */
 export interface Framework {
-  /** Takes the place of Muster's own watcher. */
+  /** Replaces Muster's own watcher. */
   readonly follow: (reloader: Reloader) => void;
   /** False, during a build: jobs can be added to queues, and stay there. */
   readonly runsQueues?: boolean;
 }
 
-/** Does the work of `Cluster.start`. */
+/** Implements `Cluster.start`: starts a node in this process, and connects to it. */
 export function embed<Jobs>(settings: Settings, framework?: Framework): Promise<Cluster<Jobs>> {
   return process.env['MUSTER_CHAOS_DATA'] ? embedUnderChaos(settings, framework) : embedNode(settings, framework);
 }

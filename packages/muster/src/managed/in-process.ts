@@ -5,7 +5,7 @@ import { markEndIn } from './marks.ts';
 import type { Settings } from './settings.ts';
 import { toNodeOptions } from './settings.ts';
 
-/** What no user chooses: the name of a node, its address and directory, where its log goes. */
+/** The settings that no user chooses: a node's name, address, directory and logger. */
 export type Place = Omit<NodeOptions, 'jobs' | 'pool' | 'lanes' | 'constants'>;
 
 /** Nodes in this process, for `Cluster.start`, `muster dev` and `muster run`. Their jobs run in other processes. */
@@ -21,7 +21,7 @@ export class InProcessNodes implements ManagedNodes {
     return this.#all;
   }
 
-  /** Starts a node in each place, or none. Resolves with the first, which tries the module alone, so that an error is told once. */
+  /** Starts a node for each entry, or none at all. Resolves with the first, which tries the module alone, so that an error is told once. */
   async start(settings: Settings, ...places: Place[]): Promise<WorkerNode> {
     const startAt = (place: Place): Promise<WorkerNode> => startNode({ ...toNodeOptions(settings), ...place });
     this.#places = places;

@@ -5,7 +5,10 @@ import { EventEmitter } from 'node:events';
 import type { Inside } from '../runner/node-runner.ts';
 import type { ServedRunner } from '../runner/serve.ts';
 
-/** A runner of queues in this process. To its node it looks like a child process, whose orders and answers arrive in order and later. */
+/**
+ * Runs a queue runner in this process. Its node sees it as a child process: commands and answers arrive asynchronously
+ * and in order.
+ */
 export class InProcessRunner extends EventEmitter implements RunnerChild {
   readonly pid: undefined = undefined;
   readonly stderr: null = null;

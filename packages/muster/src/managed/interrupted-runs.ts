@@ -13,7 +13,7 @@ interface InterruptedRunsOptions {
   readonly warn: Warn;
 }
 
-/** Milliseconds between two looks. */
+/** Milliseconds between two polls. */
 const lookMs = 5_000;
 /** Milliseconds for which a run may have no process: the service may be about to continue it. A queue first waits for its lost job. */
 const patienceMs = { direct: 10_000, queued: 300_000 };

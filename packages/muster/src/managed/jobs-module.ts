@@ -2,7 +2,7 @@ import { orUndefined } from '@muster/base';
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** The file of a jobs module. A service names it alike, whether it was compiled or runs from its sources. */
+/** Finds the file of a jobs module. A service uses the same name whether it was compiled or runs from its sources. */
 export function moduleOf(jobs: string | URL): string {
   // A bundler may have turned the URL into that of an asset for browsers.
   const isFileUrl = jobs instanceof URL ? jobs.protocol === 'file:' : /^file:\/\/[^?#]*$/.test(jobs);

@@ -10,13 +10,13 @@ import { absolute } from './settings.ts';
 
 /** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
 const maxLooks = 100;
-/** What the end of a cluster may take beside its last snapshots, in ms. Reminders have half of it. */
+/** The time that closing a cluster may take beside its last snapshots, in ms. Reminders have half of it. */
 const beyondDrainMs = 20_000;
 /** The default timeout of a shutdown, which comes before that. */
 const shutdownMs = 20_000;
 
 /**
- * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: what names the count.
+ * Returns the path of the directory in which `count` local nodes keep their data, when earlier nodes have left it. `option`: the option that sets the count.
  * @throws ClusterError `bad_options` if a node beyond `count` has logs there, because its actors would begin anew
  */
 export async function keptDirectory(

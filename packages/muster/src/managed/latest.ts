@@ -1,4 +1,4 @@
-/** The latest of what comes without end: at least so many of them, and never more than twice as many. */
+/** Keeps the newest items of an endless sequence: at least the given number, and never more than twice as many. */
 export class TailBuffer<T> {
   readonly #least: number;
   readonly #kept: T[] = [];

@@ -30,7 +30,7 @@ interface LifecycleOptions {
   readonly nodes: ManagedNodes;
   /** Whether actors store last snapshots, for which the next run must wait. */
   readonly savesAtClose: boolean;
-  /** What would make the queues outlast the nodes, as the end of a warning. Undefined: they do. */
+  /** Advice on how to make the queues outlast the nodes, as the end of a warning. Undefined: they do. */
   readonly remedy?: string | undefined;
   readonly warn?: Warn;
   /** Gives back what the nodes have used, such as the lock of their state. */
@@ -38,6 +38,7 @@ interface LifecycleOptions {
   readonly directory?: { remove(): Promise<void> } | undefined;
 }
 
+/** Stops the nodes that Muster has started, and releases their state, in the order above. */
 export class Lifecycle {
   readonly #options: LifecycleOptions;
   readonly #warn: Warn;

@@ -5,7 +5,7 @@ import type { Warn } from './log.ts';
 
 interface LocalQueuesOptions {
   readonly nodes: { leaveQueues(ms: number): Promise<unknown> };
-  /** What would make their jobs outlast the nodes, as the end of a warning. Undefined: they do. */
+  /** Advice on how to make their jobs outlast the nodes, as the end of a warning. Undefined: they do. */
   readonly remedy: string | undefined;
   /** The nodes begin to stop. */
   readonly ending: AbortSignal;
@@ -16,7 +16,7 @@ const lookMs = 100;
 /** How long `close()` lets running background jobs finish: half of what Docker gives a container that stops. */
 const graceMs = 5_000;
 
-/** The queues of nodes that end with their service. */
+/** Lets the queues of nodes that end with their service finish their jobs, and warns of jobs that would be lost. */
 export class LocalQueues {
   readonly #options: LocalQueuesOptions;
   #cluster: Cluster | undefined;

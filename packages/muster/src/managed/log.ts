@@ -24,7 +24,10 @@ export interface LogLine {
 
 export type Warn = (message: string, facts: object) => void;
 
-/** Passes the lines of nodes on to the logger of a service, or else to its standard error. It goes by their codes, never by their text. */
+/**
+ * Forwards the log lines of nodes to the service's logger, or else to its standard error. It selects them by code,
+ * never by text.
+ */
 export class ServiceLog {
   readonly logger: Logger | undefined;
   /** For the service's handle, which has warnings of its own, and knows whose request a line is about. */
@@ -40,7 +43,7 @@ export class ServiceLog {
 
   readonly warn: Warn = (msg, facts) => this.write({ level: 'warn', msg, ...facts });
 
-  /** Passes on warnings and errors, and to a logger also what jobs log. `key`: what makes two warnings of the process the same. */
+  /** Passes on warnings and errors, and to a logger also what jobs log. `key`: warnings of the process with the same key count as one. */
   write(line: LogLine, key: string = line.msg): void {
     const { level, msg, ...facts } = line;
     const { logger } = this;

@@ -3,7 +3,7 @@ import { processes, statOf } from '@muster/worker';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** What a local node shows by a file in the temporary directory of its cluster. Its parent may have died, and can tell nobody. */
+/** Marker files in a cluster's temporary directory, by which a local node shows its state. Its parent may have died, and can tell nobody. */
 export type State = 'running' | 'serving' | 'ending';
 
 /** Shows a state of this process. Returns a function that takes it back. */

@@ -20,7 +20,7 @@ export interface HistoryLine {
   readonly at: number;
   readonly incarnation?: string;
   readonly address?: string;
-  /** Who ended a session. */
+  /** The party that ended a session. */
   readonly by?: string;
   /** Jobs that were killed with it. */
   readonly killed?: number;
@@ -38,7 +38,7 @@ export interface NodeProcessOptions {
   readonly args?: readonly string[];
   /** The constant `drain`, if they change it. */
   readonly drainMs?: number | undefined;
-  /** The service that hears of its warnings, and the surroundings in which that has started its first nodes. @internal */
+  /** The service that hears of its warnings, and the process state in which that has started its first nodes. @internal */
   readonly service?: {
     readonly log: Pick<ServiceLog, 'logger' | 'write'>;
     readonly cwd: string | undefined;
@@ -78,7 +78,7 @@ const losses: ReadonlyMap<string, string> = new Map([
   ['snapshot-lost', 'could not store its snapshot'],
 ]);
 
-/** A `muster-worker` in a process of its own that ends with this one, and what it has told so far. */
+/** Runs a `muster-worker` as a child process that ends with this one, and collects its output and events. */
 export class NodeProcess {
   readonly id: string;
   readonly dataDir: string;
@@ -89,7 +89,7 @@ export class NodeProcess {
   #address = '';
   readonly #child: ChildProcess;
   readonly #closed: Promise<unknown>;
-  /** What is added to `lastPatience` if the snapshots of its actors outlive it: the time of a drain. */
+  /** The time that is added to `lastPatience` if the snapshots of its actors outlive it: the time of a drain. */
   readonly #savingMs: number;
   #errors = '';
   readonly #printed = { stdout: '', stderr: '' };
@@ -122,7 +122,7 @@ export class NodeProcess {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc', 'pipe'],
     });
     if (init !== undefined) this.#child.once('spawn', () => init.remove());
-    this.#child.on('error', () => undefined); // What follows the first one says nothing new.
+    this.#child.on('error', () => undefined); // Later ones say nothing new.
     this.#closed = once(this.#child, 'close')
       .catch((error: unknown) => this.#fail(error))
       .then(() => {
@@ -141,7 +141,7 @@ export class NodeProcess {
     return this.#missing || this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  /** What has ended it, for messages: `SIGKILL`, `exit code 3`. Undefined: nothing. */
+  /** The cause of its end, for messages: `SIGKILL`, `exit code 3`. Undefined: nothing. */
   get endedBy(): string | undefined {
     const { exitCode, signalCode } = this.#child;
     return signalCode ?? (exitCode === null ? undefined : `exit code ${exitCode}`);
@@ -152,7 +152,7 @@ export class NodeProcess {
     return this.#child.exitCode === 1 || this.#child.exitCode === 2;
   }
 
-  /** What it has printed, and the messages of its log. */
+  /** Its output, and the messages of its logger. */
   get errors(): string {
     return this.#errors;
   }
@@ -163,7 +163,7 @@ export class NodeProcess {
     for (const name of outputs) if (this.#printed[name] !== '') write(this.#printed[name], name);
   }
 
-  /** What it has told, oldest first; of much, the latest. */
+  /** Its events, oldest first. If there are many, only the latest are kept. */
   get history(): readonly HistoryLine[] {
     return this.#history.all;
   }
@@ -229,7 +229,7 @@ export class NodeProcess {
     }
   }
 
-  /** What keeps this process alive as long as the node lives. */
+  /** The handles that keep this process alive as long as the node lives. */
   get #holding(): { ref(): void; unref(): void }[] {
     return [this.#child, this.#child.channel, ...this.#streams].flatMap((held) => held ?? []);
   }
@@ -286,7 +286,7 @@ export class NodeProcess {
     this.#wake();
   }
 
-  /** `key`: what makes two warnings of the process the same. */
+  /** `key`: warnings of the process with the same key count as one. */
   #logged(line: LogLine, key?: string): void {
     if (this.#service !== undefined) this.#service.log.write(line, key);
     else if (isWarningOfProcess(line)) new ServiceLog(undefined).write(line, key);

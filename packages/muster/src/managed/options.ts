@@ -1,3 +1,4 @@
+// The options that `Cluster.start` and `Cluster.local` share, and their validation rules.
 import { anything, aSwitch, aText } from '@muster/base';
 import type { Rule, Rules } from '@muster/base';
 import type { Shard, ShardMap } from '@muster/coordinator';

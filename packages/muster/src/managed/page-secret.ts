@@ -1,4 +1,4 @@
-// The secret of the page tokens of `Cluster.start` and `Cluster.local`. That of their nodes ends with the process, and opens them to whoever has it.
+// The secret of the page tokens of `Cluster.start` and `Cluster.local`. Their nodes' secret does not serve: it ends with the process, and gives access to the nodes.
 import { messageOf, orUndefined, retry, systemClock as clock, systemEntropy, within } from '@muster/base';
 import type { LogStore, LogStoreConfig } from '@muster/log';
 import { makeIgnoredDirectory } from '@muster/worker';
@@ -6,7 +6,7 @@ import { existsSync, linkSync, readFileSync, renameSync, rmSync, writeFileSync }
 import { join } from 'node:path';
 import type { Folder } from './default-folder.ts';
 
-/** Undefined: there is no place to keep it. */
+/** Undefined: it cannot be stored anywhere. */
 export type PageSecret = () => string | undefined;
 
 export const pageAdvice =

@@ -12,7 +12,7 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SharedOptions } from './options.ts';
 
-/** What an entry has decided. An absent value leaves the choice to the node. */
+/** The resolved options of an entry. An absent value leaves the choice to the node. */
 export interface Settings extends SharedOptions, Pick<NodeOptions, 'jobs' | 'inline' | 'logs' | 'snapshots'> {
   readonly nodes?: number;
   readonly directory?: string;

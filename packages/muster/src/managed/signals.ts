@@ -15,8 +15,8 @@ const works = new Set<() => Promise<void>>();
 let firstAt: number | undefined;
 
 /**
- * Does some work before a signal ends this process, which then ends as it would have. A second signal cuts the work short. Returns a function
- * that takes the work back.
+ * Runs clean-up work before a signal ends this process, which then ends as it would have. A second signal cuts the
+ * work short. Returns a function that unregisters the work.
  */
 export function beforeFatalSignal(work: () => Promise<void>): () => void {
   const events: EventEmitter = process;

@@ -2,16 +2,16 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, extname, join, resolve, sep } from 'node:path';
 
-/** What may stand before a name that is relative to the file: `new URL(` and `join(__dirname,`. */
+/** The code that may precede a name that is relative to the file: `new URL(` and `join(__dirname,`. */
 const beside = String.raw`new URL\(\s*|[\w.]+\(\s*__dirname,\s*`;
 
-/** A match in a comment costs no more than a look at one more file. */
+/** A match in a comment costs no more than polling one more file. */
 const importPattern = new RegExp(
   String.raw`\b(?=(?:from|import|require)\s*\(?\s*(?:/\*(?:[^*]|\*(?!/))*\*/\s*)*(${beside})?(["'\x60])([^"'\x60\n]+)\2)`,
   'g',
 );
 
-/** What `require` and `tsx` try for a name without an ending. */
+/** The extensions that `require` and `tsx` try for a name without one. */
 const endings = ['.cjs', '.json', ...['.js', '.jsx', '.ts', '.tsx'].flatMap((ending) => [ending, `/index${ending}`])];
 
 /**
@@ -165,7 +165,7 @@ function realPathOf(path: string): string | undefined {
   }
 }
 
-/** What npm, pnpm and Yarn write last when they install packages. */
+/** The files that npm, pnpm and Yarn write last when they install packages. */
 const receipts = ['.package-lock.json', '.modules.yaml', '.yarn-integrity', '.yarn-state.yml'];
 
 /** The files that change when packages are installed for a module. */
@@ -183,12 +183,13 @@ export function stateOf(files: Iterable<string>): string {
   }).join();
 }
 
-/** Milliseconds between two looks at the files. File systems report changes too, but not those of all mounted folders. */
+/** Milliseconds between two polls at the files. File systems report changes too, but not those of all mounted folders. */
 const interval = 100;
 
 /**
- * Looks at the files of a module until `end` is aborted. Yields them at first, and whenever one was saved or packages were installed, and undefined for each look
- * that finds nothing new. Files that are saved together count as one change, because it waits for a look without another one.
+ * Polls the files of a module until `end` is aborted. Yields them at first, and whenever one was saved or packages
+ * were installed, and undefined for each poll that finds nothing new. Files that are saved together count as one
+ * change, because it waits for a poll without another one.
  */
 export async function* savesOf(
   module: string,

@@ -1,3 +1,4 @@
+// Opens the folder or database in which the nodes of `Cluster.start` and `Cluster.local` keep their state.
 import { badOptions, checkOptions, ClusterError } from '@muster/base';
 import { holdsState, movedFile, nodeId } from '@muster/base/files';
 import type { JobEntry, NodeOptions } from '@muster/worker';

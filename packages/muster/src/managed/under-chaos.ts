@@ -87,8 +87,9 @@ export function tapOfSweep(): Promise<Tap> | undefined {
 }
 
 /**
- * The first run of the service only describes its nodes in the sweep's directory, and waits to be replaced. Later runs connect to the nodes
- * that the sweep has started. `embedded`: what the handle does if it stands for that of `Cluster.start`.
+ * Replaces `Cluster.start` and `Cluster.local` while a service runs under `muster chaos`. The first run of the service
+ * only describes its nodes in the sweep's directory, and waits to be replaced. Later runs connect to the nodes that
+ * the sweep has started. `embedded`: the handle's behaviour if it stands for that of `Cluster.start`.
  */
 export async function connectUnderChaos<Jobs>(
   dir: string,

@@ -43,7 +43,7 @@ const __musterPath = (url) => require('node:url').fileURLToPath(new URL(url, imp
 } as const;
 
 /**
- * Joins the project's own files into one module. It does not write that.
+ * Bundles the project's own files of a jobs module into one module, in memory.
  * @throws ClusterError `bad_options` without the module or esbuild; `unavailable` if the module does not compile
  */
 export async function bundle(plan: Plan, { outfile, packages, urlOf }: Target): Promise<Bundle> {

@@ -13,7 +13,10 @@ import { nameOf } from './plan.ts';
 
 const lookMs = 250;
 
-/** A jobs module that is bundled where it is developed. It lies in `node_modules`, which no framework watches. */
+/**
+ * Keeps the bundle of a jobs module up to date under a development server. It lies in `node_modules`, which no
+ * framework watches.
+ */
 export class DevelopmentBundle {
   readonly file: string;
   readonly #plan: Plan;
@@ -44,7 +47,7 @@ export class DevelopmentBundle {
     while (await this.saved((why) => warn('the old jobs still run', { why }), end)) reload();
   }
 
-  /** Waits for other code that compiles. False: `end` came first. After an error it tries at each look, since any file may mend that. */
+  /** Waits for other code that compiles. False: `end` came first. After an error it tries at each poll, since any file may mend that. */
   async saved(report: (why: string) => void, end: AbortSignal = new AbortController().signal): Promise<boolean> {
     let built: string | undefined;
     let trouble: string | undefined;
@@ -64,7 +67,7 @@ export class DevelopmentBundle {
   }
 }
 
-/** What the framework's own modules get from `.env` files. */
+/** The variables that the framework's own modules get from `.env` files. */
 export function variablesOf({ root, viteEnv }: Plan): NodeJS.ProcessEnv {
   if (viteEnv === undefined) return {};
   const vite = createRequire(join(root, 'package.json'))('vite') as { loadEnv(...given: string[]): NodeJS.ProcessEnv };

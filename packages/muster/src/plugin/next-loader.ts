@@ -11,7 +11,7 @@ interface Context {
 /** Shared files import this to stay out of browsers. It throws anywhere but in a server component. */
 const aliases = { 'server-only': 'data:text/javascript,' };
 
-/** For webpack and Turbopack. */
+/** The loader for webpack and Turbopack with which the Next.js plugin rewrites calls of `Cluster.start`. */
 export default function loader(this: Context, code: string): string {
   return markCalls(code, this.resourcePath, { ...this.getOptions(), root: this.rootContext, aliases }) ?? code;
 }

@@ -22,6 +22,7 @@ const closesClusters = `export default ({ hooks }) => {
   hooks.hook('close', () => Promise.all(process.listeners('muster:close').map((close) => close())));
 };`;
 
+/** The plugin for Nitro: it rewrites calls of `Cluster.start`, and ships their jobs modules with the build. */
 function setup({ options, hooks }: Nitro): void {
   const { rootDir: root, dev: isDevelopment } = options;
   const transform = (source: string, file: string): object | undefined => {

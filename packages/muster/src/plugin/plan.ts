@@ -10,7 +10,7 @@ import { createHash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { moduleOf } from '../managed/jobs-module.ts';
 
-/** What a plugin knows of the project. */
+/** The project as a plugin sees it. */
 export interface Project {
   readonly root: string;
   /** Besides those of tsconfig.json. */
@@ -29,7 +29,7 @@ export interface Plan extends Project {
   readonly call: string;
 }
 
-/** What `Cluster.start` gets in place of the URL. */
+/** The argument that `Cluster.start` gets instead of the URL. */
 export interface Marked {
   readonly musterPlan: string;
   /** Differs for each load of the calling module. */

@@ -1,3 +1,4 @@
+// Turns the options of `Cluster.start` into settings, with their defaults.
 import { serviceEnvironment } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
 import { startDefaults } from '@muster/rexi';

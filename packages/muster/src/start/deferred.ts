@@ -7,7 +7,7 @@ type Members = Record<PropertyKey, unknown>;
 /** A box, since awaiting a bare stream or promise would consume it. */
 type Find = () => Promise<{ readonly value: unknown; readonly owner?: unknown }>;
 
-/** Stands for a cluster, and starts it when a result is first awaited or iterated. */
+/** Returns a proxy for a cluster, which starts the real one when a result is first awaited or iterated. */
 export function deferredCluster({ shards = [] }: StartOptions, start: () => Promise<Cluster>): Cluster {
   let starting: Promise<Cluster> | undefined;
   let started: Members | undefined;

@@ -2,13 +2,13 @@ import { isDeepStrictEqual } from 'node:util';
 import type { StartOptions } from './options.ts';
 
 interface Request {
-  /** The place of `Cluster.start` in the sources. */
+  /** The call site of `Cluster.start`. */
   readonly call: string;
   /** The load of the module that calls. */
   readonly load: object;
   /** With all else that makes a cluster differ. */
   readonly options: StartOptions & { readonly inputs?: unknown };
-  /** Whether a new load takes the place of the earlier ones, as in development. */
+  /** Whether a new load replaces the earlier ones, as in development. */
   readonly replaces: boolean;
 }
 
@@ -21,8 +21,8 @@ interface Entry<Cluster> {
 }
 
 /**
- * Gives a module that is loaded again its open cluster. A development server does that after a save, and Next.js for each kind of route.
- * One load that calls twice gets two clusters, as it would without a framework.
+ * Returns the same open cluster to a module that is loaded again. A development server does that after a save, and
+ * Next.js for each kind of route. One load that calls twice gets two clusters, as it would without a framework.
  */
 export class OpenClusters<Cluster extends { close(): Promise<void> }> {
   readonly #entries: Set<Entry<Cluster>> = new Set();

@@ -1,3 +1,4 @@
+// The options of `Cluster.start`, and their validation rules.
 import { anInteger, aSwitch, isObject } from '@muster/base';
 import type { Rules } from '@muster/base';
 import type { SharedOptions } from '../managed/options.ts';

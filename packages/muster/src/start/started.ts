@@ -44,7 +44,7 @@ interface WithJobs<Jobs, Verbs extends ClusterJobs<Jobs>, Queued extends QueuedJ
   queue(name: string, options?: QueueHandleOptions): Queue<Queued>;
 }
 
-/** What `Cluster.start` returns if the second parameter of some job is no context: a `Cluster` on which that job cannot be called. */
+/** The result of `Cluster.start` if the second parameter of some job is no context: a `Cluster` on which that job cannot be called. */
 export type GuardedCluster<Jobs> = WithJobs<
   Jobs,
   Extract<Guarded<ClusterJobs<Jobs>, Misfits<Jobs>>, ClusterJobs<Jobs>>,

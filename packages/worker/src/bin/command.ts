@@ -27,7 +27,7 @@ import { now } from './wall-clock.ts';
 import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
-/** Executes the command line. */
+/** Runs the `muster-worker` command line. */
 export async function run(signals: Signals): Promise<void> {
   // A parent that no longer reads does not end the node.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);

@@ -5,7 +5,10 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { NodeOptions } from '../start/extensions.ts';
 
-/** The directory of a node without `--data-dir`. One that may not be made is replaced by a temporary one, which gets no state. */
+/**
+ * Chooses the directory of a node without `--data-dir`. If it may not be created, a temporary one is used, which gets
+ * no state.
+ */
 export function defaultDataDir(id: string): Pick<NodeOptions, 'dataDir' | 'temporary'> {
   const usual = `.muster/${id}`;
   if (!isMissingInProduction(usual)) return { dataDir: usual };

@@ -11,8 +11,9 @@ setTimeout(() => setImmediate(() => process.kill(${process.pid}, 'SIGKILL')), ${
 let isLimited = false;
 
 /**
- * Has this process killed unless it ends soon. Its last words may go to a pipe or terminal that takes nothing. Node then waits in that write, or
- * for a thread that does, and runs neither timers nor handlers of signals. So it takes another process.
+ * Arranges that this process is killed unless it ends soon. Its last output may go to a pipe or terminal that accepts
+ * nothing. Node then waits in that write, or for a thread that does, and runs neither timers nor handlers of signals.
+ * So it takes another process.
  * @param fd where it writes besides standard error
  */
 export function limitExit(fd: number = standardError): void {

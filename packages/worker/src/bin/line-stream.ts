@@ -16,15 +16,15 @@ const retryMs = 20;
 const newline = 0x0a;
 
 /**
- * Takes lines without waiting for their reader, so that a slow one never stops the node. Lines that cannot be written are lost, as on a full
- * disk. The stream of pino would try those for ever when the process exits.
+ * Writes log lines without blocking, so that a slow reader never stops the node. Lines that cannot be written are
+ * lost, as on a full disk. The stream of pino would try those for ever when the process exits.
  */
 export class LineStream {
   readonly #fd: number;
   /** Whole lines, in portions for one write each. */
   #waiting: string[] = [];
   #size = 0;
-  /** What a full descriptor has not taken yet. */
+  /** The bytes that a full descriptor has not accepted yet. */
   #refused: Buffer | undefined;
   #isWriting = false;
   /** A failed write has left a line incomplete. */

@@ -174,7 +174,7 @@ export function usage(columns?: number): string {
 export interface WorkerOptions extends Values {
   /** The flags in the form that the node expects, without its secret. */
   readonly node: NodeOptions;
-  /** What to print instead of starting the node. */
+  /** The text to print instead of starting the node. */
   readonly only: 'help' | 'version' | 'config' | 'describe' | undefined;
 }
 

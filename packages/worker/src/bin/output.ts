@@ -10,7 +10,7 @@ const lastWords = 200;
 /** A chaos lab acts on an event before the node goes on. */
 const history = channel('muster:history');
 
-/** Where a node writes its log and its history. No reader of either can stop it. */
+/** Writes a node's log lines and its history. No reader of either can block the node. */
 export class Output {
   readonly #options: WorkerOptions;
   readonly #log: LineStream;

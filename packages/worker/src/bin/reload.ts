@@ -15,7 +15,10 @@ const command = {
   ],
 };
 
-/** Asks the node. Resolves with a message for the user. @throws ClusterError `bad_options` if there is no such node */
+/**
+ * Tells a running node on this machine to reload its jobs module. Resolves with a message for the user.
+ * @throws ClusterError `bad_options` if there is no such node
+ */
 export async function reload(argv: readonly string[]): Promise<string> {
   const { id, 'data-dir': given, help } = readFlags(argv, command.flags);
   if (help) return helpText(command, process.stdout.columns);

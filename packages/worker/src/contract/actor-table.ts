@@ -1,9 +1,9 @@
-/** What an executor's table of jobs says about a kind of actors. The pool checks it, and passes it on. */
+/** The entry for a kind of actors in an executor's table of jobs. The pool checks it, and passes it on. */
 import { anInteger, aSwitch, oneOf, type Rule, type Rules } from '@muster/base';
 import type { RestartPolicy } from '../supervisor/spec.ts';
 import type { Isolation } from './isolation.ts';
 
-/** What happens to a message if the mailbox is full. */
+/** The policy for a message that finds the mailbox full. */
 export type Overflow = 'reject' | 'drop-oldest' | 'wait';
 
 /** The options of an actor kind as plain data with all defaults, as an executor sends them to its agent. */

@@ -4,7 +4,7 @@ import type { JobEntry } from './executor.ts';
 
 const describers = rowsName('?');
 
-/** Whether it is no job of a user: a question about an actor or another job, or a message to one of Muster's own actors. */
+/** Whether it is no job of a user: a request about an actor or another job, or a message to one of Muster's own actors. */
 export function isOwn({ name, actor }: JobEntry): boolean {
   return actor === undefined ? name.endsWith(describers) : actor.order !== undefined || actor.rules.isOwn === true;
 }
@@ -14,7 +14,10 @@ export function isShown({ entry }: { readonly entry: JobEntry }): boolean {
   return entry.actor?.rules.isOwn !== true;
 }
 
-/** Muster itself finds out by asking whether a node has one of its features. Other actors get only its orders. */
+/**
+ * Whether this is a request by which Muster tests whether a node has one of its features. Other actors get only its
+ * commands.
+ */
 export function isProbe(unknownJob: string, entries: Iterable<JobEntry>): boolean {
   const [kind, handler] = unknownJob.split('.');
   if (firstQuestions.has(unknownJob) || unknownJob.includes('?') || handler?.startsWith('$') === true) return true;

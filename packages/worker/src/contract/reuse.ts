@@ -3,7 +3,7 @@ import { anInteger, anObject, checkOptions, oneOf } from '@muster/base';
 /** When a process runs further jobs, and when it is replaced. */
 export interface ReuseOptions {
   /**
-   * What becomes of the timers, connections and programs that a successful job leaves behind. `'kill'` replaces its process, and warns once
+   * The policy for the timers, connections and programs that a successful job leaves behind. `'kill'` replaces its process, and warns once
    * for each job. `'keep'` lets them run until the process ends, as in any Node program. Those of queued jobs, of steps, and of jobs that
    * failed or were cancelled are always killed. Default: `'keep'`.
    */

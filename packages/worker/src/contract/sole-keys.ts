@@ -3,7 +3,7 @@ import { maxKeyBytes } from '@muster/store';
 /** Requests whose payload is the key of a child job's result. Only `sole` needs a running job. */
 export type ExclusiveOperation = 'sole' | 'sole-exposed' | 'sole-collected';
 
-/** The results to which one executor has the only reference, each with the function that drops it. */
+/** Tracks the results to which one executor has the only reference, each with the function that drops it. */
 export class ExclusiveRefs {
   readonly #drops: Map<string, () => void> = new Map();
 

@@ -1,7 +1,7 @@
 import type { LinkEnd, Supports } from '@muster/rexi';
 import type { JobEntry, Task } from './executor.ts';
 
-/** What actors see of the agent's `Session`. */
+/** The agent's `Session` as actors see it. */
 export interface SessionView {
   readonly incarnation: string;
   /** Whether the coordinator supports a capability, on any link of the session. */
@@ -12,7 +12,7 @@ export interface SessionView {
   lostBy: LinkEnd['by'] | undefined;
 }
 
-/** What actors see of the agent's `Job`. */
+/** The agent's `Job` as actors see it. */
 export interface JobView {
   readonly session: SessionView;
   readonly entry: JobEntry;

@@ -6,7 +6,7 @@ interface PendingRequest {
   reject(error: Error): void;
 }
 
-/** Requests to the agent that wait for an answer. */
+/** Tracks an executor's requests to its agent until they are answered. */
 export class AgentRequests {
   readonly #waiting: Map<number, PendingRequest> = new Map();
   #last = 0;

@@ -22,9 +22,9 @@ interface Waiting {
 }
 
 /**
- * Keeps the tasks that the agent has sent ahead, and begins one after the other. It stands between the socket and the runtime.
+ * Queues the tasks that the agent has prefetched to this executor, and begins one after the other. It stands between the socket and the runtime.
  *
- * A task begins after three steps, in this order: the task before it is found clean, the kernel has that verdict, and a look at the socket
+ * A task begins after three steps, in this order: the task before it is found clean, the kernel has that verdict, and a poll of the socket
  * finds no `hold`. `PrefetchedTasks` in the agent relies on that order to take tasks back while a job blocks this process.
  */
 export class Backlog {
@@ -34,7 +34,7 @@ export class Backlog {
   #state: 'busy' | 'clean' | 'written' = 'busy';
   #isHeld = false;
   #isSpoiled = false;
-  /** Counts the calls of `#schedule`. Only the latest one is sure to be followed by a look at the socket. */
+  /** Counts the calls of `#schedule`. Only the latest one is sure to be followed by a poll of the socket. */
   #schedules = 0;
   #beganAt = 0;
   #beganInTick = 0;

@@ -1,6 +1,6 @@
 import type { JobContexts, Owner } from './job-contexts.ts';
 
-/** What is known about an uncaught error or a printed line. */
+/** The known origin of an uncaught error or a printed line. */
 export interface ErrorScene<T> {
   /** The job that caused it. `everybody`: a resource that outlives jobs. Undefined: unknown. */
   readonly owner: T | 'everybody' | undefined;
@@ -15,7 +15,7 @@ export interface ErrorScene<T> {
 }
 
 /**
- * Who is affected: one job; `nobody` that still runs; or `anybody`, because a running job may wait for the failed work.
+ * The affected party: one job; `nobody` that still runs; or `anybody`, because a running job may wait for the failed work.
  * A job gets an error only if it is certainly its own, because the text may be confidential.
  */
 export type Blame<T> = { readonly job: T } | 'nobody' | 'anybody';
@@ -34,7 +34,7 @@ function blameOf<T>({ owner, running, isShared, isUntracked, hasStrays }: ErrorS
 /** An object, so that a test build can replace the rule. */
 export const blaming: { of: <T>(scene: ErrorScene<T>) => Blame<T> } = { of: blameOf };
 
-/** Remembers what ended jobs have left in an executor, as far as it decides whose a later error is. */
+/** Records the leftovers of ended jobs in an executor, to decide which job a later uncaught error belongs to. */
 export class BlameTracker {
   readonly #contexts: JobContexts;
   /** Ended jobs whose connections others may use. */

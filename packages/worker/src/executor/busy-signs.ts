@@ -5,7 +5,7 @@ import type { Clock } from '@muster/rexi';
 import type { HostedTask } from './host.ts';
 import { outside } from './job-contexts.ts';
 
-/** Time between two signs, in ms. */
+/** Time between two heartbeats, in ms. */
 const heartbeatMs = 50;
 
 /** A timer shows at this interval in ms that the event loop turns, while jobs share it. */
@@ -32,7 +32,7 @@ export interface Crowd {
 }
 
 /**
- * Tells the agent that an executor is busy, not blocked. Many short steps can make a turn of the event loop so long that an abort is not
+ * Tells the agent that an executor is busy, not blocked. Many short steps can make a tick of the event loop so long that an abort is not
  * read in time, and the agent would kill all jobs here.
  *
  * An async hook reports the steps. It slows promises down, and is only enabled while jobs share the process.

@@ -1,7 +1,10 @@
 import { FinalizedRefs, StoreError, type Resolver, type Store } from '@muster/store';
 import type { ExclusiveOperation } from '../contract/sole-keys.ts';
 
-/** References to results of child jobs. The agent hears of each, so that it can drop those that end with this process. */
+/**
+ * Tracks references to the results of child jobs. It reports each to the agent, which drops those that end with this
+ * process.
+ */
 export function childResults(store: Store, tell: (operation: ExclusiveOperation, key: string) => void): FinalizedRefs {
   const telling = (operation: ExclusiveOperation) => (key: string) => {
     try {

@@ -6,7 +6,10 @@ const { enableCompileCache, flushCompileCache } = Module as {
   readonly flushCompileCache?: () => void;
 };
 
-/** From now on, modules are not compiled again that an earlier executor has kept in this folder. Node checks that their text is the same. */
+/**
+ * Enables Node's compile cache in this folder, so that modules which an earlier executor compiled are reused. Node
+ * checks that their text is the same.
+ */
 export function useCompiled(folder: string): void {
   enableCompileCache?.(folder);
 }

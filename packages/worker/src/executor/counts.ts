@@ -5,8 +5,8 @@ import type { Clock } from '@muster/rexi';
 const everyMs = 1_000;
 
 /**
- * Reports what stores, logs and streams have counted in this executor. It has no timer, which would look like something that a job
- * has left behind, and does nothing until the agent has asked.
+ * Reports the metrics of this executor's stores, logs and streams to its agent. It has no timer, which would look like
+ * a leftover, and does nothing until the agent has asked.
  */
 export class MetricsReporter {
   readonly #clock: Clock;

@@ -40,7 +40,7 @@ export class DirectSink implements Sink {
     try {
       return writeSync(this.#descriptor, bytes, 0, bytes.length);
     } catch {
-      return 0; // The stream waits until there is room, or reports the error.
+      return 0; // The stream waits until the socket accepts more, or reports the error.
     }
   }
 }

@@ -27,7 +27,10 @@ const cleanUpShare = 2 / 3;
 /** Work is over after so many looks in a row that find nothing, this many ms apart. Node does not list what its thread pool computes. */
 const looks = { quiet: 3, ms: 4 };
 
-/** Ends an executor as Node ends a program that has nothing left to do. Its own sockets would keep Node from ever noticing that. */
+/**
+ * Ends an executor as Node ends a program whose event loop is empty. The executor's own sockets would keep Node from
+ * ever noticing that.
+ */
 export class Exit {
   readonly #options: ExitOptions;
   #hasBegun = false;
@@ -125,7 +128,7 @@ export class Exit {
     this.#options.warn(`An executor got an error while it exited: ${described(error).stack}`);
   }
 
-  /** The look that follows is outside the timer, which would count as work. */
+  /** The check that follows is outside the timer, which would count as work. */
   #pause(): Promise<void> {
     const { clock } = this.#options;
     return new Promise((go) => void outside(() => clock.after(looks.ms, () => clock.soon(go))));

@@ -19,7 +19,10 @@ export function mayHold(packed: Uint8Array): boolean {
   return packed.length > 0 && Buffer.prototype.includes.call(packed, tilde);
 }
 
-/** Objects that jobs own or have borrowed through their arguments and parts. They are released when the job ends. */
+/**
+ * Tracks the objects that jobs own or have borrowed through their arguments and parts. They are released when the job
+ * ends.
+ */
 export class HeldObjects {
   readonly #found: Held[] = [];
   readonly #byTask: Map<number, readonly Held[]> = new Map();

@@ -43,7 +43,7 @@ export interface Resident extends HostedTask {
   blame(error: unknown): void;
   /** Whether the job has not begun, because other work occupies the resident. */
   keepsWaiting(job: HostedTask): boolean;
-  /** What the job occupies while it waits for a request. The coordinator finds cycles of calls with that. */
+  /** The resources that the job occupies while it waits for a request. The coordinator finds cycles of calls with that. */
   heldBy(job: HostedTask): ChildBegin['holds'];
   /** Whether it is a field of its state, or in a Map there. */
   keeps(value: object): boolean;
@@ -117,7 +117,7 @@ export interface Host {
   transmit(word: FromExecutor): void;
   /** Sends a request to the agent for the job. @throws the agent's error */
   ask(task: HostedTask, operation: string, payload: Uint8Array): Promise<Uint8Array>;
-  /** Sends pending messages now, because this turn may never end. */
+  /** Sends pending messages now, because this tick may never end. */
   flush(): void;
   /** Runs code of the job in its own async context, so that uncaught errors can be assigned to it. */
   inside<T>(task: HostedTask, run: () => T): T;
@@ -131,13 +131,13 @@ export interface Host {
   readonly keepsLeftovers: boolean;
   /** Whether HTTP requests of the job are in flight. */
   hasRequests(task: HostedTask): boolean;
-  /** Calls `then` when the HTTP requests that user code has just begun can be seen, still in this turn. */
+  /** Calls `then` when the HTTP requests that user code has just begun can be seen, still in this tick. */
   afterRequests(then: () => void): void;
   /** A job has got on, which shows that the process is not blocked. */
   step(task: HostedTask): void;
   /** Runs internal code whose store operations belong to the job. */
   as<T>(task: HostedTask, run: () => T): T;
-  /** Whether too much output waits for the socket. Then `again` is called when there is room. */
+  /** Whether too much output waits for the socket. Then `again` is called when the socket accepts more. */
   congested(again: () => void): boolean;
   /** Releases the owned and borrowed objects in the job's arguments. Without any, `then` is called at once. */
   release(task: HostedTask, then: () => void): void;

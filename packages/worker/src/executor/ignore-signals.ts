@@ -7,8 +7,9 @@ export function ignoresSignals(): boolean {
 }
 
 /**
- * Keeps the signals from this process that end a node. Process managers and terminals send them to all processes of a node, whose jobs may
- * finish all the same: the agent ends an executor when its time has come. nodemon restarts a program with SIGUSR2.
+ * Makes an executor ignore the signals that end a node. Process managers and terminals send them to all processes of a
+ * node, whose jobs may finish all the same: the agent ends an executor when its time has come. nodemon restarts a
+ * program with SIGUSR2.
  */
 export function ignoreSignals(): void {
   isIgnoring = true;

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 
-/** What timers, requests and programs belong to: a job, an actor, or a value of `ctx.local`. */
+/** The owner of timers, requests and programs: a job, an actor, or a value of `ctx.local`. */
 export interface Holder {
   /** For the log: `the job "search"`. */
   readonly title: string;
@@ -94,7 +94,7 @@ export function asLoaded<T>(value: Holder, run: () => T): T {
   return owners.run(new Delegation(noJob, value), run);
 }
 
-/** What `run` starts belongs to `holder`. Its errors are still those of the current job. */
+/** Everything that `run` starts belongs to `holder`. Its errors are still those of the current job. */
 export function onBehalfOf<T>(holder: Holder, run: () => T): T {
   return owners.run(new Delegation(currentOwner(), holder), run);
 }
@@ -125,7 +125,7 @@ export function outside<T>(run: () => T): T {
   return clean.runInAsyncScope(run);
 }
 
-/** Tracks which job code belongs to. Each job has its own async context, which starts empty. */
+/** Tracks which job the running code belongs to. Each job has its own async context, which starts empty. */
 export class JobContexts {
   readonly #untracked: WeakSet<Owner> = new WeakSet();
   #now: Owner | undefined;

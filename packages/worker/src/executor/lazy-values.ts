@@ -16,7 +16,7 @@ const defaultTimeoutMs = 30_000;
 const thread = new URL('./lazy-thread.js', import.meta.url);
 const resourceLimits = { maxYoungGenerationSizeMb: 16, stackSizeMb: 1 };
 
-/** Values that jobs with their own executor fetch on first use. */
+/** Fetches the lazy arguments of a job on first use. Only jobs with their own executor have them. */
 export class LazyValues {
   readonly #agent: BlockingRequests;
   readonly #reader: BlockingReader<LazyAsk>;

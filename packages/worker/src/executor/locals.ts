@@ -35,8 +35,8 @@ interface Local extends Holder {
 }
 
 /**
- * Values that jobs have loaded for later jobs. Each key is loaded once at a time, and failed loads are not kept. A dropped value is
- * closed when the other jobs that have got it have ended.
+ * Implements `ctx.local`: caches values that jobs have loaded for later jobs. Each key is loaded once at a time, and
+ * failed loads are not kept. A dropped value is closed when the other jobs that have got it have ended.
  */
 export class Locals {
   readonly #clock: Clock;
@@ -164,7 +164,7 @@ export class Locals {
       const value = await local.value;
       await this.#bounded(asLoaded(local, () => local.close?.(value as never)));
     } catch {
-      // A broken connection often cannot be closed. Whatever stays open is a leftover from now on.
+      // A broken connection often cannot be closed. Anything that stays open is a leftover from now on.
     }
     local.isOver = true;
     this.#closing.delete(local);

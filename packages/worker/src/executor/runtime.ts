@@ -90,13 +90,16 @@ export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
     >
   >;
 
-/** After this number of turns, promises of a single running stream are no longer tracked. */
+/** After this number of ticks, promises of a single running stream are no longer tracked. */
 const maxTrackedTicks = 8;
 
 /** The maximum size of a buffer. */
 const unlimited = { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER };
 
-/** The runtime of an executor: its tasks and what they share. */
+/**
+ * Runs the tasks of an executor: it starts them, passes the agent's messages to them, and holds the state that they
+ * share.
+ */
 export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly node: string;
   readonly dataDir: string;
@@ -130,7 +133,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly #blame: BlameTracker = new BlameTracker(this.contexts);
   /** The last job that was not tracked all the time. */
   #untracked: RunningTask | undefined;
-  /** Number of turns of the single running stream. */
+  /** Number of ticks of the single running stream. */
   #ticks = 0;
   readonly #heartbeat: BusyHeartbeat;
   #watchesStalls = false;
@@ -355,7 +358,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   /** A shared process outlives its jobs, and the next attempt of a queued one must not meet its programs, or those of its children. */
   #endsPrograms(task: RunningTask): boolean {
     if (task.alone || this.#quiet.hasPrograms?.(task) !== true) return false;
-    // What still runs after a return most likely works for a neighbour, through a library that they share.
+    // Code that still runs after a return most likely works for a neighbour, through a library that they share.
     if (!task.hasFailed && (this.#tasks.size > 1 || task.hasLatePromises)) return false;
     return task.isBackground;
   }
@@ -365,14 +368,14 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     if (this.residents.size > 0) this.residents.delete(task.id);
     this.#metricsReporter.over();
     this.locals.ended(task);
-    // What a job starts in a resident belongs to that.
+    // Resources that a job starts in a resident belong to the resident.
     if (task.resident === undefined) this.#quiet.ended?.(task, task.alone);
     const isWorn = task.job.kind === undefined && this.#wears?.() === true;
     if (isWorn && !task.alone) this.spoil('');
     this.step(task);
     this.#ticks = 0;
     this.#blame.ended(task);
-    // After the job's remaining work in this turn, and written together with its end.
+    // After the job's remaining work in this tick, and written together with its end.
     if (task.alone) this.tick.atEnd(() => this.#checkLeftovers(task, isWorn));
     else if (this.#tasks.size === 0) this.flush(); // No other job could share the write.
   }

@@ -80,7 +80,7 @@ const leftovers = new LeftoverCheck({
 const backlog = new Backlog({
   clock: systemClock,
   tick,
-  // The turn that begins a task may have the async context of the job before it.
+  // The tick that begins a task may have the async context of the job before it.
   handle: (message) => {
     if (message.type !== 'run') runtime?.handle(message);
     else if (message.ahead === true) outside(() => run(message));

@@ -4,7 +4,7 @@ import type { RunningTask } from './tasks/running-task.ts';
 
 const lookMs = 1_000;
 
-/** A process computes if it takes so many ms of processor time between two looks. */
+/** A process computes if it takes so many ms of processor time between two samples. */
 const busyMs = 50;
 
 /** A job is given up after so many looks in a row, depending on what it may wait for. */
@@ -14,7 +14,10 @@ const maxLooks = { nothing: 3, shared: 60, own: Infinity };
 const text =
   "A thread or timer that an earlier job left in this process has thrown an error, and this job has made no progress since. The node's log has the error. Catch it there, and reject the promise that waits for it.";
 
-/** Something that a job left has thrown, and may have dropped work of a later one. Fails the jobs that stand still from now on. */
+/**
+ * Fails the jobs that stall from now on. It is called after a leftover has thrown, which may have dropped work of a
+ * later job.
+ */
 export function watchStalls(
   host: { readonly clock: Clock; readonly cpuMs: () => number },
   tasks: () => Iterable<RunningTask>,

@@ -3,16 +3,16 @@ import type { Clock } from '@muster/rexi';
 /** Code that runs without pauses must yield after this time in ms, so that aborts and credit are read. */
 const maxTickMs = 2;
 
-/** A turn with so many steps has quick ones, and the clock would be a fifteenth of each. It is then read at every fourth step. */
+/** A tick with so many steps has quick ones, and reading the clock would take a fifteenth of each. It is then read at every fourth step. */
 const quickSteps = 32;
 const stepsPerReading = 4;
 
 /**
- * A turn of the event loop, shared by all tasks of an executor: first the streams flush their rows, then everything is
- * written to the socket at once, then paused tasks continue in the next turn.
+ * Schedules the work at the end of a tick of the event loop, for all tasks of an executor: first the streams flush their rows, then everything
+ * is written to the socket at once, then paused tasks continue in the next tick.
  */
 export class TickScheduler {
-  /** Number of turns that have ended. */
+  /** Number of ticks that have ended. */
   count = 0;
   readonly #clock: Clock;
   #began = 0;
@@ -29,12 +29,12 @@ export class TickScheduler {
     this.#clock = clock;
   }
 
-  /** Whether the end of this turn is still scheduled, which keeps the event loop busy. */
+  /** Whether the end of this tick is still scheduled, which keeps the event loop busy. */
   get isScheduled(): boolean {
     return this.#isScheduled && !this.#ending;
   }
 
-  /** Counts a step, such as a row. Returns whether this turn has lasted long enough. After many quick steps, that may be three steps late. */
+  /** Counts a step, such as a row. Reticks whether this turn has lasted long enough. After many quick steps, that may be three steps late. */
   isOverAfterStep(): boolean {
     this.#schedule();
     this.#steps += 1;
@@ -42,25 +42,25 @@ export class TickScheduler {
     return this.#clock.now() - this.#began > maxTickMs;
   }
 
-  /** Calls `run` once at the end of this turn, before the output is written. */
+  /** Calls `run` once at the end of this tick, before the output is written. */
   atEnd(run: () => void): void {
     this.#ends.push(run);
     this.#schedule();
   }
 
-  /** Calls `run` once as the last step of this turn, to write the output. */
+  /** Calls `run` once as the last step of this tick, to write the output. */
   readonly flush = (run: () => void): void => {
     this.#flush = run;
     this.#schedule();
   };
 
-  /** Calls `run` once after the output of this turn. The event loop looks at its sockets before anything that `run` schedules. */
+  /** Calls `run` once after the output of this tick. The event loop looks at its sockets before anything that `run` schedules. */
   afterOutput(run: () => void): void {
     this.#afterOutput = run;
     this.#schedule();
   }
 
-  /** Calls `run` once in the next turn. */
+  /** Calls `run` once in the next tick. */
   next(run: () => void): void {
     this.#nexts.push(run);
     this.#schedule();

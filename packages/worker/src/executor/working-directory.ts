@@ -1,3 +1,4 @@
+// Creates and removes the directories that jobs get as `ctx.dataDir` and `ctx.tmpDir`.
 import { badOptions, orUndefined } from '@muster/base';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

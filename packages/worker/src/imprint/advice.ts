@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- a message names the version of Node */
-// What to do about a module that does not load.
+// Advice for a module that does not load.
 import { existsSync, readFileSync } from 'node:fs';
 
 const typeScript = /\.(?:[cm]?ts|tsx)$/;

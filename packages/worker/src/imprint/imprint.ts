@@ -1,3 +1,4 @@
+// An imprint is a snapshot of the source files of a jobs module. This file has its format, and reads it.
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 

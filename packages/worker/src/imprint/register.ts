@@ -1,3 +1,4 @@
+// Registers hooks of Node's module loader.
 import * as nodeModule from 'node:module';
 
 /**
@@ -10,7 +11,7 @@ export interface Hooks {
   readonly load?: Hook;
 }
 
-/** What `resolve` and `load` have in common. The first is called with a name, the second with a URL. */
+/** The signature that `resolve` and `load` share. The first is called with a name, the second with a URL. */
 export type Hook = (
   what: string,
   context: HookContext,

@@ -20,7 +20,7 @@ interface CompiledModule extends NodeJS.Module {
   _compile(source: string, path: string, ...more: unknown[]): unknown;
 }
 
-/** What `require` and `tsx` try after a name. */
+/** The suffixes that `require` and `tsx` try after a name. */
 const endings = ['', '.js', '.json', '.ts', '/index.js', '/index.json', '/index.ts'];
 
 /** From now on, the files of an imprint are loaded as they were, under their original names. */

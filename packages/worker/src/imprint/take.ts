@@ -37,7 +37,7 @@ const lazyPattern = new RegExp(
   'gm',
 );
 
-/** What an ES module in TypeScript is known by. */
+/** The syntax by which an ES module in TypeScript is recognised. */
 const esmPattern = /(?:^|[;}]|\*\/)\s*(?:import|export)\b/m;
 
 export interface TakeOptions {

@@ -35,7 +35,7 @@ export interface ContextTypes {
 }
 
 /**
- * What a job gets beside its arguments. `JobContext<typeof jobs>` types `ctx.cluster`, and `JobContext<unknown, { part: string }>` types
+ * The context that a job gets beside its arguments. `JobContext<typeof jobs>` types `ctx.cluster`, and `JobContext<unknown, { part: string }>` types
  * `ctx.part`. Functions may be taken out, as in `const { log } = ctx`; after the job has ended they do nothing.
  * @example
  * export async function countFiles({ folder }: { folder: string }, ctx: JobContext) {

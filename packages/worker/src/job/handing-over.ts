@@ -1,5 +1,5 @@
 // An executor passes one of these to `next()` if it takes many partial groups at once. Only `yield*` passes the argument on to `partials`,
-// so a job that looks at its groups still gets them one by one.
+// so a job that reads its groups still gets them one by one.
 import type { Slicer } from '@muster/rexi';
 
 /** Asks for rows `{ block }`, which go to the caller of `reduce`. */

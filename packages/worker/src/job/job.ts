@@ -28,7 +28,7 @@ export interface Job<Input = unknown, Result = unknown, Args = never, Context = 
   readonly run: (args: Args, ctx: Context) => Result;
 }
 
-/** What a job gets for references in its arguments: the references, lazy values, or the values. */
+/** How a job receives references in its arguments: the references, lazy values, or the values. */
 export type RefArgs = 'refs' | 'lazy' | 'values';
 
 interface JobRunOptions {
@@ -40,7 +40,7 @@ interface JobRunOptions {
   /** The queue in which the job waits. `muster-worker --lane images=4` runs four of a lane at a time. Default `default`. */
   readonly lane?: string;
   /**
-   * What one run may use. A job that exceeds a limit is killed and fails with `limit`. Default: none.
+   * The resources that one run may use. A job that exceeds a limit is killed and fails with `limit`. Default: none.
    * @example
    * limits: { memory: 512 * 2 ** 20, wall: 60_000 }
    */
@@ -62,7 +62,7 @@ interface JobRunOptions {
   readonly writes?: boolean | 'commutative';
   /**
    * Whether the job yields rows. Set it to `true` if `run` is not an `async function*` but returns an async generator, such as after a
-   * decorator or an older compiler. Default: what the function shows.
+   * decorator or an older compiler. Default: inferred from the function.
    */
   readonly stream?: boolean;
 }
@@ -134,7 +134,7 @@ export function job<Args, Result>(
   });
 }
 
-/** What a caller passes to a job, whether bare or made by `job()`. */
+/** The arguments that a caller passes to a job, whether bare or made by `job()`. */
 export type InputOf<J> = J extends { readonly '~types'?: { readonly input: infer Input; readonly result: unknown } }
   ? Input
   : J extends (args: infer Args, ctx: never) => unknown
@@ -150,6 +150,6 @@ type Returned<J> = J extends { readonly '~types'?: { readonly input: unknown; re
 /** A row of a streaming job; `never` for a function. */
 export type RowOf<J> = Returned<J> extends AsyncGenerator<infer Row, unknown, unknown> ? Row : never;
 
-/** The value at the end: what a function resolves with, what a generator returns. */
+/** The final value: a function's result, or a generator's return value. */
 export type ResultOf<J> =
   Returned<J> extends AsyncGenerator<unknown, infer Last, unknown> ? Last : Awaited<Returned<J>>;

@@ -1,3 +1,4 @@
+// Reads the exports of a jobs module, validates them, and builds its table of jobs.
 import { badOptions, finiteMark, unknownText } from '@muster/base';
 import { isReservedName, rowsName } from '@muster/rexi';
 import { resolveRefs } from '@muster/store';

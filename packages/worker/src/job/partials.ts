@@ -14,7 +14,7 @@ const [smallGroups, smallTables] = [64_000, 128];
 const rowsPerCheck = 1_024;
 /** Maximum time in ms without a pause, so that aborts and credit are read. */
 const maxTickMs = 4;
-/** The least time in ms between two signs of life for the caller's `messageTimeout`. */
+/** The minimum time in ms between two pings for the caller's `messageTimeout`. */
 const pingMs = 20;
 
 type Context = Pick<JobContext, 'groupLevel' | 'signal'> &
@@ -107,7 +107,7 @@ function* handedOver<Row, Key extends GroupKey, Results>(
 class LoopYielder {
   #rows = 0;
   readonly #ctx: Context;
-  /** The rows between two looks at the clock. It grows for as long as they are quick. */
+  /** The number of rows between two readings of the clock. It grows for as long as they are quick. */
   #stride = 1;
   #lookAt = 1;
   #pausedAt = systemClock.now();

@@ -1,10 +1,11 @@
+// Finds out whether a job returns a value or yields rows, and checks its result against that.
 import { valueExpected } from '@muster/rexi';
 import type { JobContext } from './context.ts';
 
 /** The function of a job. */
 export type JobFunction = (args: unknown, ctx: JobContext) => unknown;
 
-/** What a job returns, if known before it runs. */
+/** The kind of a job's result, if known before it runs. */
 export type Kind = 'value' | 'rows' | 'plain rows' | 'either';
 
 /**

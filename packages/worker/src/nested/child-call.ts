@@ -57,7 +57,7 @@ export type Options = Readonly<Record<string, unknown>>;
 /** The target of a request: the method and the job, or the handler of an actor. */
 export type ChildTarget = Pick<ChildBegin, 'verb' | 'job' | 'actor'>;
 
-/** One request of a job, as the job sees it. */
+/** Sends one request of `ctx.cluster` from a job to its agent, and receives the answers. */
 export class ChildCall {
   readonly #port: ChildPort;
   readonly #target: ChildTarget;

@@ -110,7 +110,7 @@ export class JobCluster implements Caller {
     return this.#rows({ verb: 'unordered', job }, args, options);
   }
 
-  /** The protocol has no verb for it. */
+  /** The protocol has no operation for it. */
   groups(job: string, args?: unknown, options: Options = {}): ChildStream {
     return this.#rows({ verb: 'scatter', job }, args, isObject(options) ? { ...options, groups: true } : options);
   }

@@ -1,3 +1,4 @@
+// Sends and fetches a child request or its answer in chunks, if it is too large for one message.
 import type { ChildAnswer, ChildAsk, ValueCodec } from '@muster/rexi';
 import { ClusterError, guard, valueLimits } from '@muster/rexi';
 

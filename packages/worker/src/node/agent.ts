@@ -63,7 +63,7 @@ export interface AgentOptions extends Pick<JobsOptions, 'holdings' | 'showJobDat
   readonly constants?: Constants;
   readonly executors: Executors;
   readonly lanes: Lanes;
-  /** The limits of each job. Default: what jobs declare. */
+  /** The limits of each job. Default: the declarations of the jobs. */
   readonly limits?: Limits;
   /** Why the node accepts no jobs now. Undefined: it does. Default: always. */
   readonly room?: () => string | undefined;
@@ -94,11 +94,11 @@ interface Conversation {
   readonly id: LinkId;
   readonly channel: Channel;
   readonly incarnation: string;
-  /** Requests that wait for an answer. One is answered per turn, while the link has room. */
+  /** Requests that wait for an answer. One is answered per tick, while the link has capacity. */
   readonly requests: Request[];
   /** Number of requests that are being answered. */
   answering: number;
-  /** Whether the next request waits for room on the link. */
+  /** Whether the next request waits for capacity on the link. */
   held: boolean;
   /** Number of unconfirmed kills. */
   kills: number;
@@ -285,7 +285,7 @@ export class Agent {
     else if (from.channel.peer.role === 'coordinator') this.#coordinator(from, message, now);
     else this.#other(from, message);
     from.spoken ||= message.type !== 'heartbeat';
-    // What concerns jobs changes no lease.
+    // Messages about jobs change no lease.
     if (!needsSession.has(message.type)) this.#scheduleExpiry();
   }
 
@@ -429,7 +429,7 @@ export class Agent {
   }
 
   /**
-   * Answers one request per turn, because an answer may cover tens of thousands of jobs, and one frame may contain
+   * Answers one request per tick, because an answer may cover tens of thousands of jobs, and one frame may contain
    * thousands of requests.
    */
   #answerNext(from: Conversation): void {

@@ -4,7 +4,10 @@ import type { HandOver } from '../contract/hand-over.ts';
 import type { JobKind } from './jobs/job.ts';
 import type { Session } from './sessions.ts';
 
-/** A feature that stands on the jobs of a node. The node works without any; start/extensions.ts lists them. */
+/**
+ * The interface by which a feature, such as actors or queues, plugs into a node. The node works without any;
+ * start/extensions.ts lists them.
+ */
 export interface Extension {
   /** Undefined: the job is none of its own. `entry` is undefined for a job that the node does not have. */
   kindOf(entry: JobEntry | undefined, part: Uint8Array, cast?: Cast): JobKind | undefined;
@@ -12,7 +15,7 @@ export interface Extension {
   entryOf?(job: string): JobEntry | undefined;
   sessionEnded?(session: Session): void;
 
-  /** What a coordinator is told beside the jobs of the module. */
+  /** The entries that a coordinator is sent beside the jobs of the module. */
   announced?(): readonly JobManner[];
   /** `read` returns the value of the request. */
   readonly requests?: Partial<Record<OperationName, (peer: Peer, read: () => unknown) => unknown>>;
@@ -37,7 +40,7 @@ export interface Extension {
   closed?(): Promise<void>;
 }
 
-/** What an extension must save or hand over before its node ends. */
+/** The work that an extension must save or hand over before its node ends. */
 export interface KeptState extends HandOver {
   /** Whether another node would go on with outdated state. The node keeps its links meanwhile. */
   isOwed(): boolean;

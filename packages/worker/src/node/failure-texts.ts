@@ -1,4 +1,4 @@
-/** What a job has thrown, logged and got, as short texts. All of it comes from user code, which must not keep the node busy or fill it. */
+/** Formats a job's error, logged lines and arguments as short texts. All of it comes from user code, which must not keep the node busy or fill it. */
 import { orUndefined } from '@muster/base';
 import { unescape } from 'node:querystring';
 import { inspect } from 'node:util';
@@ -41,7 +41,7 @@ export function errorTexts(error: unknown, showsData: boolean): Pick<FailureFact
 /** They say nothing about a job, and are most of its stack. */
 const ownFrames = /\n {4}at [^\n]*?(?:[/\\]node_modules[/\\]muster[/\\]|node:async_hooks)[^\n]*/g;
 
-/** A long message leaves room for the frames. */
+/** A long message leaves space for the frames. */
 function stackOf({ name, message, stack }: Error, max: number): string {
   const text = typeof stack === 'string' ? stack : '';
   const frames = text.indexOf('\n    at ');
@@ -74,7 +74,7 @@ function valueText(value: unknown, max: number): string {
 const maxLine = 500;
 const framePattern = /^ {4}at (?:.*?\()?(file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-z]:[/\\]).*?:\d+:\d+)/i;
 
-/** The place where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. */
+/** The position where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. */
 function thrownAt(stack: string): string | undefined {
   for (const line of stack.split('\n')) {
     const [, scheme, place] = (line.length <= maxLine && framePattern.exec(line)) || [];

@@ -20,7 +20,7 @@ interface Group {
   last: FailureRecord;
 }
 
-/** The last 100 failures of a node, newest first, and the last 200 kinds of failures. */
+/** Remembers the last 100 failures of a node, newest first, and the last 200 kinds of failures, for operators. */
 export class Failures {
   readonly #records: FailureRecord[] = [];
   /** The latest last. */

@@ -29,6 +29,7 @@ interface Keeping extends Pick<KeptFile, 'session' | 'counter'> {
   readonly budget: number;
 }
 
+/** Tracks the files that jobs have left on this node for their siblings, and serves them in chunks. */
 export class KeptFiles {
   /** When a file was last kept or read. */
   usedAt: number = -Infinity;

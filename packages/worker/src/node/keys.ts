@@ -3,7 +3,7 @@ import { certificateEnds, followEnds, Keyring, type Clock, type Listener } from 
 import type { Log } from '../log/log.ts';
 import type { BaseNodeOptions } from './options.ts';
 
-/** The secrets and certificates of a node, and what it says about them. */
+/** Holds the secrets and certificates of a node, and reports their state. */
 export class NodeKeys {
   readonly keyring: Keyring;
   /** Every secret that it has had, to keep them from jobs. */

@@ -3,7 +3,7 @@ export type Labels = Readonly<Record<string, string>>;
 
 const most = 32;
 
-/** Returns what is wrong with the labels. Undefined: nothing. */
+/** Validates the labels of a node. Returns the reason why they are invalid, or undefined. */
 export function flawOf(labels: Labels): string | undefined {
   const all = Object.entries(labels);
   if (all.length > most) return `A node may have at most ${most} labels; got ${all.length}.`;

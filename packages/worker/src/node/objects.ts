@@ -53,7 +53,7 @@ const pollMs = 20;
 /** Milliseconds for which a draining node keeps an object after it was read last. */
 const rereadMs = 5_000;
 
-/** The objects of a node, and the access to those of other nodes. */
+/** Serves a node's stored objects to its jobs and coordinators, and fetches objects from other nodes. */
 export class Objects implements HandOver {
   readonly name = 'objects';
   readonly table: ObjectTable;

@@ -1,3 +1,4 @@
+// The options with which a node's parts are created.
 import type { Registry } from '@muster/metrics';
 import type { Clock, Constants, Entropy, TlsOptions, ToRunner, Transport } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
@@ -12,7 +13,7 @@ import type { Labels } from './labels.ts';
 import type { LaneOptions } from './lanes/lanes.ts';
 import type { Temporary } from './temporary.ts';
 
-/** What a node does otherwise than one that stands alone. */
+/** The ways in which a node differs from a standalone one. */
 export interface NodeRules {
   /** Executors that were started before the node, which closes them. Default: it starts its own. */
   readonly executors?: Executors;
@@ -32,7 +33,7 @@ export interface NodeRules {
   readonly expectsOtherState?: boolean;
 }
 
-/** What the parts of a node read. */
+/** The options that the parts of a node read. */
 export interface CoreOptions extends BaseNodeOptions {
   readonly rules?: NodeRules;
 }

@@ -1,3 +1,4 @@
+// Writes a node's events, its jobs' lines and its refusals to its logger.
 import type { Clock, Refusal, Trace } from '@muster/rexi';
 import { warningIn } from '@muster/rexi';
 import { lineCodec } from '../log/line-codec.ts';

@@ -35,7 +35,7 @@ export type SessionEffect =
 /** The part of a lease that the grace of jobs may take. A short lease needs its time for renewals. */
 const maxGraceShare = 0.05;
 
-/** Who ended a session. */
+/** The party that ended a session. */
 export type EndedBy = 'lease' | 'guardian' | 'fence' | 'newer session' | 'closed links';
 
 /** A coordinator's conversation with this node, while it may run jobs. */
@@ -69,7 +69,7 @@ interface Guardian {
   lostBy: LinkEnd['by'] | undefined;
 }
 
-/** What is known about an incarnation. */
+/** The known state of an incarnation. */
 interface Incarnation {
   readonly id: string;
   /** The highest session number so far. */

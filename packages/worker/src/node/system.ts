@@ -20,7 +20,7 @@ export function warnOfLimits(names: ReadonlySet<string>, warn: (line: string) =>
     );
 }
 
-/** What this system can do for a node. */
+/** Describes the features that this operating system offers a node. */
 export function describeSystem(): string[] {
   const { measures, sampleMs, finds, escapes, warning } = processes.abilities();
   const blind = unenforced(new Set(sampled), measures);

@@ -1,12 +1,12 @@
 import type { JobEntry } from '../contract/executor.ts';
 
-/** What a node does in place of keeping things in a data directory that does not last. @internal */
+/** The behaviour of a node with a data directory that does not last. @internal */
 export interface Temporary {
   /** The error for each use of state that would be in that directory. */
   readonly refusal: string;
   /** Jobs can be added to its queues all the same. */
   readonly acceptsJobs?: boolean;
-  /** The place for `ctx.dataDir` and the shard map. It is made when it is needed. Default: the data directory. */
+  /** The directory for `ctx.dataDir` and the shard map. It is made when it is needed. Default: the data directory. */
   readonly filesDir?: string | undefined;
   /** The error for each use of those two. */
   readonly filesRefusal?: string | undefined;

@@ -49,7 +49,7 @@ import type { Shell } from './requests/requested-node.ts';
 import { holdingsFile } from './shards/holdings-file.ts';
 import { PoolWatch } from './health/pool-watch.ts';
 
-/** What extensions get of their node. */
+/** The parts of a node that its extensions get. */
 export interface NodeParts {
   readonly jobs: Jobs;
   readonly log: Log;
@@ -58,7 +58,7 @@ export interface NodeParts {
   readonly keyring: Keyring;
 }
 
-/** What a node is put together with. */
+/** The dependencies from which a node is assembled. */
 export interface Assembly<Extensions> {
   /** Makes its extensions, before it listens. */
   readonly extend: (node: NodeParts) => Extensions | Promise<Extensions>;

@@ -1,3 +1,4 @@
+// Finds the cgroups below which a node may create those of its executors.
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { MemoryGroup } from './memory-group.ts';

@@ -14,8 +14,9 @@ export interface ExecutorGroups {
 }
 
 /**
- * Cgroups of executors. A process always stays in the group of its parent, so even processes with a cleared environment
- * and another parent are found. The kernel allows them for root, and in delegated groups.
+ * Creates a cgroup for each executor, so that all of its descendants can be found and killed. A process always stays
+ * in the group of its parent, so even processes with a cleared environment and another parent are found. The kernel
+ * allows them for root, and in delegated groups.
  */
 export class Groups {
   readonly #parent: string | undefined;

@@ -68,7 +68,7 @@ async function finish(effect: Extract<ReaperEffect, { readonly do: 'reap' }>): P
   process.exit(0);
 }
 
-/** Most executors are idle, and end at once. Whoever waits for the service's output also waits for this process. */
+/** Most executors are idle, and end at once. A reader of the service's output also waits for this process. */
 async function whenEnded(trees: readonly WatchedTree[], until: number): Promise<void> {
   while (clock.now() < until && !haveEnded(trees))
     await new Promise((go) => void setTimeout(go, Math.min(until - clock.now(), Math.max(5, processes.viewPauseMs))));

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 /** How a version of cgroups calls what is needed of it. */
 interface Dialect {
   readonly limit: string;
-  /** What is written there for no limit. */
+  /** The value that means no limit there. */
   readonly none: string;
   /** A file, and what keeps the kernel from swapping a group out instead of holding it to its limit. */
   readonly unswapped: readonly [file: string, value: string];
@@ -38,14 +38,14 @@ const dialects: readonly Dialect[] = [
   },
 ];
 
-/** A cgroup whose memory the kernel limits: it ends what allocates more, however quickly that goes. */
+/** A cgroup with a memory limit. The kernel kills a process that exceeds it, however quickly it allocates. */
 export class MemoryGroup {
   readonly #dir: string;
   readonly #dialect: Dialect;
   #most: number | undefined;
   /** Bytes of files in memory that were there when the limit was set: an earlier job has left them, as in /dev/shm. */
   #left = 0;
-  /** What the kernel was told last; empty: nothing yet. */
+  /** The last value that was written to the kernel; empty: none yet. */
   #told = '';
   #telling = false;
   /** Processes that it had ended when the limit was set. */
@@ -83,7 +83,7 @@ export class MemoryGroup {
   lift(): void {
     if (this.#most === undefined) return;
     this.#most = undefined;
-    if (this.#telling) return; // What is under way would come later, and is followed by this.
+    if (this.#telling) return; // A write in flight would arrive later, so this one follows it.
     this.#told = this.#text;
     try {
       writeFileSync(join(this.#dir, this.#dialect.limit), this.#told);
@@ -108,7 +108,7 @@ export class MemoryGroup {
     return this.#most === undefined ? this.#dialect.none : String(this.#most + this.#left);
   }
 
-  /** What the kernel refuses is left to those who look: the group is gone, or has more already than it may. */
+  /** If the kernel refuses, sampling enforces the limit: the group is gone, or already exceeds it. */
   async #write(file: string, value: string): Promise<void> {
     await writeFile(join(this.#dir, file), value).catch(() => undefined);
   }

@@ -75,7 +75,7 @@ function silence({ heardAt, checkedAt }: Watch, { max, every }: { max: number; e
   return !late && now - heardAt > max ? now - heardAt : 0;
 }
 
-/** Handles an event. The reaper acts once, and ignores later events. */
+/** Decides what the reaper does after an event, without I/O. The reaper acts once, and ignores later events. */
 export function reap(state: ReaperState, event: ReaperEvent): [ReaperState, readonly ReaperEffect[]] {
   if (state.over) return [state, []];
   const [next, effects] = decide(state, event);

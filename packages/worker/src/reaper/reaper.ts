@@ -50,7 +50,7 @@ export interface Reaper {
   renewed(ms: number): void;
   /** The process and its descendants have ended. */
   forget(pid: number): void;
-  /** Whether this process has stood still for a lease since that time, so that the reaper may have killed what it watched. */
+  /** Whether this process was paused for a lease since that time, so that the reaper may have killed what it watched. */
   hasLapsed(since: number): boolean;
   /** Ends the reaper and everything it still watches. If it hangs, it is killed after a lease. May be called twice. */
   close(): Promise<void>;

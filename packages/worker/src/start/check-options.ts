@@ -161,7 +161,7 @@ export function withAbsoluteFiles(options: NodeOptions): NodeOptions {
   };
 }
 
-/** What is no path stays as it is, for the error that names it. */
+/** A value that is no path stays as it is, for the error that names it. */
 export function absolute(path: string): string {
   if (typeof path !== 'string' || path === '') return path;
   return path.startsWith('file://') ? fileURLToPath(path) : resolve(path);

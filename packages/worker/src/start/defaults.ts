@@ -5,7 +5,7 @@ import { startDefaults } from '@muster/rexi';
 import { inheritedFlags } from '../pool/node-flags.ts';
 import type { NodeOptions } from './extensions.ts';
 
-/** Fills in the defaults that depend on the node's surroundings. */
+/** Fills in the defaults that depend on the node's environment. */
 export function withDefaults(options: NodeOptions): NodeOptions {
   const { directory = behindLinkOf(options.jobs, startDefaults.directory), execArgv = inheritedFlags() } =
     options.pool ?? {};

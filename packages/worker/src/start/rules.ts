@@ -3,7 +3,7 @@ import type { StorageOptions } from '../actor/options.ts';
 import type { Executors } from '../contract/executor.ts';
 import type { NodeRules, RunnerChild } from '../node/options.ts';
 
-/** What a node gets from the service in whose process it runs. @internal */
+/** The parts that a node gets from the service in whose process it runs. @internal */
 export interface Embedding {
   /** They were started first, since their jobs decide where the node keeps its data. */
   readonly executors: Executors;
@@ -16,7 +16,10 @@ interface Place extends Pick<StorageOptions, 'copies' | 'logs'> {
   readonly hasService?: boolean;
 }
 
-/** Turns who has started a node into what it does. Nothing below this folder knows the former. */
+/**
+ * Derives a node's rules from how it was started: alone, for a service, or inside one. Code below this folder sees
+ * only the rules.
+ */
 export function rulesOf({ embedding, hasService, copies, logs }: Place): NodeRules {
   const hasCopies = copies !== undefined && logs?.kind === 'postgres';
   if (embedding === undefined) return { wakesActors: !hasService, hasCopies };

@@ -35,7 +35,7 @@ export interface WorkerNode {
    * @throws ClusterError `bad_options` if they cannot be used; then the old ones stay in use.
    */
   reloadTls(): Promise<void>;
-  /** What it has counted and measured so far, and how much there is now. */
+  /** Its metrics: counters, histograms and current values. */
   metrics(): MetricsSnapshot;
   /** Its parts in the order in which they were started, with their supervised children. */
   which(): readonly ChildInfo[];

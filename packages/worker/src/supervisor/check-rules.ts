@@ -1,3 +1,4 @@
+// Validates the options of a supervisor and the specs of its children.
 import { checkOptions, ClusterError, oneOf, refuseUnknown } from '@muster/base';
 import type { AutoShutdown, ChildSpec, RestartPolicy, Shutdown, SupervisorRules } from './spec.ts';
 

@@ -1,3 +1,4 @@
+// A supervisor's record of one child: its states and timeouts.
 import type { ChildInfo, ChildSpec, Exit, Running } from './spec.ts';
 
 /**
@@ -23,7 +24,7 @@ export type Phase =
       readonly failure?: Exit | undefined;
     };
 
-/** What follows after a child was ended by others. */
+/** The next step after a child was ended by others. */
 export type AfterEnd = 'start' | 'down' | 'remove';
 
 /** The state of a child. */
@@ -79,7 +80,7 @@ export function startTimeoutOf({ startMs, kind }: ChildSpec): number {
 
 export const startsAfter: unique symbol = Symbol('startsAfter');
 
-/** What only Muster's own children say. */
+/** The options that only Muster's own children have. */
 export interface OwnChildSpec extends ChildSpec {
   /** Until when the start has waited for something with a time limit of its own. `startMs` counts from then. */
   readonly [startsAfter]?: () => number;
@@ -88,7 +89,7 @@ export interface OwnChildSpec extends ChildSpec {
 export const forceEnd: unique symbol = Symbol('forceEnd');
 
 export interface OwnRunning extends Running {
-  /** Takes the place of the start's signal, which would keep 1 KB for as long as the child runs. */
+  /** Replaces the start's signal, which would keep 1 KB for as long as the child runs. */
   [forceEnd]?(): void;
 }
 

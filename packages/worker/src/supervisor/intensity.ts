@@ -2,7 +2,7 @@ import { backoffDelay } from '@muster/base';
 import type { Entropy } from '@muster/rexi';
 import type { Backoff, SupervisorRules } from './spec.ts';
 
-/** Counts recent restarts. */
+/** Counts recent restarts, so that a supervisor gives up if there are too many. */
 export class Intensity {
   readonly #rule: NonNullable<SupervisorRules['intensity']>;
   #restartTimes: number[] = [];

@@ -3,7 +3,7 @@ import { memoryLogs } from '@muster/log';
 import type { StoreMemory } from '../actor/agent/journal/store-memory.ts';
 import { overriding } from './fragile-logs.ts';
 
-/** What a node keeps of its durable actors from one process to the next: its own logs, and which store it has used. */
+/** The state of durable actors that a node keeps from one process to the next: its own logs, and which store it has used. */
 export class NodeDisk {
   /** Replace it, and the node's next process finds another store. */
   logs: LogStore = NodeDisk.emptyLogs();

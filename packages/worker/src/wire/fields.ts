@@ -1,3 +1,4 @@
+// The binary encodings of the fields in messages between agent and executor.
 import type { Field, Trace } from '@muster/rexi';
 import { bytes, isShortAscii, StringCache, malformed, u32, u8, writeAscii } from '@muster/rexi';
 import { maxLines } from './notice.ts';

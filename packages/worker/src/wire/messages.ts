@@ -104,13 +104,13 @@ export interface Init {
   readonly maxMemory?: number | undefined;
   /** How long jobs may take to end after the agent has died. Absent: not at all. */
   readonly graceMs?: number | undefined;
-  /** Never set. It keeps the next field in its place, since an agent and its executors may be of different builds. */
+  /** Never set. It keeps the next field at its offset, since an agent and its executors may be of different builds. */
   readonly reserved?: boolean | undefined;
   /** The error when a job asks for `ctx.dataDir`. */
   readonly dataDirRefusal?: string | undefined;
 }
 
-/** What comes with a trace that a tracer has made. */
+/** The fields of a trace that a tracer has made. */
 export interface Traced {
   /** The W3C header, or empty. */
   readonly baggage: string;
@@ -177,7 +177,7 @@ export interface AnswerMessage {
   readonly payload: Uint8Array;
 }
 
-/** Confirms a notice. Not `taken`: there was no room for it, and it must be sent again. */
+/** Confirms a notice. Not `taken`: it did not fit, and it must be sent again. */
 export interface Noted {
   readonly type: 'noted';
   readonly task: number;
@@ -189,7 +189,7 @@ export interface Count {
   readonly type: 'count';
 }
 
-/** The first half of a recall: no task that was sent ahead may begin until `drop`. */
+/** The first half of a recall: no prefetched task may begin until `drop`. */
 export interface Hold {
   readonly type: 'hold';
 }
@@ -342,7 +342,7 @@ export interface ReuseReport {
   readonly why: string;
   /** The time from the job's beginning to this verdict. Absent: it is about no job that has run. */
   readonly took?: number | undefined;
-  /** Whether that was more than one turn of the event loop. */
+  /** Whether that was more than one tick of the event loop. */
   readonly waited?: boolean | undefined;
   /** The processor time of that job in ms. Absent: the agent can measure it better. */
   readonly computed?: number | undefined;
@@ -356,7 +356,7 @@ export interface Heard {
   readonly task: number;
 }
 
-/** What stores, logs and streams have counted since the last report, see `GrowthReport`. */
+/** The metrics of stores, logs and streams since the last report, see `GrowthReport`. */
 export interface Counted {
   readonly type: 'counted';
   readonly growth: string;

@@ -2,7 +2,7 @@ import type { ValueCodec } from '@muster/rexi';
 import { ClusterError, guard, valueLimits } from '@muster/rexi';
 import { InvalidMessage } from './inbox.ts';
 
-/** What a job reports besides its rows and value: a sign of life, progress, and log lines. */
+/** A job's report besides its rows and value: a ping, progress, and log lines. */
 export interface Notice {
   /** Whether the job called `ctx.ping`. */
   readonly ping: boolean;

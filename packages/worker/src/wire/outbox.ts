@@ -42,7 +42,7 @@ class Slab {
   };
 }
 
-/** What is written at once, and whose memory that is. */
+/** The bytes of one write, and the owner of their memory. */
 interface Part {
   readonly bytes: Uint8Array;
   readonly written: (error?: Error | null) => void;
@@ -53,7 +53,7 @@ const nothingToDo = (): void => undefined;
 
 /**
  * Writes frames. A frame consists of its length (u32, without this field), its type (u8) and its fields, all
- * big-endian. All frames of one turn are written with one system call, because that costs more than the encoding. Their memory is
+ * big-endian. All frames of one tick are written with one system call, because that costs more than the encoding. Their memory is
  * used again, because allocating it for each batch of rows would cost more than everything else.
  */
 export class Outbox implements FieldWriter {
@@ -78,7 +78,7 @@ export class Outbox implements FieldWriter {
   /** The payload of the open frame. */
   tail: Uint8Array = nothing;
 
-  /** `schedule` calls back at the end of this turn. `maxUnused`: number of slabs that are kept for later. */
+  /** `schedule` calls back at the end of this tick. `maxUnused`: number of slabs that are kept for later. */
   constructor(sink: Sink, schedule: (flush: () => void) => void, maxUnused = 2) {
     this.#maxUnused = maxUnused;
     this.#sink = sink;
@@ -149,7 +149,7 @@ export class Outbox implements FieldWriter {
     this.#from = this.#frame;
   }
 
-  /** Makes room for `size` more bytes of the open frame, if necessary in another slab. */
+  /** Reserves `size` more bytes of the open frame, if necessary in another slab. */
   #grow(size: number): void {
     this.#cut();
     const open = this.bytes.subarray(this.#frame, this.#at);

@@ -7,7 +7,7 @@
  */
 export const reportKinds = ['own', 'began', 'lines', 'failed', 'item', 'items'] as const;
 
-/** What the node must know to count and show failures, and cannot see in the end of a task. Fields that do not apply are empty. */
+/** The details that the node needs to count and show failures, and cannot see in the end of a task. Fields that do not apply are empty. */
 export interface Report {
   readonly is: (typeof reportKinds)[number];
   readonly number: number;

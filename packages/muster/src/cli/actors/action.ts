@@ -1,3 +1,4 @@
+// The flags and types that the subcommands of `muster actors` share.
 import { option, toggle, type Given } from '@muster/base/cli';
 import type { Terminal } from '../command.ts';
 import { serviceFlags } from '../looking.ts';

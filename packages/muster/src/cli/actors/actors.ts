@@ -20,6 +20,7 @@ const subcommands = new Subcommands('muster actors', {
   move,
 });
 
+/** `muster actors`: inspects and maintains durable actors and their logs. */
 export const actors = command({
   says: 'looks after durable actors and their logs',
   about: 'looks after durable actors and their logs (see the guide "Where state lives").',

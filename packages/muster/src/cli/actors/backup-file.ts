@@ -58,7 +58,10 @@ export async function writeBackup(path: string, logs: AsyncIterable<ActorLog>): 
   }
 }
 
-/** It finds damage only at its end, so read it once before you use it. @throws ClusterError `bad_options`, `version_mismatch` */
+/**
+ * Reads a file of `muster actors export`. It detects damage only at the end, so read it once before you use it.
+ * @throws ClusterError `bad_options`, `version_mismatch`
+ */
 export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
   if (isPipe(path)) throw badUsage(`${path} is a pipe, and a backup is read several times. Write it to a file first.`);
   await using file = await open(path).catch((cause: NodeJS.ErrnoException) => {

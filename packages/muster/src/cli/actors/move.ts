@@ -11,6 +11,7 @@ import { nodesIn, sharedSnapshots } from '../../managed/kept-directory.ts';
 import { movePageSecret } from '../../managed/page-secret.ts';
 import type { Action } from './action.ts';
 
+/** `muster actors move`: moves the logs of actors to another store. */
 export const move: Action = {
   words: 'FROM... TO',
   says: 'moves the logs of stopped nodes, or the dataDir of a stopped service, to another store',
@@ -51,7 +52,7 @@ export function shownStore(word: string): string {
   return url === null ? 'postgres://…' : `${url.protocol}//${url.host}${url.pathname}`;
 }
 
-/** What the store that the logs have left remembers of their new one. */
+/** The note about the new store that stays in the old one. */
 function labelOf(word: string): string {
   return isPostgresUrl(word) ? shownStore(word) : resolve(word);
 }

@@ -67,6 +67,7 @@ const subcommands = new Subcommands<Action>('muster batches CATALOG', {
   },
 });
 
+/** `muster batches`: shows the progress of a pipeline's stages, and what waits to be removed. */
 export const batches = command({
   says: 'shows how far the stages of a pipeline are, retries rows, removes partitions and checkpoints',
   about: 'shows how far the stages of a pipeline are, and what waits to be removed.',

@@ -1,3 +1,4 @@
+// Formats the state of a pipeline as lines of text, for `muster batches`.
 import { duration, printable, table } from '@muster/base/text';
 import type { CatalogStatus, TaskStatus } from '@muster/batch';
 

@@ -35,6 +35,7 @@ const columns: readonly Column<Row>[] = [
   { head: 'pin', of: ({ pin }) => pin },
 ];
 
+/** `muster certs`: makes certificates for `wss://` from a private authority. */
 export const certs = command({
   says: 'makes certificates for wss://, from an authority of your own',
   about: 'makes certificates for wss://, from an authority of your own, for tests and small private clusters.',

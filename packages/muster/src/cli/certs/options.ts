@@ -1,3 +1,4 @@
+// The flags of `muster certs`, and their validation.
 import { badUsage, group, option, repeated, whole, type Given } from '@muster/base/cli';
 import { isId } from '@muster/rexi';
 import { isIP } from 'node:net';

@@ -40,7 +40,7 @@ const lastStartMs = 2_000;
 
 const day = 86_400_000;
 
-/** Nodes for somebody who writes jobs. */
+/** Runs the local nodes of `muster dev`, and reloads their jobs module. */
 export class DevNodes {
   readonly #options: DevOptions;
   readonly #nodes: InProcessNodes = new InProcessNodes();

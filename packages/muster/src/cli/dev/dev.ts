@@ -22,6 +22,7 @@ import { jobList, loadError, shortPath } from './messages.ts';
 import { savesOf } from '../../managed/sources.ts';
 import { TypeCheck } from './type-check.ts';
 
+/** `muster dev`: starts local nodes that reload the jobs whenever they are saved, and a dashboard. */
 export const dev = command({
   says: 'runs jobs on this machine while you write them',
   about:

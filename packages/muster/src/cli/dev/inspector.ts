@@ -17,7 +17,10 @@ export interface Inspector {
   close(): void;
 }
 
-/** `title`: what debuggers call the target. @throws ClusterError `bad_options` if the port is in use */
+/**
+ * Opens the port to which debuggers and executors connect. `title`: the target's name in debuggers.
+ * @throws ClusterError `bad_options` if the port is in use
+ */
 export async function openInspector(port: number, title: string): Promise<Inspector> {
   const address = `127.0.0.1:${port}`;
   // A web page can open a WebSocket to this machine, but cannot read where to.

@@ -1,3 +1,5 @@
+// Formats the errors of jobs and of their module for the terminal of `muster dev`.
+
 /** How errors are shown to somebody who writes jobs: with file and line, in a form that editors and terminals can open. */
 import { orUndefined } from '@muster/base';
 import { isOfQueue } from '@muster/rexi';
@@ -31,7 +33,7 @@ function withPaths(line: string): string {
   });
 }
 
-/** What a node notes of a job that has failed. */
+/** A node's record of a failed job. */
 export interface Failure {
   readonly job: string;
   readonly code: string;

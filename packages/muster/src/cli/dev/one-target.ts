@@ -20,7 +20,7 @@ interface Request extends Message {
   readonly method: string;
 }
 
-/** What an executor is told. `begin`: it may load the jobs. `detach`: the debugger has left. */
+/** A command for an executor. `begin`: it may load the jobs. `detach`: the debugger has left. */
 export type Order = Request | 'begin' | 'detach';
 
 interface Executor {
@@ -59,7 +59,7 @@ export class InspectorMultiplexer {
   readonly #executors: Map<number, Executor> = new Map();
   /** Their events `Debugger.paused`, oldest first. */
   readonly #paused: Map<Executor, Message> = new Map();
-  /** What the debugger has heard last of each URL. */
+  /** The last script of each URL that the debugger was told of. */
   readonly #announced: Map<unknown, Script> = new Map();
   #settings: Setting[] = [];
   #client: ((message: Message) => void) | undefined;
@@ -72,7 +72,7 @@ export class InspectorMultiplexer {
     this.#clock = clock;
   }
 
-  /** A debugger takes the place of the one before. Undefined: there is none. */
+  /** A new debugger replaces the previous one. Undefined: there is none. */
   attach(client: ((message: Message) => void) | undefined): void {
     this.#client = client;
     this.#settings = [];

@@ -1,3 +1,4 @@
+// Formats queues and their jobs as lines of text, for `muster queue`.
 import { duration, printable, shortened, table } from '@muster/base/text';
 import type { Attempt, JobInfo, JobSummary, QueueStats } from '@muster/queue';
 import { inspect } from 'node:util';

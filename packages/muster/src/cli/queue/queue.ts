@@ -142,6 +142,7 @@ const subcommands = new Subcommands<Action>('muster queue NAME', {
   },
 });
 
+/** `muster queue`: shows and changes the queues of background jobs. */
 export const queue = command({
   says: 'shows queues and their jobs; adds, retries, cancels and removes jobs; pauses a queue',
   about: 'shows the queues of background jobs, and changes them.',

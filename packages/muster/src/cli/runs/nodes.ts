@@ -57,14 +57,14 @@ interface Found {
   readonly isBrief?: boolean;
 }
 
-/** What a node on this machine needs to run checkpoints. */
+/** The settings that a local node needs to run workflow steps. */
 export interface Checkpoints {
   readonly module: string;
   /** Where relative paths begin. */
   readonly directory: string;
 }
 
-/** Milliseconds that a command waits for another one that starts, ends or only looks, and between two looks at it. */
+/** Milliseconds that a command waits for another one that starts, ends or only reads, and between two polls. */
 const patience = 30_000;
 const lookMs = 100;
 

@@ -67,6 +67,7 @@ const flags = {
 
 type Arguments = Given<typeof flags>;
 
+/** `muster run`: executes a workflow that a module defines, or continues it. */
 export const run = command({
   says: 'executes a run that a module defines, or continues it',
   about: 'executes a run that a module defines, or continues it where it was. Ctrl-C cancels it.',
@@ -132,7 +133,7 @@ export function waitingOn(terminal: Terminal, run: string): WaitOptions {
   return { signal: terminal.end, onWait: (message) => terminal.err(`muster: ${run}: ${message}\n`) };
 }
 
-/** What a run has recorded counts more than the list, which may have been away. */
+/** The run's own record takes precedence over the list, which may have been unavailable. */
 export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun | undefined> {
   const { listRuns, Run } = await import('@muster/engine');
   const { listed, status } = await new Run(cluster, { run }).overview();
@@ -173,7 +174,7 @@ async function checkModule(engine: Engine, path: string, { words: [other = path]
     );
 }
 
-/** Resolves with the exit code. `again`: what `resume` needs to find the run. */
+/** Resolves with the exit code. `again`: the arguments with which `resume` finds the run. */
 async function execute(
   engine: Engine,
   options: ExecuteOptions,
@@ -237,7 +238,7 @@ function amendmentOf(args: Arguments): { readonly does: 'accept' | 'markDone'; r
 /** The variables that `--secrets` names. Unless they are `needed`, those that are not set are left out. */
 export function secretsOf(args: Arguments, areNeeded: boolean): Record<string, string> {
   const names = (args.secrets ?? '').split(',').map((name) => name.trim());
-  // What was given instead of a name may be the secret itself.
+  // A value that was given instead of a name may be the secret itself.
   if (names.some((name) => !/^(?:[a-z_]\w*)?$/i.test(name)))
     throw badUsage(
       '--secrets takes the names of environment variables, as in --secrets DB_PASSWORD, not their values.',

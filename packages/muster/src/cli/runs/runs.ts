@@ -23,17 +23,17 @@ const flags = {
 
 type Arguments = Given<typeof flags>;
 
-/** What a verb gets beside its run. */
+/** The context of a subcommand, beside its run. */
 interface Asked {
   readonly words: readonly string[];
   readonly args: Arguments;
   readonly terminal: Terminal;
-  /** The position of the last line that was printed. A verb starts again if its node ends. */
+  /** The position of the last line that was printed. A subcommand starts again if its node ends. */
   printed: number;
 }
 
 interface Action extends Subcommand {
-  /** Resolves with the exit code. Absent: the verb needs more than one connected run, so the command does its work. */
+  /** Resolves with the exit code. Absent: the subcommand needs more than one connected run, so the command does its work. */
   readonly run?: (run: Run, asked: Asked) => Promise<number>;
 }
 
@@ -151,7 +151,7 @@ function withoutRepetition(words: readonly string[]): readonly string[] {
   return at === -1 ? words : words.toSpliced(at, 2);
 }
 
-/** `start` has the flags of `muster run`. */
+/** `muster runs`: lists, watches, pauses, resumes and cancels workflows. `start` has the flags of `muster run`. */
 export const runs: Command = {
   ...ownSubcommands,
   run: (argv, terminal) =>
@@ -170,7 +170,7 @@ export async function unlessEnded<T>(work: Promise<T>, end: AbortSignal, clock: 
   return await within(work, { signal: end }, () => within(work, { ms: lastMs, clock }, giveUp));
 }
 
-/** A verb waits for nodes that are gone. Says so once each time. */
+/** A subcommand waits for nodes that are gone. Says so once each time. */
 export function tellOfOutages(cluster: Pick<Cluster, 'on' | 'nodes'>, terminal: Pick<Terminal, 'err'>): void {
   let isTold = false;
   cluster.on('node', ({ state }) => {

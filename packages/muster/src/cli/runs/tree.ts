@@ -69,7 +69,7 @@ export function lineOf({
 
 const [up, below] = ['\u001b[F', '\u001b[J'];
 
-/** Draws lines at the end of the screen, again and again in the same place. */
+/** Redraws the last lines of the terminal in place. */
 export class LiveRegion {
   readonly #write: (text: string) => void;
   #drawn: number = 0;

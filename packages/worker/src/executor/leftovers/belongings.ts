@@ -33,14 +33,14 @@ export interface Activity {
   /** It may be part of a late request, which has a grace of its own. Default: no. */
   readonly isTraffic?: boolean;
   readonly callSite?: CallSite | undefined;
-  /** Asked at the next look, since a timer may be unreferenced after its start. Default: yes. */
+  /** Read at the next poll, since a timer may be unreferenced after its start. Default: yes. */
   counts?(): boolean;
 }
 
 /** How long a request may take that begins after its job, in ms. */
 export const lateGrace = 5_000;
 
-/** Closing takes a few turns of the event loop, which last long in a busy process. So the looks count too, not only the time. */
+/** Closing takes a few turns of the event loop, which last long in a busy process. So the number of polls counts too, not only the time. */
 const minLooks = 3;
 
 /** Activity within this time in ms is one occasion, such as a last request. A second occasion is work that goes on. */
@@ -49,15 +49,18 @@ const occasionMs = 1_000;
 /** Per holder and look. */
 const maxActivities = 8;
 
-/** Closed belongings are removed from this number on. */
+/** Closed resources are removed from this number on. */
 const sweepFrom = 64;
 
-/** Knows who has started what in an executor, and decides whether the work of an ended job goes on. */
+/**
+ * Tracks which job started each timer, request or other resource in an executor, and decides whether an ended job has
+ * left work running.
+ */
 export class ResourceOwners {
   readonly #all: Set<OwnedResource> = new Set();
   readonly #byHolder: WeakMap<Holder, Set<OwnedResource>> = new WeakMap();
   #limit = sweepFrom;
-  /** Belongings of ended holders: when the first look found them, and how many have. */
+  /** Resources of ended holders: when the first poll found them, and how many polls have. */
   #suspects: Map<OwnedResource, { readonly since: number; readonly looks: number }> = new Map();
   readonly #activities: Map<Holder, Activity[]> = new Map();
   readonly #firstActive: WeakMap<Holder, number> = new WeakMap();
@@ -85,7 +88,7 @@ export class ResourceOwners {
     return [...this.#all].some((each) => each.holder === holder && each.isShort?.() === true && each.isOpen());
   }
 
-  /** What ended holders were allowed to leave, without unreferenced timers. */
+  /** The resources that ended holders were allowed to leave, without unreferenced timers. */
   get allowed(): OwnedResource[] {
     return [...this.#all].filter((each) => each.holder.mayLeave === true && each.isOpen() && each.hasRef?.() !== false);
   }
@@ -117,19 +120,19 @@ export class ResourceOwners {
     if (noted.length < maxActivities) this.#activities.set(holder, [...noted, activity]);
   }
 
-  /** What the holder has done so far no longer counts. */
+  /** The holder's activity so far no longer counts. */
   forgive(holder: Holder): void {
     this.#firstActive.delete(holder);
   }
 
-  /** What is left at this moment, when the only job has ended. Undefined: nothing. */
+  /** Describes the leftovers at this moment, when the only job has ended. Undefined: nothing. */
   left(): string | undefined {
     if (this.#all.size === 0) return undefined;
     const found = this.#ofEnded().find(({ isDoubtful }) => isDoubtful !== true);
     return found && leftBehind(found);
   }
 
-  /** What has gone on for too long. Undefined: nothing. */
+  /** Describes work that has gone on for too long. Undefined: nothing. */
   look(now: number, isIdle: boolean): string | undefined {
     const before = this.#suspects.keys();
     const left = this.#lookAtBelongings(now, isIdle);

@@ -20,8 +20,9 @@ interface Chain {
 }
 
 /**
- * A client such as pg queues the queries of jobs, and sends each when it reads the answer to the one before. On a kept connection,
- * these writes seem to be the client's own. They count as a job's for as long as each follows the answer to the last.
+ * Attributes the queued queries of database clients to their jobs. A client such as pg queues the queries of jobs, and
+ * sends each when it reads the answer to the one before. On a kept connection, these writes seem to be the client's
+ * own. They count as a job's for as long as each follows the answer to the last.
  */
 export class ClientQueues {
   readonly #chains: WeakMap<object, Chain> = new WeakMap();
@@ -50,7 +51,7 @@ export class ClientQueues {
     return isAnswer ? job : undefined;
   }
 
-  /** Returns the job whose query it may be. `followsData`: it is in the turn of the event loop in which data has arrived. */
+  /** Returns the job whose query it may be. `followsData`: it is in the tick of the event loop in which data has arrived. */
   writtenByClient(connection: object, followsData: boolean, now: number): Holder | undefined {
     const chain = this.#chains.get(connection);
     if (chain === undefined) return undefined;

@@ -24,7 +24,7 @@ const answerGrace = 1_000;
 /** A holder of undefined is the jobs module. */
 interface Connection {
   readonly opener: Holder | undefined;
-  /** Who has written last, and so gets what arrives. */
+  /** The last writer, which owns the data that arrives. */
   user: Holder | undefined;
   /** Whether another holder than the opener has written to it. */
   isShared: boolean;
@@ -37,15 +37,16 @@ interface Connection {
   askedAt?: number | undefined;
   /** Of its last write. Undefined: unknown. */
   needsAnswer?: boolean | undefined;
-  /** Whether data has arrived in this turn of the event loop; only known while it may be working off a queue. */
+  /** Whether data has arrived in this tick of the event loop; only known while it may be working off a queue. */
   isAnswering?: boolean;
 }
 
 /**
- * The connections of user code. They may outlive the job that opened them, as those of a pool do, but not go on working for it.
+ * Tracks the connections of user code, and which job uses each. They may outlive the job that opened them, as those of
+ * a pool do, but not go on working for it.
  *
  * Node calls the listeners of a connection in the context of its opener, whoever uses it now, and a pool sends the next query from
- * there. So if the opener has ended, they run on behalf of `anybody`. What arrives belongs to the last writer, or to the opener if nothing
+ * there. So if the opener has ended, they run on behalf of `anybody`. Incoming data belongs to the last writer, or to the opener if nothing
  * suggests a pool.
  */
 export class Connections {
@@ -157,7 +158,7 @@ export class Connections {
     this.#follower.note(job.hasFailed === true ? job : this.#anybody, activity);
   }
 
-  /** What was asked of a client before it was ready is sent as its own. So that counts if the job that loaded it has failed. */
+  /** Requests that a client got before it was ready are sent as its own. So that counts if the job that loaded it has failed. */
   #awaitReply(socket: Socket, { opener, user, isShared }: Connection, redis: RedisCommands, chunk: unknown): void {
     const command = redis.sent(chunk);
     const holder = isJob(user) ? user : isShared ? undefined : user?.loader;
@@ -244,7 +245,7 @@ export class Connections {
   }
 }
 
-/** Clients send their next query at once, in the next tick, or at the end of this turn of the event loop. */
+/** Clients send their next query at once, with `process.nextTick`, or at the end of this tick of the event loop. */
 function answering(connection: Connection, emit: () => unknown): unknown {
   connection.isAnswering = true;
   try {

@@ -10,7 +10,10 @@ interface Pending {
 /** Timers that are over are removed from this number on. */
 const sweepFrom = 64;
 
-/** The pending timers of a handler that occupies its actor. They are dropped if it runs out of time, unless a client has started them. */
+/**
+ * Tracks the pending timers of a handler that occupies its actor. They are dropped if it runs out of time, unless a
+ * client has started them.
+ */
 export class HandlerTimers {
   readonly #handler: string;
   #pending: Pending[] = [];

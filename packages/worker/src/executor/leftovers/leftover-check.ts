@@ -33,7 +33,7 @@ const releaseMs = 10;
 /** The same while programs die. */
 const killedMs = 2;
 
-/** Time between two looks in ms: after a job or while something is suspect, and while only idle connections are left. */
+/** Time between two polls in ms: after a job or while something is suspect, and while only idle connections are left. */
 const lookMs = { soon: 100, idle: 1_000 };
 
 /** How long the thread pool is followed after the last sign of a failed job, while other jobs run. In ms. */
@@ -42,7 +42,7 @@ const afterFailureMs = 3_000;
 /** A program that was told to end may be found by so many looks. */
 const maxProgramLooks = 3;
 
-/** What successful jobs may leave in one executor: timers and requests, open handles, and threads among those. */
+/** The most that successful jobs may leave in one executor: timers and requests, open handles, and threads among those. */
 const maxAllowed = { resources: 10_000, handles: 256, threads: 32 };
 
 /** For so many ms after a job that may leave nothing, work of unknown origin counts as that job's. */
@@ -76,7 +76,7 @@ export interface LeftoverOptions {
   readonly descendants: (view: ProcessView) => number[];
   /** User code has started a child that leads a group of its own. */
   readonly detached?: (pid: number, hasEnded: boolean) => void;
-  /** A look has found something, so the executor must be replaced. */
+  /** A poll has found something, so the executor must be replaced. */
   readonly found: (why: string) => void;
   /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */
   readonly stray?: (runs: boolean) => void;
@@ -89,8 +89,8 @@ export type Report = (verdict: Verdict, why: string, hasOpened: boolean) => void
 
 /**
  * Finds work that goes on after its job, in two ways. While no job runs, `check` counts everything that keeps the process alive, and
- * compares the surroundings. Regular looks ask who has started what (`ResourceOwners`): they also work beside other jobs, and tell an idle
- * pool of connections from one that is in use. What a job `mayLeave` is only counted, and becomes a part of the baseline.
+ * compares the `ProcessState`. Regular polls check the owner of each resource (`ResourceOwners`): they also work beside other jobs, and tell an idle
+ * pool of connections from one that is in use. The leftovers of a job that `mayLeave` are only counted, and become a part of the baseline.
  */
 export class LeftoverCheck {
   readonly #options: LeftoverOptions;
@@ -126,7 +126,7 @@ export class LeftoverCheck {
   #ends = 0;
   /** Whether a shared job has ended since the last check. */
   #isUnchecked = false;
-  /** Bytes that had arrived on connections at the last look, if no job has run since. */
+  /** Bytes that had arrived on connections at the last poll, if no job has run since. */
   #received: number | undefined;
   #programLooks = 0;
   #programsSeenAt = -Infinity;
@@ -228,7 +228,7 @@ export class LeftoverCheck {
     if (!isChecked) this.#options.found(this.#spoiledBy);
   }
 
-  /** What the end of the process would drop of successful jobs, with one warning for each job. */
+  /** The work of successful jobs that the end of the process would drop, with one warning for each job. */
   get losses(): Warning[] {
     const first = new Map<string, OwnedResource>(); // Stacks are slow to read, and the process is about to be killed.
     for (const each of this.#owners.unfinished)
@@ -240,7 +240,7 @@ export class LeftoverCheck {
     }));
   }
 
-  /** What a running job may wait for: work of its `own` (also another job's that ends by itself), something that jobs have `shared`, or `nothing` that is known. */
+  /** Says what a running job may be waiting for: work of its `own` (also another job's that ends by itself), something that jobs have `shared`, or `nothing` that is known. */
   awaitedBy(job: Holder): 'own' | 'shared' | 'nothing' {
     const hasOwn = this.#owners.has(job) || this.#childProcesses.runsFor((holder) => holder === job);
     if (hasOwn || this.#owners.hasPending || this.#connections.awaitsAnswer(0, false)) return 'own';
@@ -408,7 +408,7 @@ export class LeftoverCheck {
   #lookNow(): void {
     const { clock, found } = this.#options;
     const isIdle = this.#anybody.isOver;
-    // What ran while jobs did may have been theirs.
+    // Work that ran while jobs did may have been theirs.
     if (!isIdle || this.#received === undefined) this.#owners.forgive(this.#anybody);
     const hasConnections = isIdle && this.#lookAtConnections();
     this.#look = undefined;
@@ -469,7 +469,7 @@ export class LeftoverCheck {
     if (this.#workers.size > 0) counts.set('Worker', this.#workers.size);
     else if (this.#keptWorkers.size > 0) counts.delete('MessagePort');
     if (this.#childProcesses.areAllKept) counts.delete('ProcessWrap');
-    // The scheduled end of the turn and data that the agent has not read yet do not belong to the job.
+    // The scheduled end of the tick and data that the agent has not read yet do not belong to the job.
     if (tick.isScheduled) counts.set('Immediate', (counts.get('Immediate') ?? 1) - 1);
     if (isWriting()) counts.set('SimpleWriteWrap', (counts.get('SimpleWriteWrap') ?? 1) - 1);
     return counts;

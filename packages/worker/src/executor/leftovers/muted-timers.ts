@@ -26,6 +26,7 @@ interface Due {
   readonly resume: () => void;
 }
 
+/** Suppresses the timers of an actor's cancelled handler. */
 export class MutedTimers {
   readonly #clock: Clock;
   readonly #running: () => readonly Running[];

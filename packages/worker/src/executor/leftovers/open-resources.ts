@@ -21,8 +21,9 @@ export type CheckResult =
   { readonly left: ''; readonly hasOpened: boolean } | { readonly left: string; readonly hasOpened?: false };
 
 /**
- * The resources that an idle executor may keep open. A connection pool belongs to it as soon as a job has opened it,
- * with the timers that close idle connections. Jobs that each open another connection without closing it are detected.
+ * Tracks the baseline of resources that an idle executor may keep open. A connection pool belongs to it as soon as a
+ * job has opened it, with the timers that close idle connections. Jobs that each open another connection without
+ * closing it are detected.
  */
 export class OpenResources {
   /** Those of the jobs module and of values that stay loaded. */
@@ -44,7 +45,7 @@ export class OpenResources {
     this.#base = sum(this.#base, more);
   }
 
-  /** What jobs have opened so far may stay. Returns the number of those resources. */
+  /** Lets the resources stay that jobs have opened so far. Returns the number of those resources. */
   allow(open: Open): number {
     const more = lasting(excess(open, this.#own));
     this.#base = sum(this.#own, more);
@@ -61,7 +62,7 @@ export class OpenResources {
     return countOf(excess(open, this.#own)) > 0;
   }
 
-  /** What the running job has opened since `before`. `allowsPools`: not connections and their timers. It remembers nothing. */
+  /** Describes what the running job has opened since `before`. `allowsPools`: not connections and their timers. It remembers nothing. */
   ofJob(before: Open, open: Open, allowsPools: boolean): string {
     const earlier = sum(this.#base, excess(before, this.#base));
     const more = excess(open, lasting(earlier));

@@ -17,7 +17,7 @@ export function folderOf(url: string): string {
   return decodeURI((folder?.[1] ?? url).replace(/^file:\/+/, ''));
 }
 
-/** Notes where things are started, for the warning if they are left behind. */
+/** Records the call sites at which resources are started, for the warning if they become leftovers. */
 export class CallSites {
   readonly #clock: Clock;
   #since = -Infinity;

@@ -38,7 +38,10 @@ export interface ChildProcessesOptions {
   readonly detached?: ((pid: number, hasEnded: boolean) => void) | undefined;
 }
 
-/** The programs that user code has started. Those of the jobs module and of loaded values may stay. */
+/**
+ * Tracks the child processes of user code, to find those that outlive their job. Those of the jobs module and of
+ * loaded values may stay.
+ */
 export class ChildProcesses {
   readonly #options: ChildProcessesOptions;
   /** Running children, by PID. */
@@ -106,7 +109,7 @@ export class ChildProcesses {
     return mayStay(this.#children.get(pid));
   }
 
-  /** Follows all children from now on. `starter`: who starts one now, if that is known. */
+  /** Follows all children from now on. `starter`: the holder that starts one now, if that is known. */
   follow(follower: Pick<Follower, 'note'>, starter: () => Holder | undefined): void {
     const marked = (): { readonly holder: Holder; readonly number: number } | undefined => {
       const callSite = this.#options.started();
@@ -157,7 +160,7 @@ export class ChildProcesses {
     return undefined;
   }
 
-  /** What to say if a program of this holder is found. */
+  /** The message for a program of this holder that is found. */
   leftBy(holder: Holder | undefined): string {
     return withCallSite(`${holder?.title ?? 'a job'} left a program behind`, holder && this.#callSites.get(holder));
   }
@@ -268,7 +271,7 @@ function cpuOf(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (statOf(pid)?.cpuSeconds ?? 0), 0);
 }
 
-/** What a process has read and written. The kernel hides it if the process has changed its user. */
+/** The amount that a process has read and written. The kernel hides it if the process has changed its user. */
 function bytesOf(pid: number): number {
   const [read = 0, written = 0] = orUndefined(() => readFileSync(`/proc/${pid}/io`, 'latin1'))?.match(/\d+/g) ?? [];
   return Number(read) + Number(written);

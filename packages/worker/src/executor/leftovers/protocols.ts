@@ -2,7 +2,7 @@
 
 const postgresSync = Buffer.from('S\0\0\0\x04');
 
-/** Undefined: the protocol is unknown. */
+/** Whether the written data is a request that expects an answer. Undefined: the protocol is unknown. */
 export function needsAnswer(chunk: unknown): boolean | undefined {
   if (!(chunk instanceof Uint8Array) || chunk.length < 5) return undefined;
   const bytes = Buffer.isBuffer(chunk) ? chunk : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);

@@ -53,8 +53,8 @@ class RespCounter {
 }
 
 /**
- * Knows which commands on a connection to Redis have their reply. Clients send several at once, so that an answer alone proves nothing:
- * a BLPOP behind a GET would stay, and take the next item away from its queue.
+ * Tracks which commands on a connection to Redis still wait for their reply. Clients send several at once, so that an
+ * answer alone proves nothing: a BLPOP behind a GET would stay, and take the next item away from its queue.
  */
 export class RedisCommands {
   readonly #commands: RespCounter = new RespCounter();

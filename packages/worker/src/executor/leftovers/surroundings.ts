@@ -11,14 +11,14 @@ type State = Readonly<NodeJS.ProcessEnv>;
 const [directoryKey, maskKey] = ['=directory', '=mask'];
 
 /**
- * The working directory, the environment, the user and the mode of new files, which a job may change for the next one.
+ * Detects changes of the working directory, environment, user and umask, which would affect the next job.
  *
  * To read the whole environment takes as long as a short job. So the jobs module gets it in a proxy that notices writes, and it is only
  * read where writes may pass that proxy. A job gets the environment itself, because a proxy cannot be cloned. From then on, the addon
  * says whether there is anything new to read.
  */
 export class ProcessState {
-  /** What `process.env` is. */
+  /** The current value of `process.env`. */
   #env: NodeJS.ProcessEnv = process.env;
   /** The same for the jobs module while it loads. */
   #watched: NodeJS.ProcessEnv;
@@ -72,7 +72,7 @@ export class ProcessState {
     syncBuiltinESMExports();
   }
 
-  /** The jobs module is loaded: what is there now belongs there. */
+  /** The jobs module is loaded: the current state is the baseline. */
   settle(): void {
     this.#isLoaded = true;
     this.#directory = directory();
@@ -82,7 +82,7 @@ export class ProcessState {
     this.#isMaskWritten = this.#isOtherUser = false;
   }
 
-  /** Loads a value that stays. What changes meanwhile belongs there too, unless a job has changed it. */
+  /** Loads a value that stays. Changes in the meantime join the baseline, unless a job has made them. */
   async keeping<T>(load: () => Promise<T>): Promise<T> {
     this.#endStepOfJob();
     const ofJobs = new Set<string>();

@@ -5,7 +5,7 @@ import type { Follower } from './belongings.ts';
 
 /** The kinds of async resources for files, zlib and crypto. Addons choose their own names, which unlike Node's have small letters. */
 const pooled = /^FSREQ|^ZLIB$|REQUEST$|[a-z]/;
-/** What that pattern takes in, but is none. */
+/** Names that match that pattern but are no such work. */
 const others = /^(?:TickObject|Timeout|Immediate|Microtask|MusterJob|HTTPCLIENTREQUEST|UNDICI_\w+)$/;
 
 /** So long after an unreferenced timer has started such work, more of it counts as that timer's. In ms. */

@@ -9,8 +9,8 @@ const kinds: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Watchers of files that jobs start while a value is loaded. By their number alone they would pass for the value's own. The hook slows
- * promises down, so it is only on during loads.
+ * Tracks the file watchers that jobs start while a value of `ctx.local` is loaded. By their number alone they would
+ * pass for the value's own. The hook slows promises down, so it is only on during loads.
  */
 export class Watchers {
   readonly #open: Map<{ hasRef(): boolean | undefined }, string> = new Map();

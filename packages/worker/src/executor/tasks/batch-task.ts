@@ -14,7 +14,7 @@ type Checked = Failure | { readonly value: unknown };
 const maxMs = 250;
 const maxBytes = 2 ** 20;
 
-/** A function that runs for each item of a batch, one after the other. The caller sends again what it has not begun. */
+/** Runs a function for each item of a batch, one after the other. The caller resends the items that were not begun. */
 export class BatchTask extends RunningTask {
   readonly #argsOf: (packed: Uint8Array) => Checked | Promise<Checked>;
 

@@ -1,3 +1,4 @@
+// Turns the error of a job into the message that reports its failure to the agent.
 import { messageOf } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';

@@ -8,8 +8,8 @@ export const batchRows: number = 1_024;
 export const batchBytes: number = 64 * 1024 - 512;
 
 /**
- * The credit of one stream decides what may be computed, packed and sent. Unacknowledged rows and bytes never exceed
- * the window, except for a single larger row, which could otherwise never be sent.
+ * Tracks the credit of one stream, which decides what may be computed, packed and sent. Unacknowledged rows and bytes
+ * never exceed the window, except for a single larger row, which could otherwise never be sent.
  */
 export class StreamCredit {
   /** Number of yielded rows that were not sent yet. */

@@ -4,7 +4,7 @@ import { HandlerTimers } from '../leftovers/handler-timers.ts';
 import { thrown } from './failure.ts';
 import { RunningTask } from './running-task.ts';
 
-/** A job that returns one value. */
+/** Runs a job that returns one value, and sends that value. */
 export class FunctionTask extends RunningTask {
   #run: Promise<void> | undefined;
   #timers: HandlerTimers | undefined;

@@ -19,8 +19,9 @@ const batchItems = 2 ** 17;
 const none: readonly string[] = [];
 
 /**
- * Rows that were yielded but not sent yet. Later changes of a row have no effect. Usual rows are written straight into the next batch.
- * If one needs the codec, it is copied, and so are those that follow until all of them were sent.
+ * Buffers the rows that a job has yielded until they are sent. Later changes of a row have no effect. Usual rows are
+ * written straight into the next batch. If one needs the codec, it is copied, and so are those that follow until all
+ * of them were sent.
  */
 export class RowBuffer {
   readonly #codec: ValueCodec;

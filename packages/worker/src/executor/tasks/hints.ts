@@ -3,7 +3,10 @@ import { killedProgramHint } from './killed-program.ts';
 /** Causes of causes that are looked at. */
 const mostCauses = 4;
 
-/** Adds to a message what the job's author cannot know. The error is changed in place, and is otherwise what the job has thrown. */
+/**
+ * Adds a hint about the likely cause to the message of a job's error. The error is changed in place, and is otherwise
+ * what the job has thrown.
+ */
 export function addHint(error: unknown): void {
   try {
     let cause = error;
@@ -22,6 +25,6 @@ function append(error: Error, hint: string): void {
   // A module may keep an error, and throw it for each job.
   if (message.endsWith(hint)) return;
   error.message = message + hint;
-  // What is printed of an error is its stack.
+  // Printing an error shows its stack.
   if (stack?.includes(message)) error.stack = stack.replace(message, () => message + hint);
 }

@@ -6,7 +6,7 @@ const hasRunOutOfMemory = processes.watchMemory?.();
 /** The exit code of a shell whose program got SIGKILL. */
 const killedInShell = 137;
 
-/** What to add to the error of a program that the kernel has killed. The fields are those of `node:child_process` and execa. */
+/** The hint for the error of a program that the kernel has killed. The fields are those of `node:child_process` and execa. */
 export function killedProgramHint(error: Error): string | undefined {
   const { signal, killed, code, status, exitCode, message } = error as Error & Record<string, unknown>;
   const gotSigkill =

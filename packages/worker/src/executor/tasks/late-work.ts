@@ -6,10 +6,10 @@ import { described } from './failure.ts';
 /** How long the HTTP requests that a successful job has not awaited may go on, in ms. */
 const graceMs = 2_000;
 
-/** The time between two looks at those requests, in ms. */
+/** The time between two polls of those requests, in ms. */
 const lookMs = 5;
 
-/** What a successful job may finish after its reply: the promises of `ctx.waitUntil`, and then its HTTP requests in flight. */
+/** Tracks the work that a successful job may finish after its reply: the promises of `ctx.waitUntil`, and then its HTTP requests in flight. */
 export class LateWork {
   readonly #task: HostedTask;
   #promises = 0;
@@ -52,7 +52,7 @@ export class LateWork {
     this.#look();
   }
 
-  /** Stops waiting. What still runs is a leftover. */
+  /** Stops waiting. Work that still runs is a leftover. */
   end(): void {
     const done = this.#done;
     this.#done = undefined;

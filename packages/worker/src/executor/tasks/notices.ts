@@ -6,7 +6,7 @@ import { shownLines } from '../../wire/report.ts';
 export interface NoticesOptions {
   readonly codec: ValueCodec;
   send(notice: Notice): void;
-  /** Calls `run` once at the end of this turn. */
+  /** Calls `run` once at the end of this tick. */
   readonly atEnd: (run: () => void) => void;
 }
 
@@ -61,7 +61,7 @@ export class Notices {
     return this.#recent.splice(0);
   }
 
-  /** The agent has forwarded the notice, or had no room and wants to get it again. */
+  /** The agent has forwarded the notice, or had no capacity and wants to get it again. */
   confirm(taken: boolean): void {
     const sent = this.#sent;
     this.#sent = undefined;
@@ -92,7 +92,7 @@ export class Notices {
   }
 
   #add(line: Uint8Array): void {
-    // Dropped lines are reported at one place, so no lines are added until then.
+    // Dropped lines are reported at one position, so no lines are added until then.
     const room = this.#lines.length < maxLines && this.#lineBytes + line.length <= maxLineBytes;
     if (!room || this.#dropped > 0) return void (this.#dropped += 1);
     this.#lines.push(line);

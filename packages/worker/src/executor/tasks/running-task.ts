@@ -24,7 +24,7 @@ import { endSpan, startSpan } from './task-span.ts';
 //   fail       sends its error, as failure.ts describes it
 //   #answer    sends its value early, if `LateWork` goes on
 
-/** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
+/** Maximum number of printed lines before the agent is informed, because a job may print forever within one tick. */
 const maxUnreportedLines = 256;
 
 /** The timers of a concurrent handler fire for so many ms after its abort, or for `finishMs` if that is longer. */
@@ -93,7 +93,7 @@ export abstract class RunningTask implements HostedTask {
     this.context = new Context(this, message, part);
   }
 
-  /** What it starts belongs to it, or to its resident. */
+  /** Resources that it starts belong to it, or to its resident. */
   get holder(): Holder {
     return this.resident ?? this;
   }
@@ -252,7 +252,7 @@ export abstract class RunningTask implements HostedTask {
     return this.#notices?.takeRecent() ?? none;
   }
 
-  /** Its process exits, so there is no end of this turn at which its lines would be sent. */
+  /** Its process exits, so there is no end of this tick at which its lines would be sent. */
   exiting(): void {
     if (this.state !== 'open' || this.#notices === undefined) return;
     const { hasDropped } = this.#notices;
@@ -262,7 +262,7 @@ export abstract class RunningTask implements HostedTask {
 
   /** Reports the end, once. */
   protected finish(message: FromExecutor): void {
-    // What a handler has started belongs to its actor once it has ended, however late.
+    // Resources that a handler has started belong to its actor once it has ended, however late.
     this.#mutedAt = Infinity;
     if (this.state === 'ended') return;
     // Scheduled notices would otherwise arrive after the end.
@@ -277,7 +277,7 @@ export abstract class RunningTask implements HostedTask {
     this.isCutOff ||= isAborted || (this.hasFailed && (this.isBackground || this.#isCheckpoint));
     this.state = 'ended';
     if (this.#span) endSpan(this.#span, this.#outcome, this.context.queued !== undefined, this.host.plainCodec);
-    // What a job starts in a resident belongs to that.
+    // Resources that a job starts in a resident belong to the resident.
     this.#goesOn = !this.hasFailed && this.job.kind === undefined && !this.#isCheckpoint;
     this.context.close();
     const report = (): void => this.#reportOutcome();
@@ -354,7 +354,7 @@ export abstract class RunningTask implements HostedTask {
     return !this.#isCheckpoint;
   }
 
-  /** What becomes of owned and borrowed objects in a value that cannot be sent. Only a resident can still use them. */
+  /** Decides what becomes of owned and borrowed objects in a value that cannot be sent. Only a resident can still use them. */
   protected get unsent(): 'keep' | 'release' {
     return this.resident === undefined ? 'release' : 'keep';
   }

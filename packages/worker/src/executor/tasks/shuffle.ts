@@ -1,4 +1,4 @@
-// What an executor does for a request of `groups`: in place of sending a job's rows, and in place of the job itself.
+// The executor's side of a request of `groups`: one step replaces sending a job's rows, and one replaces the job itself.
 import type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow } from '@muster/rexi';
 import { ClusterError, Reducer, Slicer } from '@muster/rexi';
 import { StoreError } from '@muster/store';
@@ -71,7 +71,7 @@ function* bundlesOf(all: readonly Uint8Array[][]): Generator<Omit<Bundle, 'key'>
   }
 }
 
-/** Yields the pages of a reducer. What is no fault of the job is a row, too, so that the node does not count it as a failure. */
+/** Yields the pages of a reducer. A failure that is not the job's fault is a row too, so that the node does not count it. */
 export async function* reduced(task: RunningTask, order: ReducerOrder): AsyncGenerator<ReducerRow> {
   const { store, signal, startAfter } = task.context;
   // The coordinator resumes by itself if the job is declared resumable.

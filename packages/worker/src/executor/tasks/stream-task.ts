@@ -25,9 +25,9 @@ let shuffling: Promise<typeof Shuffling> | undefined;
 type End = { readonly result: unknown } | { readonly failure: Failure | Thrown };
 
 /**
- * A job that yields rows. Rows are computed one by one while there is credit, packed when they are yielded, and sent in
- * batches: at the end of the turn if the consumer is waiting, otherwise when a batch is full or after a short delay. A
- * generator that never awaits is paused after at most three full batches, and after some milliseconds.
+ * Runs a job that yields rows. Rows are computed one by one while there is credit, packed when they are yielded, and
+ * sent in batches: at the end of the tick if the consumer is waiting, otherwise when a batch is full or after a short
+ * delay. A generator that never awaits is paused after at most three full batches, and after some milliseconds.
  *
  *     (start) ──> pulling ──row──> held ──batch──> sent        without credit: parked until there is more
  *                    └─return, throw──> last, failed: after all rows were sent
@@ -36,7 +36,7 @@ export class StreamTask extends RunningTask {
   readonly #flow: StreamCredit = new StreamCredit();
   readonly #rows: RowBuffer;
   #generator: AsyncGenerator | undefined;
-  /** What is passed to `next()`. */
+  /** The argument of `next()`. */
   #wanted: typeof inBlocks | undefined;
   /** Whether a call of `next()` is running. */
   #pending = false;
@@ -44,13 +44,13 @@ export class StreamTask extends RunningTask {
   #end: End | undefined;
   /** Whether its end is being sent. */
   #concluded = false;
-  /** Whether the end of this turn will send waiting rows. */
+  /** Whether the end of this tick will send waiting rows. */
   #isTickScheduled = false;
   #waitTimer: Timer | undefined;
   #onCredit: (() => void) | undefined;
   /** When the last batch was sent. */
   #sentAt = -Infinity;
-  /** Batches since the last pause that were sent because the next row had no room in them. */
+  /** Batches since the last pause that were sent because the next row did not fit into them. */
   #fullBatches = 0;
 
   constructor(order: RunOptions) {
@@ -147,7 +147,7 @@ export class StreamTask extends RunningTask {
     if (this.state === 'open' && !this.#pending) this.host.inside(this, () => this.#pull());
   };
 
-  /** Requests the next row if there is room. Otherwise sends what it can, and parks. */
+  /** Requests the next row if there is capacity. Otherwise sends what it can, and parks. */
   #pull(): void {
     if (this.#pending || this.state !== 'open') return;
     if (!this.#mayPull()) {
@@ -155,7 +155,7 @@ export class StreamTask extends RunningTask {
       if (this.state !== 'open' || this.#concluded) return;
       if (!this.#mayPull()) return this.#park();
     }
-    // A batch that has begun is filled. Its first row may be the one that had no room in the last.
+    // A batch that has begun is filled. Its first row may be the one that did not fit into the last.
     if (this.#flow.held <= 1 && this.host.congested(this.#continuePulling)) return;
     this.#next();
   }
@@ -227,7 +227,7 @@ export class StreamTask extends RunningTask {
     this.host.tick.atEnd(() => {
       this.#isTickScheduled = false;
       if (this.state !== 'open' || this.#flow.held === 0) return;
-      // Acks arrive soon, and one batch per turn would cost more than its rows.
+      // Acks arrive soon, and one batch per tick would cost more than its rows.
       if (this.#flow.unacked === 0 && this.host.clock.now() - this.#sentAt >= maxWaitMs) this.#flush();
       else this.#waitTimer ??= this.host.clock.after(maxWaitMs, this.#onTimeout);
     });

@@ -144,7 +144,7 @@ export class TaskContext implements JobContext {
     return this.#packedShard.length === 0 ? undefined : this.#unpacked.groupLevel;
   }
 
-  /** What the executor does for a request of `groups`. */
+  /** The executor's step in a request of `groups`. */
   get shuffle(): ShuffleOrder | undefined {
     return this.#packedShard.length === 0 ? undefined : this.#unpacked.shuffle;
   }

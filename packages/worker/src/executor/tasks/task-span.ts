@@ -16,7 +16,7 @@ import type { RunnableJob } from '../host.ts';
 import type { FromExecutor, Traced } from '../../wire/messages.ts';
 import { outside } from '../job-contexts.ts';
 
-/** What a job knows of itself. */
+/** The facts about a job that its span shows. */
 interface Facts {
   readonly ref: string;
   readonly node: string;
@@ -25,7 +25,7 @@ interface Facts {
   readonly queued: Queued | undefined;
 }
 
-/** The span of a job, below which its own spans hang. Undefined: the job is Muster's own. */
+/** Starts the tracing span of a job, which is the parent of the job's own spans. Undefined: the job is Muster's own. */
 export function startSpan(job: RunnableJob, { ref, node, trace, traced, queued }: Facts): Span | undefined {
   // Only the warm-up has no reference. A reminder runs the user's code.
   if (ref === '' || job.kind?.isOwn || (isOwnName(job.name) && !job.name.endsWith('.$remind'))) return undefined;

@@ -26,7 +26,7 @@ export class Descriptors {
     this.#files = files;
   }
 
-  /** Why no more jobs are accepted. Undefined: there is room. */
+  /** Why no more jobs are accepted. Undefined: enough are left. */
   get full(): string | undefined {
     const now = this.#clock.now();
     if (now - this.#countedAt < validMs) return this.#shortage;

@@ -1,3 +1,4 @@
+// The HTTP server that answers a node's health probes and metrics scrapers.
 import type { MetricsSnapshot } from '@muster/metrics';
 import type { Page, PageAddress, PageRequest, PageServer } from '@muster/metrics/server';
 import { jsonPage, metricsPage, servePages } from '@muster/metrics/server';
@@ -7,7 +8,7 @@ import type { Health } from './health.ts';
 export type HealthAddress = PageAddress;
 export type HealthServer = PageServer;
 
-/** What the pages of a node are made of. */
+/** The sources of a node's pages. */
 export interface HealthPages {
   readonly look: () => Health;
   /** Default: there are none. */

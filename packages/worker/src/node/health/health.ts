@@ -8,7 +8,7 @@ export interface HealthFacts {
   readonly trouble?: string | undefined;
   /** Whether there are lanes and all of them are down. */
   readonly allLanesDown?: boolean | undefined;
-  /** What is wrong although the node accepts jobs. */
+  /** Problems that exist although the node accepts jobs. */
   readonly warnings?: readonly string[] | undefined;
 }
 
@@ -26,7 +26,7 @@ const phases: Readonly<Record<Phase, readonly string[]>> = {
   draining: ['The node is draining.'],
 };
 
-/** Decides from the state of the parts. */
+/** Computes the health of a node from the state of its parts. */
 export function healthOf({ phase, trouble, allLanesDown = false, warnings = [] }: HealthFacts): Health {
   const troubles = trouble === undefined ? [] : [trouble];
   const why = [...phases[phase], ...troubles, ...(allLanesDown ? ['All lanes are down.'] : [])];

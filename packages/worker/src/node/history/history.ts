@@ -14,9 +14,9 @@ const gatherMs = 100;
 /** Shorter waits for credit are not told, in ms. */
 const minParkedMs = 10;
 
-/** A question for events. */
+/** A request for events. */
 export interface EventQuestion {
-  /** The `next` of the answer before. Undefined: whatever is remembered. */
+  /** The `next` of the answer before. Undefined: all that are remembered. */
   readonly after?: number | undefined;
   /** How long the answer may wait for an event, in ms. */
   readonly wait: number;

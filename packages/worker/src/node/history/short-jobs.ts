@@ -19,7 +19,7 @@ interface Sum extends Omit<ShortJob, 'failed'> {
   failed: number;
 }
 
-/** Sums up short jobs by executor and name, while there are too many to tell of each. */
+/** Aggregates short jobs by executor and name while there are too many for an event each. */
 export class ShortJobs {
   /** Above so many jobs a second, short ones are told together. */
   rate = 2_000;

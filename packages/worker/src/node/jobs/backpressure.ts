@@ -30,7 +30,7 @@ export class Backpressure {
     for (const each of this.#table.sessions.get(job.session)?.jobs.values() ?? []) this.pauseIfFull(each);
   }
 
-  /** The session's link has room again, or is gone. */
+  /** The session's link has capacity again, or is gone. */
   drained(session: Session): void {
     const paused = this.#paused.get(session) ?? [];
     this.#paused.delete(session);

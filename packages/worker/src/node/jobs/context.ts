@@ -13,7 +13,7 @@ import type { NoticeSender } from './outlets.ts';
 import type { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
 
-/** What the stages of a job share. None of these knows a stage; `jobs.ts` has their order. */
+/** The state that the stages of a job share. None of these knows a stage; `jobs.ts` has their order. */
 export interface JobsContext {
   readonly clock: Clock;
   readonly constants: Constants;

@@ -23,7 +23,7 @@ export interface ExitsOptions {
   readonly showsData: boolean;
 }
 
-/** What a failure shows beside its error, packed. */
+/** The details of a failure beside its error, packed. */
 interface Data {
   readonly lines: readonly Uint8Array[];
   readonly given: Uint8Array;

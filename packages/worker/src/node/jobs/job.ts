@@ -1,3 +1,4 @@
+// The agent's record of one job, and the functions that read its state.
 import type { ErrorCode, FailureFacts, Timer } from '@muster/rexi';
 import type { Executor, Isolation, Task, Ticket, Totals } from '../../contract/executor.ts';
 import type { JobView } from '../../contract/views.ts';
@@ -33,7 +34,7 @@ export interface Reason {
   readonly since?: number;
 }
 
-/** What the node has learnt for the case that a job fails. */
+/** The details that the node keeps in case a job fails. */
 interface Story {
   /** Its last log lines, packed. */
   lines: readonly Uint8Array[];
@@ -45,7 +46,7 @@ interface Story {
   item?: { readonly code: string; readonly cause: string };
 }
 
-/** What sets a kind of job apart from a plain one. An absent member means that it does not differ. */
+/** The behaviour in which a kind of job differs from a plain one. An absent member means that it does not differ. */
 export interface JobKind {
   /** Muster runs it again until it has succeeded, and no caller waits for it. */
   readonly isBackground?: boolean;
@@ -71,7 +72,7 @@ export interface Gate {
 
 /** Places and ends the jobs that run inside longer tasks. */
 export interface JobHost {
-  /** Whether the node takes it although it drains, or has no room. */
+  /** Whether the node takes it although it drains, or is full. */
   isAdmitted(entry: Job['entry'], part: Uint8Array, despite: 'drain' | 'overload'): boolean;
   /** Waits for its turn, and calls `Jobs.run`. */
   place(job: Job): Promise<void>;
@@ -123,7 +124,7 @@ export interface Job extends JobView {
   dyingSince: number | undefined;
   /** Why it ends without a value. */
   outcome: ErrorCode | undefined;
-  /** Who or what has ended it early, or the message of its failure. */
+  /** The cause of its early end, or the message of its failure. */
   endedBy: string | undefined;
   /** Why it was told to end, and when that came about. */
   killed: { readonly cause: KillCause; readonly since: number } | undefined;
@@ -234,7 +235,7 @@ export function hasBegun({ entry, state }: Job): boolean {
   return state !== 'dying' && !(entry.stream && (state === 'sent' || state === 'waiting'));
 }
 
-/** Whether an executor has it. One that was sent ahead may have begun before the agent hears of that. */
+/** Whether an executor has it. A prefetched job may have begun before the agent hears of that. */
 export function isHandedOver({ executor, slotWait }: Job): boolean {
   return executor !== undefined || slotWait?.isSent === true;
 }

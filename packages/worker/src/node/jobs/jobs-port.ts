@@ -2,7 +2,7 @@ import type { Message } from '@muster/rexi';
 import type { Job } from './job.ts';
 import type { Session } from '../sessions.ts';
 
-/** What the jobs need from the agent. */
+/** The members of the agent that its jobs use. */
 export interface JobsPort {
   /**
    * Sends a message in the session. Without a link, the message is lost, and the session will end. `left`: called when

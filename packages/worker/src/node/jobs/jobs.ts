@@ -227,7 +227,7 @@ export class Jobs implements JobsContext {
     return this.#acquire(job);
   }
 
-  /** What the pool needs to know of a function that runs alone. */
+  /** The pool's view of a function that runs alone. */
   #pendingJobOf(job: Job): PendingJob {
     return {
       name: job.entry.name,

@@ -16,7 +16,7 @@ interface SessionCasts {
 }
 
 /**
- * Casts whose arguments are still under way. Their counters were read in order, so later casts may overtake the
+ * Holds casts whose arguments have not arrived yet. Their counters were read in order, so later casts may overtake the
  * arguments, and a kill finds them here.
  */
 export class LateCasts {

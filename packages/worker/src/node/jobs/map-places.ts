@@ -14,11 +14,11 @@ interface Share {
 }
 
 /**
- * A map sends short calls further ahead than may run at once. Usually they wait in a few hot executors. If they turn slow, the surplus
- * waits here, without a slot of its lane.
+ * Enforces the concurrency of a map on the node, since a map sends more short calls than may run at once. Usually they
+ * are prefetched to a few busy executors. If they turn slow, the surplus waits here, without a slot of its lane.
  *
- * A job that was sent ahead begins unasked, but only behind one of its own map. So a place is taken until its executor is clean, and
- * is offered to others only a turn later, when such a job has it already.
+ * A prefetched job begins without asking, but only after one of its own map. So a job counts until its executor is clean, and its share
+ * is offered to others only a tick later, when such a job has taken it already.
  */
 export class MapLimiter {
   readonly #jobs: Pick<JobsContext, 'clock' | 'executors'>;

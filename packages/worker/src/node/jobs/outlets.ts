@@ -17,7 +17,7 @@ export interface NoticeSenderOptions {
   readonly said?: (job: Job, lines: readonly Uint8Array[]) => void;
 }
 
-/** A waiting notice. Undefined: there was no room for its content. */
+/** A waiting notice. Undefined: its content did not fit. */
 interface QueuedNotice {
   readonly job: Job;
   readonly notice: Notice | undefined;
@@ -166,7 +166,7 @@ function owned({ ping, lines, value }: Notice): Notice {
 
 function messagesOf(counter: number, { ping, lines, value }: Notice): Message[] {
   const messages: Message[] = [];
-  // Progress also counts as a sign of life. Log lines do not.
+  // Progress also counts as a ping. Log lines do not.
   if (value.length > 0) messages.push({ type: 'progress', counter, value });
   else if (ping) messages.push({ type: 'ping', counter });
   for (const line of lines) messages.push({ type: 'log', counter, value: line });

@@ -15,7 +15,7 @@ import { releaseSlot } from './job.ts';
 
 const stallMs = 30_000;
 const passMs = 1_000;
-/** Time between two looks in ms, while calls are held back. */
+/** Time between two polls in ms, while calls are held back. */
 const lookMs = 100;
 /** The calls of a job get so many places although memory is short. */
 const leastPlaces = 4;

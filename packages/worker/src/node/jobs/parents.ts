@@ -11,7 +11,7 @@ interface ChildWait {
 }
 
 /**
- * Jobs that wait for jobs which they have requested. Meanwhile, a parent holds neither its slot nor its share of the
+ * Tracks the jobs that wait for their child jobs. Meanwhile, a parent holds neither its slot nor its share of the
  * executors, because its children may need them.
  */
 export class Parents {

@@ -73,7 +73,7 @@ export class Sampler {
 }
 
 function breach(watched: Watched, usage: Usage, now: number): Breach | undefined {
-  // What was measured before the job began may be another job's.
+  // A sample from before the job began may be another job's.
   if ((usage.age ?? 0) > now - watched.since) return undefined;
   const { limits } = watched;
   const computed = (watched.computed ??= usage.cpu);
@@ -84,7 +84,7 @@ function breach(watched: Watched, usage: Usage, now: number): Breach | undefined
     const most = limits[limit];
     if (most === undefined) continue;
     const used = limit === 'cpu' ? usage.cpu - computed : usage[limit];
-    // What belongs to the job is never more, and takes longer to find out.
+    // The job's own share is never more, and takes longer to measure.
     const own = limit === 'memory' && used > most ? (usage.ownMemory ?? used) : used;
     if (own > most) return { limit, used: own, most };
   }

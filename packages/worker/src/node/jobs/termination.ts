@@ -53,7 +53,7 @@ export class Termination {
   readonly #lateWork: LateWorkWatch;
   /** The counters whose messages that wait for the link survive a kill. */
   readonly #keptOutput: WeakMap<Session, Set<number>> = new WeakMap();
-  /** Jobs that were killed while they were sent ahead, and how they must stop if they have begun. */
+  /** Jobs that were killed while they were prefetched, and how they must stop if they have begun. */
   readonly #recalled: WeakMap<Job, { readonly reason: Reason | undefined; grace: number }> = new WeakMap();
 
   constructor(jobs: TerminationContext) {
@@ -205,7 +205,7 @@ export class Termination {
     if (wasAsked) this.#jobs.clock.after(grace, () => void (job.isOver || this.end(job, reason, 0)));
   }
 
-  /** A dying job has got its turn in the executor to which it was sent ahead. */
+  /** A dying job has begun in the executor to which it was prefetched. */
   notRecalled(job: Job, executor: Executor): void {
     const { reason, grace = 0 } = this.#recalled.get(job) ?? {};
     this.#recalled.delete(job);
@@ -330,7 +330,7 @@ export class Termination {
     history.ending(session, own.jobs.size);
     admission.late.close(session);
     port.note('session-ended', { incarnation: session.incarnation, session: session.number, by, jobs: own.jobs.size });
-    // Others count on the end of the lease, also if this node has stood still.
+    // Others count on the end of the lease, also if this node was paused.
     const left = session.isDirect === true ? Infinity : session.lastEcho + constants.lease - clock.now();
     const grace = Math.max(0, Math.min(graceAtEnd(constants), left));
     for (const job of [...own.jobs.values()])

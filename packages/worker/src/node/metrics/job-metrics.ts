@@ -21,7 +21,7 @@ interface JobSeries {
   readonly wait: Histogram;
 }
 
-/** Counts and measures the jobs of a node. Each call finds its series with one look, since short jobs take microseconds. */
+/** Counts and measures the jobs of a node. Each call finds its series with one lookup, since short jobs take microseconds. */
 export class JobMetrics {
   readonly registry: Registry;
   readonly #clock: Clock;
@@ -91,7 +91,7 @@ export class JobMetrics {
     if (killed !== undefined) this.#cleanups.of(killed.cause).observe(now - killed.since);
   }
 
-  /** Records its duration. `over` does that, unless the job was sent ahead. */
+  /** Records its duration. `over` does that, unless the job was prefetched. */
   ran(job: Job, ms: number): void {
     if (!job.isOwn) this.#of(job.entry).duration.observe(ms, job.task.trace?.traceparent);
   }

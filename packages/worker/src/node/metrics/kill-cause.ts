@@ -1,6 +1,6 @@
 import type { ErrorCode } from '@muster/rexi';
 
-/** Who or what ends a job before it is done, as metrics name it. */
+/** The causes that end a job before it is done, as metrics name them. */
 export const killCauses = [
   /** The request is over, or its caller cancelled it. */
   'caller',

@@ -20,7 +20,7 @@ const shownState: Readonly<Record<JobState, (typeof jobStates)[number]>> = {
   dying: 'dying',
 };
 
-/** Adds what a node's agent can tell at any time without counting. */
+/** Registers the metrics that are read from the agent's current state when they are collected. */
 export function observeNode(registry: Registry, node: RequestedNode): void {
   const { agent, lanes, executors, objects } = node;
   registry.observed('muster_node_info', () => [[agent.id, ownBuild.version, 1]]);

@@ -1,4 +1,4 @@
-/** What observers are told of a node's recent past and of its parts. Nothing changes, and every list has a maximum length. */
+/** The reports for observers about a node's recent past and its parts. Nothing changes, and every list has a maximum length. */
 import { messageOf } from '@muster/base';
 import type { ExecutorFacts, NodeEvents, OperationAnswers, PartFacts, Peer } from '@muster/rexi';
 import { mostListed } from '@muster/rexi';

@@ -40,7 +40,7 @@ function selectJobs(
   return { found: [...found], unknown };
 }
 
-/** Who killed the job and why (rule 1). */
+/** Says who killed the job and why (rule 1). */
 function reasonOf(id: string, why: string): Reason {
   const message = why === '' ? `Killed by the operator "${id}".` : `Killed by the operator "${id}": ${why}`;
   return { code: 'killed', detail: `operator ${id}`, message };

@@ -1,3 +1,4 @@
+// Validates the fields of operators' and observers' requests.
 import { badOptions, isInteger } from '@muster/base';
 import { mostListed } from '@muster/rexi';
 

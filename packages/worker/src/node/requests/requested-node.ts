@@ -23,7 +23,7 @@ export interface Shell {
   readonly log: { level: LogLevel };
 }
 
-/** What requests read of a node's agent. */
+/** A node's agent as requests see it. */
 interface RequestedAgent {
   readonly id: string;
   readonly incarnation: string;
@@ -35,7 +35,7 @@ interface RequestedAgent {
   readonly peers: readonly Peer[];
 }
 
-/** What the requests to a node can access. */
+/** The parts of a node that requests can access. */
 export interface RequestedNode {
   readonly clock: Clock;
   readonly constants: Constants;

@@ -104,7 +104,7 @@ export async function answer(node: RequestedNode, { peer, send }: Requester, req
 
 /** Maximum size of a request's value: the longest list of references. */
 const maxValueBytes = 262_144;
-/** A question is a record of texts and numbers, and of one list. The agent reads it, and must not stand still meanwhile. */
+/** A request is a record of texts and numbers, and of one list. The agent reads it, and must not stand still meanwhile. */
 const questionCodec = new ValueCodec({ limits: { depth: 2, items: mostListed + 64, entries: 0 } });
 
 function valueOf({ name, value }: Request): unknown {

@@ -25,7 +25,7 @@ export function storedMap({ agent }: RequestedNode, question: unknown): unknown 
   return { term, map: map !== undefined && map.term > after ? map : undefined };
 }
 
-/** The request `shard-order`. */
+/** Handles the request `shard-order`: validates a shard mover's command, and applies it to the node's replicas. */
 export async function shardOrder(
   { agent, sessions }: RequestedNode,
   { incarnation }: Peer,

@@ -8,7 +8,7 @@ import { makeIgnoredDirectory } from '../../contract/ignored-directory.ts';
 
 /** Where a node keeps the shard map, and what it knows of its replicas. */
 export interface HoldingsStore {
-  /** What was written last before the node started. Undefined: nothing. */
+  /** The holdings that were written last before the node started. Undefined: nothing. */
   readonly found: Holdings | undefined;
   /** Resolves when it is durable. */
   write(holdings: Holdings): Promise<void>;
@@ -20,7 +20,8 @@ interface Written extends Omit<Holdings, 'map'> {
 }
 
 /**
- * The file `muster-shards` of the data directory. `refusal`: why it may not be written.
+ * Stores which replicas a node holds, in the file `muster-shards` of its data directory. `refusal`: why it may not be
+ * written.
  * @throws ClusterError `unavailable` if it cannot be understood
  */
 export async function holdingsFile(dataDir: string, refusal?: string): Promise<HoldingsStore> {

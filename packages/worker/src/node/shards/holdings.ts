@@ -2,7 +2,7 @@ import type { Holdings, ShardOrder } from '@muster/rexi';
 
 export const noHoldings: Holdings = { term: 0, map: undefined, held: undefined, stale: [] };
 
-/** What a node knows after an order of the mover with this term. */
+/** Returns a node's holdings after a command of the mover with this term. */
 export function holdingsAfter(before: Holdings, order: ShardOrder, term: number): Holdings {
   if (order.do === 'claim') return { ...before, term };
   if (order.do === 'store') return { ...before, map: { term, bytes: order.map } };

@@ -5,7 +5,7 @@ import { mayBeStoredPart, replicasKey, shardKey, shardPartOf, ValueCodec } from 
 import type { HoldingsStore } from './holdings-file.ts';
 import { holdingsAfter, noHoldings } from './holdings.ts';
 
-/** Who gives an order. */
+/** The sender of a command. */
 export interface Mover {
   readonly incarnation: string;
   readonly term: number;
@@ -21,8 +21,9 @@ interface RunningJob {
 const inMemory: HoldingsStore = { found: undefined, write: async () => undefined };
 
 /**
- * The replicas of shards at a node. The node itself refuses jobs for a replica that is not whole, so no answer depends on how old the
- * map of a service is. It follows one mover at a time, and never an earlier one again.
+ * Tracks which replicas of shards a node holds, and applies the commands of shard movers. The node itself refuses jobs
+ * for a replica that is not whole, so no answer depends on how old the map of a service is. It follows one mover at a
+ * time, and never an earlier one again.
  */
 export class Replicas {
   readonly #store: HoldingsStore;
