@@ -71,7 +71,7 @@ export type { Answers, JobSelection, KillOutcome, NodeAnswer, NodeFailure, Selec
 export type { OperateOptions, OperatingRole } from './operator/options.ts';
 
 // For `muster actors`.
-export { LogKeepers } from './actor/placement/log-keepers.ts';
+export { RosterAdmin } from './actor/placement/log-keepers.ts';
 
 // For the runner of queues.
 export { DirectCasts, warnWithoutMap } from './children/errand.ts';

@@ -4,7 +4,7 @@ import { actor } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
 import { NodeDisk } from '@muster/worker/testing';
 import { onTestFinished } from 'vitest';
-import { LogKeepers } from '../src/actor/placement/log-keepers.ts';
+import { RosterAdmin } from '../src/actor/placement/log-keepers.ts';
 import type { Cluster } from '../src/api/cluster.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import { told } from './durable-scene.ts';
@@ -101,8 +101,8 @@ export class DiskScene {
     await this.world.run(cluster.close());
   }
 
-  async operate<T>(ids: string, work: (keepers: LogKeepers) => Promise<T>): Promise<T> {
+  async operate<T>(ids: string, work: (admin: RosterAdmin) => Promise<T>): Promise<T> {
     const cluster = await this.array(ids);
-    return this.world.run(work(new LogKeepers(cluster)).finally(() => cluster.close()));
+    return this.world.run(work(new RosterAdmin(cluster)).finally(() => cluster.close()));
   }
 }

@@ -5,7 +5,7 @@ import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
 import { ClusterActors } from './cluster-actors.ts';
-import { Homes } from './placement/homes.ts';
+import { ActorLocationCache } from './placement/homes.ts';
 import type { PlainActor } from './typed-actor.ts';
 
 interface Asked {
@@ -298,7 +298,7 @@ describe('The messages of actors', () => {
 });
 
 it('use a limited memory of nodes, which forgets the least recently used actor', () => {
-  const homes = new Homes();
+  const homes = new ActorLocationCache();
   const move = (actor: string, node: string) => homes.move(actor, { node, version: 1 })?.node;
   expect([move('first', 'a'), move('first', 'b')]).toEqual([undefined, 'a']);
   for (let n = 0; n < 65_535; n += 1) move(`actor ${n}`, 'a');

@@ -10,8 +10,8 @@ import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './placement/actor-place.ts';
 import { keysOf } from './placement/actor-keys.ts';
 import { actorPart, checkActorName, formerHomes, hasKind, homeOf, mayRun, withKey } from './placement/actor-place.ts';
-import { Holders } from './placement/holders.ts';
-import { Homes } from './placement/homes.ts';
+import { LogLocator } from './placement/holders.ts';
+import { ActorLocationCache } from './placement/homes.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
 import { linkOf } from './link.ts';
 import type { LogAnswer } from './placement/log-answer.ts';
@@ -40,7 +40,7 @@ export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | '
 }
 
 /** Milliseconds that a question about a log waits for a node that is away. If it is there by then, it gets the rest of `workMs`. */
-const patience = 2_000;
+const firstTimeoutMs = 2_000;
 /** Milliseconds that a node has to write or read a log, or to open its store for the first question. */
 const workMs = 10_000;
 
@@ -73,7 +73,7 @@ const linked: ReadonlySet<string> = new Set(['up', 'suspect', 'draining']);
 export class ClusterActors {
   readonly logMoves: LogMoves;
   readonly #options: ClusterActorsOptions;
-  readonly #homes: Homes = new Homes();
+  readonly #locations: ActorLocationCache = new ActorLocationCache();
   /** Where actors live, for one version of the nodes. */
   readonly #placed: Map<string, { readonly home: string; readonly until: number }> = new Map();
   #version = -1;
@@ -82,7 +82,7 @@ export class ClusterActors {
   readonly #moves: Map<string, Promise<void>> = new Map();
   /** The open orders to leave a node. */
   readonly #departures: Set<{ readonly actor: string; readonly node: string }> = new Set();
-  readonly #holders: Holders;
+  readonly #locator: LogLocator;
   readonly #snapshots: SnapshotMoves;
   readonly #names: WeakMap<ActorHandle, ActorName> = new WeakMap();
 
@@ -101,7 +101,7 @@ export class ClusterActors {
       },
     });
     const journey = (): string => options.journey?.() ?? '';
-    this.#holders = new Holders({
+    this.#locator = new LogLocator({
       ...options,
       nodes: () => options.nodes().all,
       ask: async (order, name, node, args) => {
@@ -110,15 +110,15 @@ export class ClusterActors {
           (await options.value(`${name.kind}.$${order}`, args, { timeout }, target)) as LogAnswer;
         const is = (state: string): boolean => options.nodes().find(node)?.state === state;
         if (is('up') || (order !== 'where' && order !== 'roster')) return within(workMs);
-        return within(patience).catch((error: ClusterError) => {
-          if (error.code === 'deadline' && (is('up') || is('draining'))) return within(workMs - patience);
+        return within(firstTimeoutMs).catch((error: ClusterError) => {
+          if (error.code === 'deadline' && (is('up') || is('draining'))) return within(workMs - firstTimeoutMs);
           throw error;
         });
       },
       journey,
-      found: (name, node) => this.#homes.claimed(actorOf(name), node),
+      found: (name, node) => this.#locations.claimed(actorOf(name), node),
     });
-    this.logMoves = new LogMoves(this.#holders, journey, options.clock);
+    this.logMoves = new LogMoves(this.#locator, journey, options.clock);
   }
 
   get snapshotMoves(): SnapshotMoves {
@@ -126,7 +126,7 @@ export class ClusterActors {
   }
 
   get rosters(): Rosters {
-    return this.#holders.rosters;
+    return this.#locator.rosters;
   }
 
   /** The state of a node has changed. If it drains, logs of durable actors that only it has go to other nodes. */
@@ -141,7 +141,7 @@ export class ClusterActors {
     const { rosters } = this;
     rosters.joined(node);
     if (rosters.entries.length > 0)
-      this.#homes.unclaimAll(rosters.nodes.flatMap((each) => (rosters.storeOf(each).isShared ? each.name : [])));
+      this.#locations.unclaimAll(rosters.nodes.flatMap((each) => (rosters.storeOf(each).isShared ? each.name : [])));
   }
 
   /** @throws ClusterError `bad_options` */
@@ -211,9 +211,9 @@ export class ClusterActors {
 
   /** Sends a message on behalf of the actor itself. */
   async wake(name: ActorName, message: '$wake' | '$remind', args?: WakeArgs): Promise<unknown> {
-    const isOrder = message === '$wake';
-    const target = { ...this.#followingTarget(name), isOrder, isBackground: true };
-    return this.#options.value(`${name.kind}.${message}`, args, isOrder ? { timeout: 60_000 } : {}, target);
+    const isCommand = message === '$wake';
+    const target = { ...this.#followingTarget(name), isOrder: isCommand, isBackground: true };
+    return this.#options.value(`${name.kind}.${message}`, args, isCommand ? { timeout: 60_000 } : {}, target);
   }
 
   /** Resolves when a durable message has taken effect at its receiver, now or earlier. */
@@ -272,7 +272,7 @@ export class ClusterActors {
       if (name.node === undefined) await this.#untilAnyUp(name);
       const owner = /^home (.+)$/s.exec(error.detail ?? '')?.[1];
       const taker = this.#options.nodes().find(owner ?? '');
-      if (owner !== undefined) this.#homes.claimed(actorOf(name), owner);
+      if (owner !== undefined) this.#locations.claimed(actorOf(name), owner);
       const hasSnapshot =
         name.node === undefined &&
         this.#options
@@ -290,7 +290,7 @@ export class ClusterActors {
         this.#placeOf(name) === previous &&
         (refusals += 1) <= maxRefusals;
       if (isEarly) await this.#catchUp(name, refusals === 1);
-      const next = isSought && !hasSnapshot ? this.#at(name, await this.#holders.locate(name)) : this.#target(name);
+      const next = isSought && !hasSnapshot ? this.#at(name, await this.#locator.locate(name)) : this.#target(name);
       await next.after;
       home = next.parts[0]?.nodes[0];
       sent?.(home);
@@ -321,7 +321,7 @@ export class ClusterActors {
     const home = this.#placeOf(name, actor);
     const at = this.#at(name, home);
     const nodes = this.#options.nodes();
-    const previous = this.#homes.move(actor, { node: home, version: nodes.version });
+    const previous = this.#locations.move(actor, { node: home, version: nodes.version });
     if (previous?.node !== home || previous.version !== nodes.version) {
       // Until a node has reported its name, it is known by its address.
       const old = previous && nodes.find(previous.node);
@@ -338,10 +338,10 @@ export class ClusterActors {
 
   /** The node that took over the log of the actor, while it is reachable and has the kind. */
   #claimedHome(actor: string, { kind }: ActorName): string | undefined {
-    const owner = this.#homes.claimOf(actor);
+    const owner = this.#locations.claimOf(actor);
     const node = owner === undefined ? undefined : this.#options.nodes().find(owner);
     if ((node?.state === 'up' || node?.state === 'suspect') && hasKind(node.jobs, kind)) return owner;
-    this.#homes.unclaim(actor);
+    this.#locations.unclaim(actor);
     return undefined;
   }
 
@@ -374,7 +374,7 @@ export class ClusterActors {
     const node = (): ActorHost | undefined => this.#options.nodes().find(home ?? this.#homeOf(name));
     const bring = (): Promise<void> => this.#snapshots.bring(name, node, home === undefined);
     const brought = this.#moves.get(actor)?.then(bring, bring) ?? bring();
-    brought.catch(() => this.#homes.forget(actor));
+    brought.catch(() => this.#locations.forget(actor));
     this.#holdBack(actor, brought);
   }
 

@@ -40,7 +40,7 @@ interface Watch {
   asksAtOnce?: boolean;
   waking: number;
   /** For further reminders of an actor, which may never end. */
-  readonly turns: Semaphore;
+  readonly permits: Semaphore;
 }
 
 /**
@@ -68,7 +68,7 @@ export class WakeUps {
   /** A node has announced its jobs. */
   watch(node: ActorHost): void {
     if (this.#watches.has(node) || !hasReminders(node)) return;
-    const watch: Watch = { timer: undefined, waking: 0, turns: new Semaphore(maxWaking) };
+    const watch: Watch = { timer: undefined, waking: 0, permits: new Semaphore(maxWaking) };
     this.#watches.set(node, watch);
     this.#plan(node, watch, pollMs);
   }
@@ -135,14 +135,14 @@ export class WakeUps {
     const first = async (): Promise<boolean> => (await this.#isDue(name)) && this.#deliver(name);
     let isDue = await this.#counted(node, watch, first());
     while (isDue) {
-      await watch.turns.take(this.#stopping.signal);
-      isDue = await this.#deliver(name).finally(() => watch.turns.give());
+      await watch.permits.take(this.#stopping.signal);
+      isDue = await this.#deliver(name).finally(() => watch.permits.give());
     }
   }
 
   /** Whether a reminder is due. The actor's messages begin their way meanwhile. */
   async #isDue(name: ActorName): Promise<boolean> {
-    const { reason, deliveries } = await this.#visit(name, maxReceivers);
+    const { reason, deliveries } = await this.#sendWake(name, maxReceivers);
     if (deliveries !== undefined) {
       const carried = Promise.allSettled(deliveries.map((delivery) => this.#carry(name, delivery)));
       this.#reminding.add(carried);
@@ -153,7 +153,11 @@ export class WakeUps {
   }
 
   /** A receipt must arrive, since a receiver that was deleted meanwhile would not recognize a repetition. */
-  async #visit(name: ActorName, max: number, receipt?: Receipt): Promise<{ reason: string; deliveries?: Delivery[] }> {
+  async #sendWake(
+    name: ActorName,
+    max: number,
+    receipt?: Receipt,
+  ): Promise<{ reason: string; deliveries?: Delivery[] }> {
     for (let offers = 1; ; offers += 1) {
       const takes = this.#stopping.signal.aborted ? 0 : max;
       const answer = (await this.#options.send(name, '$wake', { takes, ...(receipt && { receipt }) })) as {
@@ -167,16 +171,16 @@ export class WakeUps {
   /** Without a receipt, the sender hands the messages out again, and their receiver ignores those that it has had. */
   async #carry(sender: ActorName, first: Delivery): Promise<void> {
     for (let next: Delivery | undefined = first; next !== undefined;) {
-      const line: string = `${next.from} ${next.to}`;
-      const receipt: Receipt | undefined = this.#carrying.has(line) ? undefined : await this.#pass(line, next);
-      next = (await this.#visit(sender, 1, receipt)).deliveries?.[0];
+      const pair: string = `${next.from} ${next.to}`;
+      const receipt: Receipt | undefined = this.#carrying.has(pair) ? undefined : await this.#pass(pair, next);
+      next = (await this.#sendWake(sender, 1, receipt)).deliveries?.[0];
     }
   }
 
   /** One after the other, since a receiver remembers only the highest number. */
-  async #pass(line: string, delivery: Delivery): Promise<Receipt> {
+  async #pass(pair: string, delivery: Delivery): Promise<Receipt> {
     const receipt = { from: delivery.from, to: delivery.to, done: 0 };
-    this.#carrying.add(line);
+    this.#carrying.add(pair);
     try {
       for (const message of delivery.messages) {
         await this.#options.deliver(delivery, message);
@@ -190,7 +194,7 @@ export class WakeUps {
       const failed = hasSaved ? delivery.messages.find(({ number }) => number > receipt.done)?.number : undefined;
       return { ...receipt, why: messageOf(error).slice(0, maxErrorLength), code, failed };
     } finally {
-      this.#carrying.delete(line);
+      this.#carrying.delete(pair);
     }
   }
 

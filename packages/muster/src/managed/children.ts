@@ -71,12 +71,12 @@ async function connectTo<Jobs>(
   options: Partial<ConnectOptions> & { readonly secret: string },
 ): Promise<Cluster<Jobs>> {
   // The nodes load their own code meanwhile.
-  const { connectWhen, LogKeepers } = await connectionCode(import('@muster/coordinator'));
+  const { connectWhen, RosterAdmin } = await connectionCode(import('@muster/coordinator'));
   const cluster = await connectWhen<Jobs>(
     nodes.ready().then((all) => ({ ...options, nodes: all, minNodes: all.length })),
   );
   // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
-  new LogKeepers(cluster).expectNoOthers();
+  new RosterAdmin(cluster).expectNoOthers();
   return cluster;
 }
 

@@ -192,7 +192,7 @@ class EmbeddedNode {
   /** Starts the rest of the node, and the service's handle. */
   async #connect<Jobs>(pool: Pool, state: State, pageSecret: PageSecret): Promise<Cluster<Jobs>> {
     const directory = this.#directory;
-    const [, { connect, LogKeepers, noGuardian }, { directTransport }] = await loadRest(this.#code);
+    const [, { connect, RosterAdmin, noGuardian }, { directTransport }] = await loadRest(this.#code);
     const direct = directTransport({ clock, entropy });
     const transport = this.#tap?.transportOf(direct) ?? direct;
     const { warn } = this.#serviceLog.hooks;
@@ -226,7 +226,7 @@ class EmbeddedNode {
         spawn: noGuardian,
       },
     });
-    new LogKeepers(cluster).expectNoOthers();
+    new RosterAdmin(cluster).expectNoOthers();
     this.#announce(node, state);
     return cluster;
   }

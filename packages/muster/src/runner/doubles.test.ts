@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { Doubles } from './doubles.ts';
+import { DuplicateQueues } from './doubles.ts';
 
 it('A queue that two nodes keep is a trouble from when that was first seen, until only one is left', async () => {
   let now = 0;
-  const doubles = new Doubles({ now: () => now });
+  const doubles = new DuplicateQueues({ now: () => now });
   const after = async (ms: number, nodes: string[]): Promise<unknown> => {
     now += ms;
-    await doubles.look('uploads', async () => nodes);
+    await doubles.check('uploads', async () => nodes);
     return doubles.troubleOf('uploads');
   };
   expect(await after(0, [])).toBeUndefined();

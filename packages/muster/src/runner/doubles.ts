@@ -2,10 +2,10 @@ import type { Clock } from '@muster/base';
 import type { QueueTrouble } from '@muster/rexi';
 
 /** Between two looks at one queue. */
-const lookMs = 2_000;
+const checkMs = 2_000;
 
 /** The queues that several nodes each keep in a log of their own. Services see only one of them, and the other may have no runner. */
-export class Doubles {
+export class DuplicateQueues {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #found: Map<string, { readonly since: number; readonly nodes: readonly string[] }> = new Map();
   readonly #nextAt: Map<string, number> = new Map();
@@ -15,12 +15,12 @@ export class Doubles {
   }
 
   /** Does nothing if the last look was a moment ago, or has not ended. */
-  async look(queue: string, rivals: () => Promise<readonly string[]>): Promise<void> {
+  async check(queue: string, rivals: () => Promise<readonly string[]>): Promise<void> {
     if (this.#clock.now() < (this.#nextAt.get(queue) ?? -Infinity)) return;
     this.#nextAt.set(queue, Infinity);
     const nodes = await rivals().catch(() => []);
     const now = this.#clock.now();
-    this.#nextAt.set(queue, now + lookMs);
+    this.#nextAt.set(queue, now + checkMs);
     if (nodes.length === 0) this.#found.delete(queue);
     else this.#found.set(queue, { since: this.#found.get(queue)?.since ?? now, nodes });
   }

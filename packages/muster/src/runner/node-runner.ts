@@ -1,6 +1,6 @@
 import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
 import type { Cluster, ConnectOptions, DirectCastEnd } from '@muster/coordinator';
-import { connect, DirectCasts, LogKeepers } from '@muster/coordinator';
+import { connect, DirectCasts, RosterAdmin } from '@muster/coordinator';
 import { glanceAt, queuesAt } from '@muster/queue/client';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import {
@@ -14,11 +14,11 @@ import {
 } from '@muster/queue/runner';
 import type { FromRunner, QueueQuestion, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
 import { Keyring, queuedPart, surelyDeadAfter, workHandler } from '@muster/rexi';
-import { Doubles } from './doubles.ts';
+import { DuplicateQueues } from './doubles.ts';
 import { doubtOf, isUnheard, nodesOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
 
-const lookMs = 100;
+const pollMs = 100;
 
 /** What a runner needs in the process of its node. */
 export interface Inside {
@@ -42,7 +42,7 @@ export class NodeRunner {
   readonly #name: string;
   readonly #predecessors: Predecessors;
   readonly #runners: Map<string, Runner> = new Map();
-  readonly #doubles: Doubles = new Doubles(clock);
+  readonly #duplicates: DuplicateQueues = new DuplicateQueues(clock);
   readonly #renames: Renames;
   /** By queue: why it cannot read its inbox. */
   readonly #inboxes: Map<string, { readonly since: number; readonly why: string }> = new Map();
@@ -116,8 +116,8 @@ export class NodeRunner {
       'This node has left its peers, or does not answer.';
     const own = this.#isUp || this.#finished !== undefined ? undefined : { since: this.#downSince, why };
     return this.#queues.flatMap((queue) => {
-      const double = this.#doubles.troubleOf(queue);
-      if (double !== undefined) return double;
+      const duplicate = this.#duplicates.troubleOf(queue);
+      if (duplicate !== undefined) return duplicate;
       const away = own ?? this.#runners.get(queue)?.trouble;
       const trouble = away ?? this.#inboxes.get(queue);
       return trouble === undefined ? [] : { queue, ms: now - trouble.since, why: trouble.why, isInbox: !away };
@@ -134,9 +134,9 @@ export class NodeRunner {
     return this.#isUp && !this.#isRedialling ? this.#link?.cluster : undefined;
   }
 
-  async glance(question: QueueQuestion): Promise<unknown> {
+  async glance(request: QueueQuestion): Promise<unknown> {
     if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
-    return glanceAt(this.#cluster.queue(question.queue, { timeout: 3_000 }), question);
+    return glanceAt(this.#cluster.queue(request.queue, { timeout: 3_000 }), request);
   }
 
   /** @throws ClusterError */
@@ -168,10 +168,10 @@ export class NodeRunner {
     if (this.#inside?.map.shards) directCasts.useShards(this.#inside.map.shards);
     if (this.#inside) this.#inside.map.changed = (map) => directCasts.useShards(map);
     // Not within an event of the coordinator. After a fence, looking at the nodes begins its next life.
-    const look = (): void => clock.soon(() => this.#look());
-    cluster.on('node', look).on('trouble', look).on('fenced', look);
+    const refresh = (): void => clock.soon(() => this.#refresh());
+    cluster.on('node', refresh).on('trouble', refresh).on('fenced', refresh);
     cluster.on('fenced', () => (this.#isRedialling = true));
-    this.#look();
+    this.#refresh();
   }
 
   serve(queues: readonly string[], jobs: readonly string[], messages: readonly string[] = []): void {
@@ -202,14 +202,15 @@ export class NodeRunner {
     const isHopeless = ({ hasLeft, isIdle, trouble }: Runner): boolean =>
       hasLeft || (isIdle && clock.now() - (trouble?.since ?? Infinity) > this.#confirmMs);
     while (clock.now() < until && ![...this.#runners.values()].every(isHopeless))
-      if (await within(finished, { ms: lookMs, clock })) return;
+      if (await within(finished, { ms: pollMs, clock })) return;
   }
 
   /** Looks whether a queue exists twice, and whether a renamed one has jobs. */
   watch(): void {
     if (this.#link === undefined || !this.#isUp) return;
-    const keepers = new LogKeepers(this.#link.cluster);
-    for (const kind of this.#queues) void this.#doubles.look(kind, () => keepers.rivalsFor({ kind, key: actorKey }));
+    const rosterAdmin = new RosterAdmin(this.#link.cluster);
+    for (const kind of this.#queues)
+      void this.#duplicates.check(kind, () => rosterAdmin.rivalsFor({ kind, key: actorKey }));
     const cluster = this.#cluster;
     if (cluster === undefined || this.#finished !== undefined) return;
     this.#renames.carry((queue, handler, message) =>
@@ -237,7 +238,7 @@ export class NodeRunner {
     await (await this.#connecting)?.close();
   }
 
-  #look(): void {
+  #refresh(): void {
     if (this.#link === undefined) return;
     const { cluster, directCasts } = this.#link;
     const nodes = cluster.nodes();

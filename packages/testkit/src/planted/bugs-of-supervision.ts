@@ -3,7 +3,7 @@ import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { all, fix, override, swap } from './breaking.ts';
 
-const { ActorCore, Instance, Intensity, LaneWatch, Mailbox, SupervisorCore, Watchers } = internals;
+const { ActorCore, Activation, Intensity, LaneWatch, Mailbox, SupervisorCore, Watchers } = internals;
 
 /** Bugs in restarts, and in the order in which things stop. */
 export const bugsOfSupervision: readonly Planted[] = [
@@ -86,7 +86,7 @@ export const bugsOfSupervision: readonly Planted[] = [
   {
     name: 'actor-restarts-too-early',
     breaks: 'An actor starts again only after its previous instance has ended.',
-    plant: () => swap(Instance.prototype, 'stop', () => () => Promise.resolve()),
+    plant: () => swap(Activation.prototype, 'stop', () => () => Promise.resolve()),
   },
   {
     name: 'linked-actor-survives',

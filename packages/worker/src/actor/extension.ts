@@ -16,7 +16,7 @@ import { isRefused, type Places, refusesLogs, refusesSnapshots } from '../node/t
 import type { Session } from '../node/sessions.ts';
 import type { ActorsHost } from './agent/actors-options.ts';
 import type { Actors } from './agent/actors.ts';
-import { orderEntry } from './define/orders.ts';
+import { commandEntry } from './define/orders.ts';
 import { type LazyActors, Messages } from './messages.ts';
 
 const logged: EventTexts = new Map([
@@ -100,17 +100,17 @@ export class ActorExtension implements Extension, LazyActors {
       return this.#use((actors) => actors.due(max, { standsBy, waitMs }));
     },
     'node-actors': (_peer, read) => {
-      const { limit: most = defaultLimit, kind } = fieldsOf(read(), { limit, kind: aText });
+      const { limit: max = defaultLimit, kind } = fieldsOf(read(), { limit, kind: aText });
       const all = this.loaded?.facts(kind) ?? [];
-      return { actors: all.slice(0, most), more: Math.max(0, all.length - most) };
+      return { actors: all.slice(0, max), more: Math.max(0, all.length - max) };
     },
     'node-failed-messages': async (_peer, read) => {
-      const { limit: most = defaultLimit, kind, key } = fieldsOf(read(), { limit, kind: aText, key: aText });
+      const { limit: max = defaultLimit, kind, key } = fieldsOf(read(), { limit, kind: aText, key: aText });
       const { messages, live } = await this.#use((actors) => actors.failed(kind, key));
       return {
-        messages: messages.slice(0, most),
-        more: Math.max(0, messages.length - most),
-        live: live.slice(0, most),
+        messages: messages.slice(0, max),
+        more: Math.max(0, messages.length - max),
+        live: live.slice(0, max),
       };
     },
     'resolve-failed': async ({ id }, read) => {
@@ -231,7 +231,7 @@ export class ActorExtension implements Extension, LazyActors {
   }
 
   entryOf(job: string): JobEntry | undefined {
-    return orderEntry(job, this.#jobs.executors.jobs.values());
+    return commandEntry(job, this.#jobs.executors.jobs.values());
   }
 
   sessionEnded(session: Session): void {
@@ -241,8 +241,8 @@ export class ActorExtension implements Extension, LazyActors {
   /** Tells coordinators which kinds have snapshots that move. */
   announced(): JobManner[] {
     const kinds = refusesSnapshots(this.#places) ? [] : (this.loaded?.movingKinds ?? []);
-    const manner = { stream: true, idempotent: false, resumable: false, ranged: false };
-    return kinds.map((kind) => ({ name: kind + movingMark, ...manner }));
+    const traits = { stream: true, idempotent: false, resumable: false, ranged: false };
+    return kinds.map((kind) => ({ name: kind + movingMark, ...traits }));
   }
 
   get parts(): PartFacts[] {

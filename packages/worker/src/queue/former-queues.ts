@@ -75,7 +75,7 @@ export class FormerQueues {
     for (const [queue, isEmpty] of renamed) {
       if (this.#marked.get(queue) === isEmpty || this.#logs.isUnused) continue;
       this.#marked.set(queue, isEmpty);
-      this.#logs.turns.take(markOf(queue), () => this.#mark(queue, isEmpty)).catch(() => this.#marked.delete(queue));
+      this.#logs.locks.take(markOf(queue), () => this.#mark(queue, isEmpty)).catch(() => this.#marked.delete(queue));
     }
   }
 

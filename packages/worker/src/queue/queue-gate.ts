@@ -3,7 +3,7 @@ import { queuedOf, ValueCodec, whenToAsk } from '@muster/rexi';
 import { type Gate, isHandedOver, type Job } from '../node/jobs/job.ts';
 
 /** A job that finds no executor within one or two of these intervals must ask again. */
-const lookMs = 50;
+const pollMs = 50;
 const codec = new ValueCodec();
 
 type Attempt = { readonly queue: string; readonly fence: number };
@@ -46,14 +46,14 @@ export class QueueGate implements Gate {
   }
 
   #watch(job: Job): void {
-    if (this.#recent.push(job) === 1) this.#clock.after(lookMs, () => this.#look());
+    if (this.#recent.push(job) === 1) this.#clock.after(pollMs, () => this.#poll());
   }
 
-  #look(): void {
+  #poll(): void {
     const now = this.#clock.now();
     for (const job of this.#recent.splice(0)) {
       if (job.isOver || job.began !== undefined) continue;
-      if (now - job.since < lookMs || isHandedOver(job)) this.#watch(job);
+      if (now - job.since < pollMs || isHandedOver(job)) this.#watch(job);
       else this.#hold(job);
     }
   }

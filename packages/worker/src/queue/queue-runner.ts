@@ -65,24 +65,24 @@ const quietMs = 5_000;
 const searchMs = 2_000;
 /** Longer than a queue of another service is without an owner in a failover. */
 const reviewMs = 15_000;
-const lookMs = 4_000;
+const inspectTimeoutMs = 4_000;
 const maxErrorOutput = 2_000;
 /** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
 const removedVariables: ReadonlySet<string> = new Set(['NODE_OPTIONS', 'NODE_V8_COVERAGE', 'NODE_EXTRA_CA_CERTS']);
 
-const awayWords = {
+const awayEvents = {
   level: 'warn',
   begun: 'a queue cannot be reached',
   over: 'a queue is reached again',
   warning: 'A queue cannot be reached; see the log.',
 } as const;
-const doubleWords = {
+const duplicateEvents = {
   level: 'error',
   begun: 'a queue exists twice',
   over: 'only one of two queues of a name is in sight',
   warning: 'A queue exists twice. Delete no data directory: the log says how to keep the jobs of both.',
 } as const;
-const inboxWords = {
+const inboxEvents = {
   level: 'error',
   begun: 'a queue cannot read its inbox',
   over: 'a queue reads its inbox again',
@@ -102,7 +102,7 @@ export class QueueRunner {
   readonly #former: FormerQueues | undefined;
   #review: Timer | undefined;
   /** The questions of observers that the runner has, by serial. */
-  readonly #looks: Map<number, (answer: Seen) => void> = new Map();
+  readonly #inspections: Map<number, (answer: Seen) => void> = new Map();
   #serial = 0;
   /** Why no runner works, and since when. */
   #down: { readonly why: string; readonly since: number } | undefined;
@@ -143,7 +143,7 @@ export class QueueRunner {
     const lasting = this.#currentTroubles().filter(({ ms }) => ms >= quietMs);
     const refused =
       this.#refusal === undefined ? [] : ['A peer has another secret, or a certificate is not accepted; see the log.'];
-    return [...new Set(lasting.map((trouble) => wordsFor(trouble).warning)), ...refused];
+    return [...new Set(lasting.map((trouble) => eventsFor(trouble).warning)), ...refused];
   }
 
   get facts(): Pick<NodeFacts, 'queues' | 'formerQueues'> {
@@ -162,10 +162,10 @@ export class QueueRunner {
   /** Observers cannot send messages to a queue, so the runner asks for them. @throws ClusterError `unavailable` */
   async look(question: QueueQuestion): Promise<unknown> {
     const serial = (this.#serial += 1);
-    const answer = new Promise<Seen>((seen) => this.#looks.set(serial, seen));
+    const answer = new Promise<Seen>((seen) => this.#inspections.set(serial, seen));
     this.tell({ do: 'look', serial, question });
-    const { value, error } = (await within(answer, { ms: lookMs, clock: this.#around.clock })) ?? {};
-    this.#looks.delete(serial);
+    const { value, error } = (await within(answer, { ms: inspectTimeoutMs, clock: this.#around.clock })) ?? {};
+    this.#inspections.delete(serial);
     if (value === undefined) throw new ClusterError('unavailable', error ?? 'The queue does not answer.');
     return value;
   }
@@ -309,7 +309,7 @@ export class QueueRunner {
       child.on('message', (message: FromRunner) => {
         this.#respawner.heard();
         if (message.is === 'finished') done();
-        else if (message.is === 'seen') this.#looks.get(message.serial)?.(message);
+        else if (message.is === 'seen') this.#inspections.get(message.serial)?.(message);
         else if (message.is === 'permitted') this.#around.gate.permit(message);
         // Under `node --watch`, Node sends messages of its own.
         else if (message.is === 'alive') this.#heard(message);
@@ -342,14 +342,14 @@ export class QueueRunner {
     for (const [queue, told] of this.#told) {
       if (troubles.some((trouble) => trouble.queue === queue)) continue;
       this.#told.delete(queue);
-      if (!this.#isLeaving) log.write('info', wordsFor(told).over, { queue });
+      if (!this.#isLeaving) log.write('info', eventsFor(told).over, { queue });
     }
     for (const trouble of troubles) {
       const { queue, ms, why } = trouble;
-      const [words, told] = [wordsFor(trouble), this.#told.get(queue)];
-      if (ms < quietMs || (told !== undefined && wordsFor(told) === words)) continue;
+      const [events, told] = [eventsFor(trouble), this.#told.get(queue)];
+      if (ms < quietMs || (told !== undefined && eventsFor(told) === events)) continue;
       this.#told.set(queue, trouble);
-      log.write(words.level, words.begun, { queue, why });
+      log.write(events.level, events.begun, { queue, why });
     }
   }
 
@@ -360,9 +360,12 @@ export class QueueRunner {
   }
 }
 
-function wordsFor({ isDouble, isInbox }: QueueTrouble): typeof doubleWords | typeof awayWords | typeof inboxWords {
-  if (isInbox === true) return inboxWords;
-  return isDouble === true ? doubleWords : awayWords;
+function eventsFor({
+  isDouble,
+  isInbox,
+}: QueueTrouble): typeof duplicateEvents | typeof awayEvents | typeof inboxEvents {
+  if (isInbox === true) return inboxEvents;
+  return isDouble === true ? duplicateEvents : awayEvents;
 }
 
 function queuesIn(table: Table): string[] {

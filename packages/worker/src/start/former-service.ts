@@ -6,9 +6,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Actors } from '../actor/agent/actors.ts';
 import { expectMoved } from '../actor/agent/archive/unmoved-folder.ts';
-import { showNodes, signMs } from '../actor/agent/copies/rivals.ts';
-import type { RollEntry } from '../actor/agent/copies/roll.ts';
-import { rollLog } from '../actor/agent/copies/roll.ts';
+import { showNodes, heartbeatMs } from '../actor/agent/copies/rivals.ts';
+import type { DirectoryEntry } from '../actor/agent/copies/roll.ts';
+import { directoryLog } from '../actor/agent/copies/roll.ts';
 import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
 import { newestOf, withLog } from '../actor/agent/journal/whole-log.ts';
 import { hasPlacedActors } from '../actor/agent/open.ts';
@@ -62,11 +62,11 @@ async function keepCopiesOut(logs: ActorLogs, log: Log, waits: { clock: Clock; s
   const look = async (): Promise<void> => {
     const store = await logs.unchecked();
     nodesEnd = await showNodes(store, nodesEnd);
-    const newest = await withLog(store, rollLog, newestOf);
+    const newest = await withLog(store, directoryLog, newestOf);
     const before = rollEnd;
     rollEnd = newest?.position ?? 0;
     if (newest === undefined || before === undefined || before === rollEnd) return;
-    const entry = JSON.parse(Buffer.from(newest.value).toString()) as RollEntry;
+    const entry = JSON.parse(Buffer.from(newest.value).toString()) as DirectoryEntry;
     if ('gone' in entry || told.has(entry.copy)) return;
     told.add(entry.copy);
     log.write(
@@ -77,6 +77,6 @@ async function keepCopiesOut(logs: ActorLogs, log: Log, waits: { clock: Clock; s
   };
   while (!waits.signal.aborted) {
     await look().catch(() => undefined); // The store reports its own outages.
-    await pause(signMs, waits);
+    await pause(heartbeatMs, waits);
   }
 }

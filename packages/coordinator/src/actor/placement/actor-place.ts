@@ -155,18 +155,18 @@ export function withKey(
   },
   codec: ValueCodec,
 ): RequestTarget {
-  const value = codec.pack({ actor: name.key, ...identity, ...mannerOf(name) });
+  const value = codec.pack({ actor: name.key, ...identity, ...routingOf(name) });
   return { ...target, parts: target.parts.map((part) => ({ ...part, value })) };
 }
 
 /** The part of a request to an actor. It has a single node, because another node would start a second actor. */
 export function actorPart(name: ActorName, home: string, codec: ValueCodec): PartSpec {
   const { key, joins } = name;
-  const part = { shard: key, value: codec.pack({ actor: key, ...mannerOf(name) }), nodes: [home] };
+  const part = { shard: key, value: codec.pack({ actor: key, ...routingOf(name) }), nodes: [home] };
   return joins ? { ...part, joins } : part;
 }
 
-function mannerOf({ joins, node, from }: ActorName): object | undefined {
+function routingOf({ joins, node, from }: ActorName): object | undefined {
   if (joins) return { joins };
   if (node !== undefined) return { pinned: true };
   return from !== undefined && Buffer.byteLength(from) <= maxFromBytes ? { from } : undefined;

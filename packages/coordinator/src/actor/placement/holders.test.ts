@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { Holders } from './holders.ts';
+import { LogLocator } from './holders.ts';
 
 /** Nodes by what they say of the log; an error: they do not answer. */
 function bench(says: Record<string, 'here' | 'given' | 'none' | 'silent'>, later: typeof says = {}) {
   const asked: string[] = [];
   const jobs = new Map([['account.add', {}]]);
-  const holders = new Holders({
+  const holders = new LogLocator({
     nodes: () => Object.keys(says).map((name) => ({ name, address: `ws://${name}`, state: 'up', jobs })),
     ask: async (order, _name, node) => {
       asked.push(`${order} ${node}`);

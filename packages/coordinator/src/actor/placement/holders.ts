@@ -18,7 +18,7 @@ import { Rosters } from './rosters.ts';
 //   missing-logs.ts   decides whether a log that was not found may begin anew
 //   left-copies.ts    decides about the copies that an interrupted move has left
 
-export interface HoldersOptions extends RostersOptions {
+export interface LogLocatorOptions extends RostersOptions {
   /** Rejects if the node does not answer. */
   readonly ask: AskAboutLog;
   /** The actor's log is on this node. */
@@ -45,16 +45,16 @@ const maxRounds = 8;
  *                 ── roster ─> all       only if it is news to them that the home holds such logs; then it asks again
  *                 ── begin ──> home      with the ticket
  */
-export class Holders {
+export class LogLocator {
   readonly rosters: Rosters;
-  readonly #options: HoldersOptions;
+  readonly #options: LogLocatorOptions;
   /** Messages to one actor share a search. */
   readonly #searches: Map<string, Promise<string>> = new Map();
   /** The moves that searches wait for, by actor. */
   readonly #moves: Map<string, Promise<unknown>> = new Map();
   #hasDropped = false;
 
-  constructor(options: HoldersOptions) {
+  constructor(options: LogLocatorOptions) {
     this.#options = options;
     this.rosters = new Rosters({
       ...options,
@@ -271,16 +271,16 @@ export class Holders {
     rosters.enrol(home, kind);
     const failed = await rosters.spread(answering(heard));
     if (rosters.isGivenUp(home)) return true;
-    const keepers = heard.filter(({ store, node }) => store && mayRun(node, kind));
+    const withStores = heard.filter(({ store, node }) => store && mayRun(node, kind));
     const isIgnorant = ({ roster = [] }: Heard): boolean =>
       Boolean(home.store) && !roster.some(({ store, kinds }) => store === home.store && kinds.includes(kind));
     for (const { node, cause = 'it does not answer' } of failed)
       if (
         (!rosters.knowsAllFor(kind) || node === home.node) &&
-        keepers.some((each) => each.node === node && isIgnorant(each))
+        withStores.some((each) => each.node === node && isIgnorant(each))
       )
         throw unavailable(`Node ${node.name} cannot store that ${home.node.name} holds logs of actors: ${cause}`);
-    const told = keepers.filter(({ node }) => !failed.some((each) => each.node === node));
+    const told = withStores.filter(({ node }) => !failed.some((each) => each.node === node));
     // In a cluster that keeps changing, some node is always behind.
     return !told.some((each) => isIgnorant(each) || (round === 0 && !rosters.isCurrent(each)));
   }

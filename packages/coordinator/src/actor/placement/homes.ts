@@ -11,7 +11,7 @@ interface Home {
 }
 
 /** Remembers the last node of each actor. */
-export class Homes {
+export class ActorLocationCache {
   readonly #homes: Map<string, Home> = new Map();
   /** Nodes that took over the log of a durable actor, as its previous node reported. */
   readonly #claims: Map<string, string> = new Map();

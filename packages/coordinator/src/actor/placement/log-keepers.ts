@@ -14,13 +14,13 @@ export const logMovesOf: WeakMap<object, LogMoves> = new WeakMap();
 export const snapshotMovesOf: WeakMap<object, SnapshotMoves> = new WeakMap();
 
 /** A node that holds logs of durable actors, or has held some. */
-interface LogKeeper extends Pick<Roster[number], 'node' | 'store' | 'kinds'> {
+interface LogHolder extends Pick<Roster[number], 'node' | 'store' | 'kinds'> {
   /** `missing`: no node that answers has this store. `restored`: its node has an older copy of it. */
   readonly state: 'present' | 'missing' | 'restored' | 'drained' | 'given-up';
 }
 
 /** What an operator decides about nodes and their logs. */
-export class LogKeepers {
+export class RosterAdmin {
   readonly #rosters: Rosters;
   readonly #moves: LogMoves;
   readonly #snapshots: SnapshotMoves;
@@ -37,8 +37,8 @@ export class LogKeepers {
   }
 
   /** What the nodes that answer know. @throws ClusterError `unavailable` if none does */
-  async list(): Promise<LogKeeper[]> {
-    return this.#keepers(await this.#askAll());
+  async list(): Promise<LogHolder[]> {
+    return this.#holders(await this.#askAll());
   }
 
   /** Spreads idle actors over the nodes. `stayed` names those that are not at their homes yet. @throws ClusterError `unavailable` */
@@ -67,10 +67,10 @@ export class LogKeepers {
    */
   async giveUp(names: readonly string[]): Promise<void> {
     const heard = await this.#askAll();
-    const keepers = this.#keepers(heard);
+    const holders = this.#holders(heard);
     const mayMiss = await Promise.all(names.map((name) => this.#snapshots.mayMiss(name)));
     const lost = names.flatMap((name, at) => {
-      const own = keepers.filter(({ node }) => node === name);
+      const own = holders.filter(({ node }) => node === name);
       const missing = own.filter(({ state }) => state === 'missing');
       const said = heard.find(({ node }) => node.name === name)?.cause;
       if (said !== undefined) throw badOptions(`Node ${name} runs, and says: ${said}`);
@@ -82,11 +82,11 @@ export class LogKeepers {
       if (own.length > 0)
         throw badOptions(`Node ${name} answers, and has its logs. To move them, run: muster drain ${name}`);
       if (mayMiss[at]) return [];
-      const known = [...new Set(keepers.filter(({ kinds }) => kinds.length > 0).map(({ node }) => node))];
+      const known = [...new Set(holders.filter(({ kinds }) => kinds.length > 0).map(({ node }) => node))];
       const text = `No node remembers that ${name} holds logs; these do: ${known.join(', ') || 'none'}. Remove it from the list of nodes.`;
       throw badOptions(text);
     });
-    for (const keeper of lost) this.#rosters.giveUp(keeper);
+    for (const holder of lost) this.#rosters.giveUp(holder);
     await this.#snapshots.giveUp(names.filter((_, at) => mayMiss[at]));
     await this.#tell(heard);
   }
@@ -119,12 +119,12 @@ export class LogKeepers {
     throw new ClusterError('unavailable', 'No node answers. Check that the nodes run, and their addresses.');
   }
 
-  #keepers(heard: readonly Heard[]): LogKeeper[] {
+  #holders(heard: readonly Heard[]): LogHolder[] {
     const isPresent = (store: string): boolean => heard.some((each) => each.store === store);
     const stores = heard.map(({ node }) => this.#rosters.storeOf(node));
     return this.#rosters.entries
       .filter(({ node, store }) => store !== sharedStoreOf(node) || !heard.some(({ isShared }) => isShared))
-      .map(({ node, store, state, kinds }): LogKeeper => {
+      .map(({ node, store, state, kinds }): LogHolder => {
         if (stores.some((each) => each.store === store && each.isRestored))
           return { node, store, kinds, state: 'restored' };
         return {

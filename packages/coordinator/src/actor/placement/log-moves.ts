@@ -2,7 +2,7 @@ import type { Clock } from '@muster/base';
 import { backoffDelay, ClusterError, pause, systemClock } from '@muster/base';
 import type { ActorHost } from './actor-place.ts';
 import { hasActors, hasKind, homeOf, mayRun } from './actor-place.ts';
-import type { Holders } from './holders.ts';
+import type { LogLocator } from './holders.ts';
 import type { LogAnswer } from './log-answer.ts';
 import { isConnected, nameOf, noActor } from './log-answer.ts';
 import { inDoubt } from './missing-logs.ts';
@@ -20,16 +20,16 @@ const restartMs = 10_000;
 /** The arguments of a step for one log of a batch. */
 type Item = Partial<LogAnswer> & { readonly actor: string };
 
-/** Goes through all logs of a node. Small logs of idle actors move in batches, and `Holders` moves the others one by one. */
+/** Goes through all logs of a node. Small logs of idle actors move in batches, and `LogLocator` moves the others one by one. */
 export class LogMoves {
-  readonly #holders: Holders;
+  readonly #locator: LogLocator;
   readonly #rosters: Rosters;
   readonly #journey: () => string;
   readonly #clock: Clock;
 
-  constructor(holders: Holders, journey: () => string, clock: Clock = systemClock) {
-    this.#holders = holders;
-    this.#rosters = holders.rosters;
+  constructor(locator: LogLocator, journey: () => string, clock: Clock = systemClock) {
+    this.#locator = locator;
+    this.#rosters = locator.rosters;
     this.#journey = journey;
     this.#clock = clock;
   }
@@ -61,7 +61,7 @@ export class LogMoves {
 
   /** Moves the logs of idle actors to the nodes that their keys choose. @throws ClusterError `unavailable` */
   async rebalance(): Promise<{ moved: number; stayed: string[] }> {
-    const [rosters, holders] = [this.#rosters, this.#holders];
+    const [rosters, locator] = [this.#rosters, this.#locator];
     const result = { moved: 0, stayed: [] as string[] };
     await rosters.exchange();
     for (const node of rosters.nodes.filter((one) => rosters.takesLogs(one)))
@@ -70,9 +70,9 @@ export class LogMoves {
         const moved = await this.#inBatches(node, strays);
         await each(strays, maxSingles, async (actor) => {
           const name = nameOf(actor);
-          const isMoved = moved.has(actor) || (await holders.sendHome(name, node));
+          const isMoved = moved.has(actor) || (await locator.sendHome(name, node));
           // The search finishes a move that was cut off.
-          if (isMoved || (await holders.locate(name)) !== node.name) result.moved += 1;
+          if (isMoved || (await locator.locate(name)) !== node.name) result.moved += 1;
           else result.stayed.push(actor);
         });
         await rosters.exchange();
@@ -109,7 +109,7 @@ export class LogMoves {
     for await (const actors of this.#heldBy(node)) {
       await each(actors.map(nameOf), maxSingles, async (name) => {
         if (node.state !== 'draining' || this.#takers(name.kind).length === 0) left.add(name.kind);
-        else await this.#holders.locate(name).catch(() => left.add(name.kind));
+        else await this.#locator.locate(name).catch(() => left.add(name.kind));
       });
       await this.#rosters.exchange();
     }
@@ -124,7 +124,7 @@ export class LogMoves {
         cause,
         keys,
         isLast = true,
-      } = await this.#holders.ask('held', noActor, node.name, { ...args, after });
+      } = await this.#locator.ask('held', noActor, node.name, { ...args, after });
       if (reason === 'unknown' && (cause === undefined || args !== undefined))
         throw new ClusterError(
           'unavailable',
@@ -159,7 +159,7 @@ export class LogMoves {
     )
       return moved;
     await each(batches, maxBatches, async ({ to, actors: some }) => {
-      for (const { actor } of await this.#holders.moving(some, (free) => this.#carry(free, from, to))) moved.add(actor);
+      for (const { actor } of await this.#locator.moving(some, (free) => this.#carry(free, from, to))) moved.add(actor);
     });
     await rosters.exchange();
     return moved;
@@ -185,7 +185,7 @@ export class LogMoves {
   /** Returns the logs that were answered with this reason, each with its answer. */
   async #step(node: ActorHost, args: object, logs: readonly Item[], wanted: string): Promise<Item[]> {
     if (logs.length === 0) return [];
-    const { answers = [] } = await this.#holders.ask('batch', noActor, node.name, { ...args, logs });
+    const { answers = [] } = await this.#locator.ask('batch', noActor, node.name, { ...args, logs });
     return logs.flatMap((log, at) => (answers[at]?.reason === wanted ? { ...log, ...answers[at] } : []));
   }
 

@@ -306,8 +306,8 @@ export class SnapshotMoves {
     return this.#options.nodes().filter((node) => node !== than && reachable.has(node.state) && takesPart(node));
   }
 
-  async #hear(node: ActorHost, name: ActorName, question: SnapshotOrder): Promise<Heard> {
-    const answer = await this.#options.ask(node, name, question);
+  async #hear(node: ActorHost, name: ActorName, command: SnapshotOrder): Promise<Heard> {
+    const answer = await this.#options.ask(node, name, command);
     this.#stores.set(node.name, answer.store);
     this.#holders.set(node.name, answer.holders);
     return { ...answer, node };

@@ -1,6 +1,6 @@
 /** The actions about nodes and their logs. */
 import { many, printable, table } from '@muster/base/text';
-import { LogKeepers } from '@muster/coordinator';
+import { RosterAdmin } from '@muster/coordinator';
 import { clusterOf } from '../looking.ts';
 import { ofNodes, type Action } from './action.ts';
 import { printSaid } from '../command.ts';
@@ -10,7 +10,7 @@ export const nodes: Action = {
   flags: [...ofNodes, 'json'],
   async run(args, terminal) {
     await using cluster = await clusterOf(args);
-    const keepers = await new LogKeepers(cluster).list();
+    const keepers = await new RosterAdmin(cluster).list();
     const lines = table<(typeof keepers)[number]>(
       [
         { head: 'NODE', of: ({ node }) => printable(node) },
@@ -29,7 +29,7 @@ export const rebalance: Action = {
   flags: ofNodes,
   async run(args, terminal) {
     await using cluster = await clusterOf(args);
-    const { moved, stayed } = await new LogKeepers(cluster).rebalance();
+    const { moved, stayed } = await new RosterAdmin(cluster).rebalance();
     terminal.out(`Moved the logs of ${many(moved, 'actor')}.\n`);
     for (const actor of stayed) terminal.out(`${printable(actor)} stays: it is busy.\n`);
     return 0;
@@ -42,7 +42,7 @@ export const giveUp: Action = {
   flags: ofNodes,
   async run(args, terminal) {
     await using cluster = await clusterOf(args);
-    await new LogKeepers(cluster).giveUp(args.words);
+    await new RosterAdmin(cluster).giveUp(args.words);
     for (const name of args.words) terminal.out(`The missing logs and snapshots of ${name} are given up.\n`);
     return 0;
   },
@@ -54,7 +54,7 @@ export const accept: Action = {
   flags: ofNodes,
   async run(args, terminal) {
     await using cluster = await clusterOf(args);
-    const keepers = new LogKeepers(cluster);
+    const keepers = new RosterAdmin(cluster);
     for (const name of args.words)
       terminal.out(
         `${name} ${(await keepers.accept(name)) ? 'goes on with the store that it has now' : 'misses no logs'}.\n`,

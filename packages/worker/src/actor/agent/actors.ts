@@ -7,17 +7,17 @@ import type { Draining, HandOver } from '../../contract/hand-over.ts';
 import type { JobView } from '../../contract/views.ts';
 import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
-import { ProcessTime } from './life/process-time.ts';
+import { HangDetector } from './life/process-time.ts';
 import type { ActorLogs } from './journal/actor-logs.ts';
-import { Lives, notDurable } from './journal/lives.ts';
-import type { DueActors, DueQuestion } from './journal/lives.ts';
-import { SnapshotOrders } from './snapshots/snapshot-orders.ts';
+import { DurableLifecycle, notDurable } from './journal/lives.ts';
+import type { DueActors, DueRequest } from './journal/lives.ts';
+import { SnapshotCommands } from './snapshots/snapshot-orders.ts';
 import type { Pin } from './snapshots/snapshots.ts';
 import { listFailed } from './reminders/failed-lists.ts';
 import type { WakeAnswer } from './reminders/schedule.ts';
-import { Room } from './room.ts';
+import { ActorEvictor } from './room.ts';
 import { isPinned, joinsActor, readAddress } from './address.ts';
-import { LogOrders } from './placement/log-orders.ts';
+import { LogCommands } from './placement/log-orders.ts';
 import type { LogOrder } from '../../contract/actor-order.ts';
 import { logOrders } from '../../contract/actor-order.ts';
 import type { ActorDown } from '../define/orders.ts';
@@ -51,10 +51,10 @@ export class Actors implements HandOver {
   readonly #of: Map<JobView, LiveActor> = new Map();
   /** Messages to durable actors that wait until the node knows whether it has the log, with the names of those actors. */
   readonly #entering: Map<JobView, string> = new Map();
-  readonly #logOrders: LogOrders;
-  readonly #snapshotOrders: SnapshotOrders | undefined;
-  readonly #lives: Lives;
-  readonly #room: Room = new Room();
+  readonly #logCommands: LogCommands;
+  readonly #snapshotCommands: SnapshotCommands | undefined;
+  readonly #lifecycle: DurableLifecycle;
+  readonly #evictor: ActorEvictor = new ActorEvictor();
   #closing = false;
   /** Called when a coordinator has begun to take the logs of the draining node. */
   #wanted: (() => void) | undefined;
@@ -78,10 +78,14 @@ export class Actors implements HandOver {
       return waiting + running > 0;
     };
     options.logs.bringAlong();
-    const notice = (order: string, actor: string): void => this.#lives.notice(order, actor);
-    this.#logOrders = new LogOrders({ ...options, end, endAll, kinds, isBusy, notice });
-    this.#snapshotOrders = options.snapshots.copies && new SnapshotOrders(options.snapshots.copies, options);
-    this.#lives = new Lives({ ...options, now: options.wallClock, isLive: (actor) => this.#live.has(actor) });
+    const notice = (order: string, actor: string): void => this.#lifecycle.notice(order, actor);
+    this.#logCommands = new LogCommands({ ...options, end, endAll, kinds, isBusy, notice });
+    this.#snapshotCommands = options.snapshots.copies && new SnapshotCommands(options.snapshots.copies, options);
+    this.#lifecycle = new DurableLifecycle({
+      ...options,
+      now: options.wallClock,
+      isLive: (actor) => this.#live.has(actor),
+    });
   }
 
   get logs(): ActorLogs {
@@ -95,7 +99,7 @@ export class Actors implements HandOver {
 
   /** The kinds whose snapshots can move to other nodes. */
   get movingKinds(): string[] {
-    const entries = this.#snapshotOrders === undefined ? [] : [...this.#options.executors.jobs.values()];
+    const entries = this.#snapshotCommands === undefined ? [] : [...this.#options.executors.jobs.values()];
     return [...new Set(entries.flatMap(({ actor }) => (actor && hasSnapshots(actor.rules) ? actor.kind : [])))];
   }
 
@@ -111,7 +115,7 @@ export class Actors implements HandOver {
    */
   enter(job: JobView, told: MessageListener): void {
     const { key, isKeyed, joins } = readAddress(job.task.shard, job.entry.name);
-    if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key, told);
+    if (job.entry.actor?.order !== undefined) return this.#command(job, job.entry.actor, key, told);
     const role = roleOf(job);
     const listener = isKeyed ? withKey(job, told) : told;
     if (joins === true) {
@@ -137,31 +141,31 @@ export class Actors implements HandOver {
   }
 
   /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
-  #withLog(job: JobView, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
+  #withLog(job: JobView, { kind, rules }: ActorRole, key: string, pending: PendingEntry): void {
     if (hasSnapshots(rules) && this.#hasLeft(`${kind}/${key}`) && pinOf(job) === undefined) {
       const text = `The snapshot of actor ${kind}/${key} has left this node.`;
-      return entrance.refuse(new ClusterError('maintenance', text, { detail: 'elsewhere' }));
+      return pending.refuse(new ClusterError('maintenance', text, { detail: 'elsewhere' }));
     }
-    if (!rules.durable) return void entrance.run();
+    if (!rules.durable) return void pending.run();
     const name = `${kind}/${key}`;
-    const { turns } = this.#options.logs;
-    const { introductions } = this.#logOrders;
-    if (this.#live.has(name) && !turns.has(name) && introductions.isOver(job.session)) return void entrance.run();
+    const { locks } = this.#options.logs;
+    const { rosterGate } = this.#logCommands;
+    if (this.#live.has(name) && !locks.has(name) && rosterGate.isOver(job.session)) return void pending.run();
     this.#entering.set(job, name);
     const enter = async (): Promise<void> => {
       try {
         if (!this.#live.has(name) || this.#options.logs.isGivenUp) await this.#expectLog(job, name);
-        if (this.#entering.has(job)) await entrance.run();
+        if (this.#entering.has(job)) await pending.run();
       } catch (error) {
-        if (this.#entering.has(job)) entrance.refuse(error instanceof ClusterError ? error : unusable(name, error));
+        if (this.#entering.has(job)) pending.refuse(error instanceof ClusterError ? error : unusable(name, error));
       }
       this.#entering.delete(job);
     };
-    introductions.after(job.session, () => void turns.take(name, enter));
+    rosterGate.after(job.session, () => void locks.take(name, enter));
   }
 
   #hasLeft(name: string): boolean {
-    return !this.#live.has(name) && this.#snapshotOrders?.isFenced(name) === true;
+    return !this.#live.has(name) && this.#snapshotCommands?.isFenced(name) === true;
   }
 
   async #expectLog({ session }: JobView, name: string): Promise<void> {
@@ -184,10 +188,10 @@ export class Actors implements HandOver {
   }
 
   /** The actors that a coordinator should wake. @throws ClusterError `unavailable` */
-  async due(max: number, asked: DueQuestion = {}): Promise<DueActors> {
+  async due(max: number, asked: DueRequest = {}): Promise<DueActors> {
     const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
     const kinds = new Set(roles.flatMap((role) => (role && wakes(role.rules) && !this.#closing ? [role.kind] : [])));
-    return this.#lives.due([...kinds], max, asked).catch((cause: unknown) => {
+    return this.#lifecycle.due([...kinds], max, asked).catch((cause: unknown) => {
       throw new ClusterError('unavailable', `The index of due actors cannot be read: ${String(cause)}`, { cause });
     });
   }
@@ -197,7 +201,7 @@ export class Actors implements HandOver {
     const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
     const kinds = new Set(roles.flatMap((role) => (role && wakes(role.rules) ? role.kind : [])));
     const actorsOf = async (each: string): Promise<{ kind: string; key: string }[]> => {
-      const keys = key === undefined ? this.#lives.scheduled(each) : Promise.resolve([key]);
+      const keys = key === undefined ? this.#lifecycle.scheduled(each) : Promise.resolve([key]);
       return (await keys.catch((cause: unknown) => Promise.reject(unusable(`${each}/…`, cause)))).map((one) => ({
         kind: each,
         key: one,
@@ -218,9 +222,9 @@ export class Actors implements HandOver {
       const live = this.#live.get(name);
       if (live !== undefined) return live.wake(args);
       const isHere = role?.rules.durable === true && (await this.logs.has(name));
-      return isHere ? this.#lives.tend({ ...role, order: 'wake' }, key, args) : undefined;
+      return isHere ? this.#lifecycle.tend({ ...role, order: 'wake' }, key, args) : undefined;
     };
-    const answer = await this.logs.turns
+    const answer = await this.logs.locks
       .take(name, wake)
       .catch((cause: unknown) => Promise.reject(unusable(name, cause)));
     if (answer?.reason === 'later')
@@ -231,7 +235,7 @@ export class Actors implements HandOver {
   /** The same as `close` when the node ends, so that no log will move any more. */
   async shutDown(): Promise<void> {
     await this.close();
-    await this.#lives.blank.close();
+    await this.#lifecycle.sweeper.close();
   }
 
   async closeStores(): Promise<void> {
@@ -245,7 +249,7 @@ export class Actors implements HandOver {
 
   /** Whether the executor is at work on last snapshots, which a kill would lose. */
   isSaving(executor: Executor): boolean {
-    return ProcessTime.of(executor).isSaving(this.#options.clock.now());
+    return HangDetector.of(executor).isSaving(this.#options.clock.now());
   }
 
   /**
@@ -290,8 +294,8 @@ export class Actors implements HandOver {
     for (const signal of [late, deadline])
       onAbort(signal, () => this.#live.forEach((actor) => actor.hurry(signal === deadline ? 'over' : 'late')));
     const ended = this.close();
-    const snapshots = this.movingKinds.length > 0 ? this.#snapshotOrders?.givenAway(deadline, ended) : undefined;
-    const logs = ended.then(() => this.#logOrders.givenAway(deadline, quiet));
+    const snapshots = this.movingKinds.length > 0 ? this.#snapshotCommands?.givenAway(deadline, ended) : undefined;
+    const logs = ended.then(() => this.#logCommands.givenAway(deadline, quiet));
     for (const outcome of await Promise.allSettled([logs, snapshots]))
       if (outcome.status === 'rejected') throw outcome.reason;
   }
@@ -303,7 +307,7 @@ export class Actors implements HandOver {
   }
 
   protected get residents(): Residents {
-    const names = (): string[] => [...this.#live.keys(), ...this.#entering.values(), ...this.#options.logs.turns.names];
+    const names = (): string[] => [...this.#live.keys(), ...this.#entering.values(), ...this.#options.logs.locks.names];
     return { live: this.#live, inUse: () => new Set(names()) };
   }
 
@@ -313,16 +317,16 @@ export class Actors implements HandOver {
   }
 
   /** Handles a request about an actor. If there is no such actor, the answer comes at once. */
-  #order(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
+  #command(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
     const { kind, order } = role;
     const { answer } = this.#options;
     const told = (down: ActorDown): void => answer(job, down);
     if (order === 'delete' || order === 'wake') return this.#tend(job, role, key, listener);
     if (order === 'list')
-      return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
+      return void this.#settle(job, `${kind}/…`, this.#lifecycle.list(kind, this.#roleOf(kind)?.rules, job.task.args));
     if (order === 'snapshot') return void this.#moveSnapshot(job, `${kind}/${key}`);
     if (order === 'read') return this.#read(job, role, key, listener);
-    if (logOrders.has(order ?? '')) return void this.#logOrders.perform(order as LogOrder, kind, key, job).then(told);
+    if (logOrders.has(order ?? '')) return void this.#logCommands.perform(order as LogOrder, kind, key, job).then(told);
     if (order === 'link') return this.#link(job, role, key, told);
     const actor = this.#live.get(`${kind}/${key}`);
     if (order === 'exit') {
@@ -333,7 +337,7 @@ export class Actors implements HandOver {
     const stays = order === 'vacate' || (order === 'move' && !this.#options.logs.isShared);
     if (stays && role.rules.durable) return told({ reason: 'none' });
     const ends = order === 'move' || order === 'vacate';
-    if (ends) this.#snapshotOrders?.leaves(`${kind}/${key}`);
+    if (ends) this.#snapshotCommands?.leaves(`${kind}/${key}`);
     // It may still be trying to store its last snapshot.
     if (ends && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));
     if (actor === undefined || actor.isDown) return told({ reason: 'none' });
@@ -344,7 +348,7 @@ export class Actors implements HandOver {
 
   async #moveSnapshot(job: JobView, name: string): Promise<void> {
     try {
-      this.#options.answer(job, { reason: 'snapshot', ...(await this.#snapshotOrders?.perform(name, job)) });
+      this.#options.answer(job, { reason: 'snapshot', ...(await this.#snapshotCommands?.perform(name, job)) });
     } catch (cause) {
       this.#options.fail(
         job,
@@ -368,14 +372,14 @@ export class Actors implements HandOver {
     if (!role.rules.durable) throw notDurable(role.kind, 'deleted');
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const name = `${role.kind}/${key}`;
-    const visit = (): Promise<void> => this.#settle(job, name, this.#lives.tend(role, key, job.task.args));
+    const withLog = (): Promise<void> => this.#settle(job, name, this.#lifecycle.tend(role, key, job.task.args));
     const run = (): Promise<void> | void => {
       const actor = this.#live.get(name);
-      if (actor === undefined) return visit();
+      if (actor === undefined) return withLog();
       if (role.order === 'wake') return void this.#settle(job, name, actor.wake(job.task.args));
       // A deletion waits for earlier messages. It is also the way out for an actor that cannot start.
       const refuse = (error: ClusterError): void =>
-        error.detail === 'gave up' ? void this.#options.logs.turns.take(name, visit) : listener.refuse(error);
+        error.detail === 'gave up' ? void this.#options.logs.locks.take(name, withLog) : listener.refuse(error);
       return this.#enter(job, { ...listener, refuse }, role, key);
     };
     this.#withLog(job, role, key, { run, refuse: listener.refuse });
@@ -385,7 +389,7 @@ export class Actors implements HandOver {
     if (!role.rules.durable) throw notDurable(role.kind, 'read');
     const name = `${role.kind}/${key}`;
     this.#withLog(job, role, key, {
-      run: () => this.#settle(job, name, this.#lives.read(name, job.task.args)),
+      run: () => this.#settle(job, name, this.#lifecycle.read(name, job.task.args)),
       refuse,
     });
   }
@@ -402,12 +406,13 @@ export class Actors implements HandOver {
     const { kind, key } = actor.info;
     await actor.end('reloaded');
     const { logs } = this.#options;
-    await logs.turns.take(`${kind}/${key}`, async () => {
+    await logs.locks.take(`${kind}/${key}`, async () => {
       const role = this.#roleOf(kind);
       // Its log may have left meanwhile, or its kind is durable only now.
       if (role?.rules.durable && !(await logs.has(`${kind}/${key}`).catch(() => false))) return;
       if (role !== undefined && hasSnapshots(role.rules) && this.#hasLeft(`${kind}/${key}`)) return;
-      if (role !== undefined && !this.#closing && this.#room.has(keepsState(role.rules))) this.#actor(role, key, actor);
+      if (role !== undefined && !this.#closing && this.#evictor.has(keepsState(role.rules)))
+        this.#actor(role, key, actor);
     });
   }
 
@@ -422,22 +427,32 @@ export class Actors implements HandOver {
     const known = this.#live.get(name);
     if (known !== undefined) return known;
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
-    const [lives, room] = [this.#lives, this.#room];
-    room.enter(keepsState(rules));
+    const [lifecycle, evictor] = [this.#lifecycle, this.#evictor];
+    evictor.enter(keepsState(rules));
     const ended = hasSnapshots(rules)
-      ? this.#snapshotOrders?.lives(name, (): Promise<void> => made.end('moved'))
+      ? this.#snapshotCommands?.register(name, (): Promise<void> => made.end('moved'))
       : undefined;
     const forget = (): void => {
       ended?.();
-      if (this.#live.delete(name)) room.leave(keepsState(rules));
+      if (this.#live.delete(name)) evictor.leave(keepsState(rules));
       // While the node drains, its log may be on its way.
-      if (!this.#closing) lives.blank.ended(name);
+      if (!this.#closing) lifecycle.sweeper.ended(name);
     };
     const newRules = (): ActorRules | undefined => this.#roleOf(kind)?.rules;
     const asked = cause instanceof LiveActor ? this.#pins.get(cause) : pinOf(cause);
     const pin = hasSnapshots(rules) ? asked : undefined;
     // With the spread first, V8 would give the options of each actor a hidden class of their own.
-    const made: LiveActor = new LiveActor({ kind, key, pin, rules, lives, room, newRules, forget, ...this.#options });
+    const made: LiveActor = new LiveActor({
+      kind,
+      key,
+      pin,
+      rules,
+      lifecycle,
+      evictor,
+      newRules,
+      forget,
+      ...this.#options,
+    });
     if (pin !== undefined) this.#pins.set(made, pin);
     this.#live.set(name, made);
     return made;
@@ -445,7 +460,7 @@ export class Actors implements HandOver {
 }
 
 /** What happens to a request that needs its actor. */
-interface Entrance {
+interface PendingEntry {
   /** Later requests wait for its promise. */
   readonly run: () => Promise<void> | void;
   readonly refuse: (error: ClusterError) => void;

@@ -2,7 +2,7 @@
 const maxNames = 10_000;
 
 /** Values by name, of which the oldest are forgotten. */
-export class Recent<T> {
+export class BoundedMap<T> {
   readonly #values: Map<string, T> = new Map();
 
   get isFull(): boolean {

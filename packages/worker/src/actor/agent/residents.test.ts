@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { JobView } from '../../contract/views.ts';
 import type { ActorsOptions } from './actors-options.ts';
 import { Actors } from './actors.ts';
-import { Turns } from './turns.ts';
+import { KeyedMutex } from './turns.ts';
 
 class Inspected extends Actors {
   get inUse(): string[] {
@@ -18,7 +18,7 @@ it('A node keeps an actor from other copies while its first message waits for th
     clock: virtualClock(),
     executors: { jobs: new Map([[entry.name, entry]]) },
     snapshots: {},
-    logs: { bringAlong: () => undefined, lasts: true, isUnused: false, turns: new Turns() },
+    logs: { bringAlong: () => undefined, lasts: true, isUnused: false, locks: new KeyedMutex() },
   } as unknown as ActorsOptions);
   const task = { shard: new ValueCodec().pack({ actor: 'lobby' }) };
   const job = { entry, task, session: { supports: () => true } } as unknown as JobView;

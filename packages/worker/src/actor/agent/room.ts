@@ -1,24 +1,24 @@
 import { ClusterError } from '@muster/rexi';
 import type { Executor } from '../../contract/executor.ts';
-import { Recent } from './recent.ts';
+import { BoundedMap } from './recent.ts';
 
 /** Idle actors with stored state that a node keeps in memory, at about 50 KB each. Passers-by must not push out those in regular use. */
 const maxIdle = { passing: 1_000, regular: 10_000 };
 /** The limit on passers-by once a node has seen very many. V8 lets their garbage grow to several times the size of those that live. */
-const maxInCrowd = 100;
+const maxPassingUnderChurn = 100;
 /** Actors of a node that would lose their state if they ended. */
 const maxUnstored = 10_000;
 /** All actors of a node. Only those that cannot end, such as linked ones, get near it. */
 const maxActors = 100_000;
 
 /** Bounds the actors in the memory of a node. Those that can start again with their state make room, the longest idle first. */
-export class Room {
+export class ActorEvictor {
   /** How often an actor has started in a new process. While that grows, those that wait for one will get their turn. */
-  turns = 0;
+  processStarts = 0;
   /** By kind: the latest process for actors that the node had no executor for. */
   readonly extraProcesses: Map<string, Executor> = new Map();
   readonly #idle: Record<keyof typeof maxIdle, Map<string, () => void>> = { passing: new Map(), regular: new Map() };
-  readonly #ended: Recent<true> = new Recent();
+  readonly #ended: BoundedMap<true> = new BoundedMap();
   #all = 0;
   #unstored = 0;
 
@@ -51,7 +51,7 @@ export class Room {
   /** An actor is idle, and ends when `give` is called. */
   offer(name: string, group: keyof typeof maxIdle, give: () => void): void {
     const idle = this.#idle[group].set(name, give);
-    const max = group === 'passing' && this.#ended.isFull ? maxInCrowd : maxIdle[group];
+    const max = group === 'passing' && this.#ended.isFull ? maxPassingUnderChurn : maxIdle[group];
     // Two leave for one that comes, so that a lower limit is reached without a pause.
     for (let left = 2; left > 0 && idle.size > max; left -= 1) {
       const [[oldest, end] = [name, give]] = idle;

@@ -1,5 +1,5 @@
 /** Runs work one after the other for each name, in the order of the calls. */
-export class Turns {
+export class KeyedMutex {
   readonly #last: Map<string, Promise<unknown>> = new Map();
 
   /** Whether work for this name runs or waits. */

@@ -126,7 +126,7 @@ function checkNames(kind: string, options: object, within: keyof typeof known): 
 }
 
 /** Optional abilities of a kind. */
-export interface ActorFaculties {
+export interface ActorCapabilities {
   /** It has `snapshot` and `restore`. */
   readonly keeps?: boolean;
   /** It has `trapExit`. */
@@ -138,38 +138,39 @@ export interface ActorFaculties {
 /** Creates the rules of a kind. @throws ClusterError `bad_options` with the name of the invalid option. */
 export function rulesOf(
   kind: string,
-  manner: ActorManner,
-  { keeps = false, traps = false, reminds = false }: ActorFaculties = {},
+  runOptions: ActorManner,
+  { keeps = false, traps = false, reminds = false }: ActorCapabilities = {},
 ): ActorRules {
-  const { mailbox = {}, restart = {}, idleMs = 600_000, snapshotMs = 60_000 } = manner;
-  checkNames(kind, manner, '');
+  const { mailbox = {}, restart = {}, idleMs = 600_000, snapshotMs = 60_000 } = runOptions;
+  checkNames(kind, runOptions, '');
   checkNames(kind, mailbox, 'mailbox.');
   checkNames(kind, restart, 'restart.');
-  const mayShare = manner.isolation !== 'exclusive' && !limitsProcess(manner.limits ?? {}) && !(ownMark in manner);
+  const mayShare =
+    runOptions.isolation !== 'exclusive' && !limitsProcess(runOptions.limits ?? {}) && !(ownMark in runOptions);
   const rules: ActorRules = {
-    isolation: manner.isolation ?? 'exclusive',
+    isolation: runOptions.isolation ?? 'exclusive',
     size: mailbox.size ?? 1_000,
     overflow: mailbox.overflow ?? 'reject',
     policy: restart.policy ?? 'permanent',
     maxRestarts: restart.maxRestarts ?? 3,
     withinMs: restart.withinMs ?? 5_000,
     waiting: restart.waiting ?? 'keep',
-    throws: manner.throws ?? 'reply',
+    throws: runOptions.throws ?? 'reply',
     idleMs: idleMs === 'never' ? 0 : nonZero(idleMs),
-    startMs: manner.startMs ?? 30_000,
-    stopMs: manner.stopMs ?? 5_000,
+    startMs: runOptions.startMs ?? 30_000,
+    stopMs: runOptions.stopMs ?? 5_000,
     snapshotMs: keeps ? nonZero(snapshotMs) : 0,
-    wallMs: manner.limits?.wall === undefined ? 0 : Math.max(1, Math.ceil(manner.limits.wall)),
+    wallMs: runOptions.limits?.wall === undefined ? 0 : Math.max(1, Math.ceil(runOptions.limits.wall)),
     traps,
-    durable: manner.durable ?? false,
+    durable: runOptions.durable ?? false,
     ...(mayShare && { mayShare }),
-    ...(manner.finishMs !== undefined && { finishMs: manner.finishMs }),
-    ...(manner.expireMs !== undefined && { expireMs: manner.expireMs }),
+    ...(runOptions.finishMs !== undefined && { finishMs: runOptions.finishMs }),
+    ...(runOptions.expireMs !== undefined && { expireMs: runOptions.expireMs }),
     ...(reminds && { reminds }),
-    ...(manner.sends !== undefined && { sends: manner.sends }),
-    ...(manner.version !== undefined && { version: manner.version }),
-    ...(ownMark in manner && { isOwn: true }),
-    ...(claimMark in manner && { claimMs: manner[claimMark] as number }),
+    ...(runOptions.sends !== undefined && { sends: runOptions.sends }),
+    ...(runOptions.version !== undefined && { version: runOptions.version }),
+    ...(ownMark in runOptions && { isOwn: true }),
+    ...(claimMark in runOptions && { claimMs: runOptions[claimMark] as number }),
   };
   const wrong = wrongRule(rules);
   if (wrong === undefined) return rules;

@@ -33,10 +33,10 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
     concurrent = [],
     handlers,
     args = {},
-    ...manner
+    ...runOptions
   } = options;
   checkHooks(kind, { init, terminate, trapExit, onReminder, onSubscribe, apply, snapshot, restore });
-  if (manner.durable !== true && (onReminder ?? manner.expireMs) !== undefined)
+  if (runOptions.durable !== true && (onReminder ?? runOptions.expireMs) !== undefined)
     throw badOptions(`The actor "${kind}": ${onReminder ? 'onReminder' : 'expireMs'} requires "durable: true".`);
   const keeps = snapshot !== undefined || storesState(options);
   checkStoring(kind, options);
@@ -48,9 +48,9 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
   };
   check(concurrent, 'be concurrent');
   check(schemas.keys(), 'take "args"');
-  if (manner.snapshotMs !== undefined && !keeps)
+  if (runOptions.snapshotMs !== undefined && !keeps)
     throw badOptions(`The actor "${kind}": snapshotMs requires "snapshot" and "restore".`);
-  const rules = rulesOf(kind, storesState(options) ? withSimpleDefaults(manner) : manner, {
+  const rules = rulesOf(kind, storesState(options) ? withSimpleDefaults(runOptions) : runOptions, {
     keeps,
     traps: trapExit !== undefined,
     reminds: onReminder !== undefined,
@@ -68,11 +68,11 @@ export function storesState({ durable, apply }: ActorOptions<unknown, unknown, u
 }
 
 /** Limits of a process need an actor that has its own. */
-function withSimpleDefaults(manner: ActorManner): ActorManner {
-  const { limits = {} } = manner;
+function withSimpleDefaults(runOptions: ActorManner): ActorManner {
+  const { limits = {} } = runOptions;
   const isAlone = ofProcesses.some((limit) => (limits as JobLimits)[limit] !== undefined);
-  const { isolation = isAlone ? 'exclusive' : 'shared' } = manner;
-  return { ...manner, isolation };
+  const { isolation = isAlone ? 'exclusive' : 'shared' } = runOptions;
+  return { ...runOptions, isolation };
 }
 
 /** A longer name of a kind leaves no room for that of its subscriptions in the name of a job. */

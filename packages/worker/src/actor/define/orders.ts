@@ -40,12 +40,12 @@ export function isSubscription({ name }: Pick<JobEntry, 'name'>): boolean {
   return name.endsWith(`.${subscribeHandler}`);
 }
 
-const orders: ReadonlySet<string> = new Set(actorOrders);
+const commands: ReadonlySet<string> = new Set(actorOrders);
 
 /** The job entry for a request about a known kind, or about a log. Undefined: it is another job. */
-export function orderEntry(job: string, known: Iterable<JobEntry>): JobEntry | undefined {
+export function commandEntry(job: string, known: Iterable<JobEntry>): JobEntry | undefined {
   const [, kind, order = ''] = /^(.+)\.\$(\w+)$/.exec(job) ?? [];
-  if (kind === undefined || !orders.has(order)) return undefined;
+  if (kind === undefined || !commands.has(order)) return undefined;
   for (const entry of known) {
     const { actor } = entry;
     if (actor?.kind !== kind) continue;

@@ -53,10 +53,10 @@ export class ActorOutput {
   }
 
   /** Later output waits for the promise. If that rejects, the actor crashes, and the output is never sent. */
-  waitFor(verdict: Promise<unknown>): void {
+  waitFor(check: Promise<unknown>): void {
     const pause: Pause = { type: 'pause', isOver: false };
     this.#waiting.push(pause);
-    verdict.then(
+    check.then(
       () => ((pause.isOver = true), this.#release()),
       (error: unknown) => {
         this.#spoiled ??= described(error).message;

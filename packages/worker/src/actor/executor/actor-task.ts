@@ -11,14 +11,14 @@ import { followedBy, lackedField, RestoredFields } from './added-field.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, notSerializable, thrown } from '../../executor/tasks/failure.ts';
 import { madeDataDir } from '../../executor/working-directory.ts';
-import { authorOf, Changes } from './changes.ts';
-import { Gate } from './gate.ts';
-import { atMost, reportPacking, sendSnapshot, Trials } from './last-snapshot.ts';
+import { authorOf, DirtyCheckScheduler } from './changes.ts';
+import { Mutex } from './gate.ts';
+import { atMost, reportPacking, sendSnapshot, SnapshotProbe } from './last-snapshot.ts';
 import { packLine } from '../../wire/notice.ts';
 import type { HostedTask, RunOptions } from '../../executor/host.ts';
 import { RunningTask } from '../../executor/tasks/running-task.ts';
 import { Publications } from './publications.ts';
-import { SharedTime } from './shared-time.ts';
+import { SharedDeadlines } from './shared-time.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
 import { carrierFrom } from '../../executor/tasks/task-span.ts';
 
@@ -62,12 +62,12 @@ export class ActorTask extends RunningTask implements HostedActor {
   key = '';
   readonly concurrent: readonly string[];
   readonly #options: ActorOptions<unknown, unknown>;
-  readonly #gate: Gate = new Gate();
+  readonly #mutex: Mutex = new Mutex();
   readonly #messages: Map<number, RunningTask> = new Map();
   readonly #timers: Set<Timer> = new Set();
   /** The handlers with the actor's state as first argument, created when needed. */
   readonly #bound: Map<string, LoadedJob> = new Map();
-  #trials: Trials | undefined;
+  #snapshotProbe: SnapshotProbe | undefined;
   #state: unknown;
   #made = false;
   /** Its timers are code, which no snapshot holds. Such an actor does not move. */
@@ -91,7 +91,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   /** Only for actors whose state is in a log. */
   readonly #durable: DurableState | undefined;
   /** Only if that is of a user's kind. */
-  readonly #changes: Changes | undefined;
+  readonly #dirtyChecks: DirtyCheckScheduler | undefined;
   #publications: Publications | undefined;
   #hasAddedNaN = false;
   /** Only for a plain actor that has begun with a snapshot. */
@@ -106,7 +106,13 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (options.durable === true) this.#durable = new DurableState(this, options, (text) => this.#log(text, {}));
     const [durable, crash] = [this.#durable, (error: unknown): void => super.blame(error)];
     if (durable !== undefined && this.job.actor?.rules.isOwn !== true)
-      this.#changes = new Changes({ actor: this, durable, gate: this.#gate, messages: this.#messages, crash });
+      this.#dirtyChecks = new DirtyCheckScheduler({
+        actor: this,
+        durable,
+        mutex: this.#mutex,
+        messages: this.#messages,
+        crash,
+      });
   }
 
   get durable(): DurableState | undefined {
@@ -119,7 +125,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   begin(): void {
     // Timers that `init` sets wait until the log was replayed.
-    if (this.#durable !== undefined) this.#gate.enter(this, () => undefined);
+    if (this.#durable !== undefined) this.#mutex.enter(this, () => undefined);
     this.host.inside(this, () => {
       try {
         Promise.resolve(this.#make()).then(this.#initiated, this.#failed);
@@ -154,7 +160,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   /** The message or timer that occupies it. */
   get occupant(): object | undefined {
-    return this.#gate.inside;
+    return this.#mutex.owner;
   }
 
   /** The handler as a job with the state already bound. */
@@ -177,7 +183,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   #checked(run: LoadedJob['run'], job: LoadedJob): LoadedJob['run'] {
-    if (this.#changes !== undefined) return this.#changes.around(run, job);
+    if (this.#dirtyChecks !== undefined) return this.#dirtyChecks.around(run, job);
     return this.#restored === undefined ? run : followedBy((ctx) => this.#refuseAddedNaN(ctx), run, job);
   }
 
@@ -202,9 +208,9 @@ export class ActorTask extends RunningTask implements HostedActor {
     queueMicrotask(() => {
       if (this.state === 'ended') return;
       this.#durable?.stored?.keepFirst();
-      const author = authorOf(this.#gate, by) ?? this;
+      const author = authorOf(this.#mutex, by) ?? this;
       this.#durable?.published(author, published.count);
-      if (this.#changes?.capture(by) === false) return published.retract();
+      if (this.#dirtyChecks?.capture(by) === false) return published.retract();
       // What subscribers may have seen cannot be undone.
       if (this.#durable?.keyed.mayUndo(author) === true) this.#durable.output.catchUp();
       published.release();
@@ -220,7 +226,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   #greeting(): readonly unknown[] {
     const { onSubscribe } = this.#options;
-    if (onSubscribe === undefined || this.#changes?.mayShow(undefined) === false) return [];
+    if (onSubscribe === undefined || this.#dirtyChecks?.mayShow(undefined) === false) return [];
     const end = this.#durable?.guard?.begin(false);
     let messages: unknown;
     let fault: Error | undefined;
@@ -254,12 +260,12 @@ export class ActorTask extends RunningTask implements HostedActor {
     );
     this.#durable?.stored?.keepFirst();
     // Any output would save the message, so the state must be there first.
-    if (this.#durable?.stored !== undefined) queueMicrotask(() => this.#changes?.capture(by));
+    if (this.#durable?.stored !== undefined) queueMicrotask(() => this.#dirtyChecks?.capture(by));
   }
 
   async saved(by: HostedTask): Promise<void> {
     this.#durableTo('wait for its log');
-    this.#changes?.expectCaptured(by);
+    this.#dirtyChecks?.expectCaptured(by);
     // The agent forgets a message at its end, and would not answer.
     const asker = by.state === 'ended' ? this : by;
     if (asker.state === 'ended') throw new ClusterError('closed', 'The actor has ended.');
@@ -276,8 +282,8 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   delete(by: HostedTask): void {
     const erase = (): void => this.#change(by, 'delete', empty);
-    if (this.#changes === undefined) erase();
-    else this.#changes.delete(by, erase);
+    if (this.#dirtyChecks === undefined) erase();
+    else this.#dirtyChecks.delete(by, erase);
   }
 
   #change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
@@ -285,7 +291,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (operation === 'remind') {
       this.#expectReminders();
       durable.stored?.keepFirst();
-      this.#changes?.expectCaptured(by);
+      this.#dirtyChecks?.expectCaptured(by);
     }
     durable.change(by, operation, payload);
     if (operation === 'delete') for (const timer of this.#timers) timer.cancel();
@@ -299,10 +305,10 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   /** `ctx.remind` outside of messages. Only the end of the log shows whether those of `init` count. */
-  #remind(wish: Uint8Array): void {
-    if (this.#made) return this.#change(this, 'remind', wish);
+  #remind(request: Uint8Array): void {
+    if (this.#made) return this.#change(this, 'remind', request);
     this.#expectReminders();
-    this.#firstReminders.push(wish);
+    this.#firstReminders.push(request);
   }
 
   #durableTo(what: string): DurableState {
@@ -320,7 +326,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       return begin();
     }
     if (concurrent) return begin();
-    this.#gate.enter(message, () => {
+    this.#mutex.enter(message, () => {
       if (message.state !== 'open') return message.skip();
       if (this.#isTrap(message)) this.#reportOwnWork(true);
       begin();
@@ -341,7 +347,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   keepsWaiting(message: RunningTask): boolean {
-    return this.#gate.isWaiting(message);
+    return this.#mutex.isWaiting(message);
   }
 
   heldBy({ job: { actor, name } }: HostedTask): ChildBegin['holds'] {
@@ -353,7 +359,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   left(message: RunningTask): void {
     if (!this.#messages.delete(message.id)) return;
     if (this.#isTrap(message)) this.#reportOwnWork(false);
-    this.#gate.leave(message);
+    this.#mutex.leave(message);
   }
 
   #noteTimers(): void {
@@ -416,17 +422,17 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.host.spoil(why);
   }
 
-  protected override finish(word: FromExecutor): void {
+  protected override finish(outcome: FromExecutor): void {
     if (this.state === 'ended') return;
     this.#durable?.keyed.drop();
     this.#publications?.close();
     for (const timer of this.#timers) timer.cancel();
     const lost = failure(
       'executor_lost',
-      `The actor ended while this message was running: ${'message' in word ? word.message : this.#why}`,
+      `The actor ended while this message was running: ${'message' in outcome ? outcome.message : this.#why}`,
     );
     for (const message of [...this.#messages.values()]) message.lose(lost);
-    super.finish(word);
+    super.finish(outcome);
   }
 
   readonly #initiated = (state: unknown): void => {
@@ -436,14 +442,14 @@ export class ActorTask extends RunningTask implements HostedActor {
     if (this.state === 'open') {
       const { snapshot } = this.#options;
       if ((this.args as ActorArgs).checks === true)
-        this.#trials = new Trials(this, this.#gate, () => snapshot?.(state));
-      void this.#trials?.answer();
+        this.#snapshotProbe = new SnapshotProbe(this, this.#mutex, () => snapshot?.(state));
+      void this.#snapshotProbe?.answer();
       this.host.send({ type: 'taken', task: this.id });
       this.#durable?.saveFirst();
-      for (const wish of this.#firstReminders.splice(0)) if (this.#durable?.isNew === true) this.#remind(wish);
+      for (const request of this.#firstReminders.splice(0)) if (this.#durable?.isNew === true) this.#remind(request);
       this.#planSnapshot(this.#durable?.isOverdue);
       if (this.host.isSpoiled) this.offerMove();
-      this.#gate.leave(this);
+      this.#mutex.leave(this);
     } else if (this.#initTimeout !== undefined) void this.#terminateLate();
   };
 
@@ -484,7 +490,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       const answer = await this.host.ask(this, 'prepared', isSafe && !this.#usesTimers ? one : empty);
       this.#isOffered = answer.length > 0;
     };
-    if (this.#gate.isOccupied) void tell(false).then(() => this.#after(0, () => this.offerMove()));
+    if (this.#mutex.isLocked) void tell(false).then(() => this.#after(0, () => this.offerMove()));
     else this.#runBetweenMessages({}, async () => tell(this.#durable !== undefined || (await this.#snapshotInTime())));
   }
 
@@ -507,7 +513,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       if (this.#durable !== undefined) return this.#keep(this.#durable);
       // It has no limit here, but may hold up neighbours that are to end.
       const limit = { ms: this.#stopMs, divides: true, late: () => undefined };
-      const isSent = await SharedTime.of(this.host).watch(this, limit, () => this.#snapshot());
+      const isSent = await SharedDeadlines.of(this.host).watch(this, limit, () => this.#snapshot());
       if (isSent && this.host.isSpoiled) this.offerMove();
       this.#planSnapshot();
     });
@@ -555,11 +561,11 @@ export class ActorTask extends RunningTask implements HostedActor {
   async #terminate(): Promise<void> {
     const { snapshot, terminate } = this.#options;
     this.#owesSnapshot = snapshot !== undefined && this.#durable === undefined && this.#why !== 'crashed';
-    const isStored = this.#trials !== undefined && (await this.#trials.end(this.#why === 'crashed'));
+    const isStored = this.#snapshotProbe !== undefined && (await this.#snapshotProbe.end(this.#why === 'crashed'));
     // A snapshot that is under way changes nothing.
-    if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
+    if (this.#why !== 'crashed' && this.#mutex.isLocked && this.#openSnapshots === 0) await this.#ownWorkEnded();
     const takesOne = this.#owesSnapshot && !isStored;
-    const time = SharedTime.of(this.host);
+    const time = SharedDeadlines.of(this.host);
     const limit = { ms: this.#stopMs, late: () => this.#abandon() };
     if (takesOne) {
       await time.turn(this);
@@ -582,13 +588,13 @@ export class ActorTask extends RunningTask implements HostedActor {
     } catch (error) {
       say(error);
     }
-    if (terminate !== undefined && this.#why !== 'crashed') this.#changes?.captureLast(say);
+    if (terminate !== undefined && this.#why !== 'crashed') this.#dirtyChecks?.captureLast(say);
     this.finish({ type: 'stopped', task: this.id });
   }
 
   /** A timer may be half way through a change. One that ignores the signal leaves half of the time for the snapshot. */
   #ownWorkEnded(): Promise<void> {
-    const entered = (): Promise<void> => new Promise((resolve) => this.#gate.enter({}, resolve));
+    const entered = (): Promise<void> => new Promise((resolve) => this.#mutex.enter({}, resolve));
     return atMost(this, { ms: this.#stopMs / 2, divides: false }, entered);
   }
 
@@ -636,7 +642,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       cancel: () => {
         this.#timers.delete(cancelling);
         // A callback that cancels its own timer is still running.
-        if (!hasBegun) this.#gate.leave(cancelling);
+        if (!hasBegun) this.#mutex.leave(cancelling);
         timer.cancel();
       },
     };
@@ -645,7 +651,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   #runBetweenMessages(who: object, run: () => unknown): void {
-    this.#gate.enter(who, () => void this.#call(run).finally(() => this.#gate.leave(who)));
+    this.#mutex.enter(who, () => void this.#call(run).finally(() => this.#mutex.leave(who)));
   }
 
   async #call(run: () => unknown): Promise<void> {
@@ -653,7 +659,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#reportOwnWork(true);
     try {
       await this.host.inside(this, run);
-      this.#changes?.capture(this);
+      this.#dirtyChecks?.capture(this);
       this.#warnOfNaN(this.#restored?.undo());
     } catch (error) {
       this.blame(asError(error));

@@ -4,7 +4,7 @@ import { ClusterError } from '@muster/rexi';
 import type { ApplyText } from './apply-text.ts';
 import { readApply } from './apply-text.ts';
 import { isNextState, mayBeNextState, replacesState } from './next-state.ts';
-import { isObject, StatePicture } from './state-picture.ts';
+import { isObject, StateFingerprint } from './state-picture.ts';
 
 /** Maximum number of values in a picture of the state. */
 const maxValues = 50_000;
@@ -25,7 +25,7 @@ interface Outcome {
   readonly event: unknown;
   readonly result: unknown;
   /** A picture in which the call has changed nothing. */
-  readonly before?: StatePicture | undefined;
+  readonly before?: StateFingerprint | undefined;
   readonly hasChanged?: boolean;
 }
 
@@ -70,14 +70,14 @@ export class ApplyCheck {
   apply(state: unknown, event: unknown): Promise<void> | undefined {
     const { apply } = this.#options;
     if (!this.#text.returns) return void apply(state, event as never);
-    const picture = this.#picture(state);
+    const fingerprint = this.#fingerprint(state);
     // It runs after the handler's code, and before the rest of an async `apply`.
     let isAsync = false;
-    const isLeftAlone = picture && Promise.resolve().then(() => isAsync && picture.isCurrent);
+    const isLeftAlone = fingerprint && Promise.resolve().then(() => isAsync && fingerprint.isCurrent);
     const result = apply(state, event as never);
     isAsync = result instanceof Promise;
-    const before = picture?.isCurrent === true ? picture : undefined;
-    const hasChanged = picture !== before;
+    const before = fingerprint?.isCurrent === true ? fingerprint : undefined;
+    const hasChanged = fingerprint !== before;
     if (before === undefined) this.#changes += 1;
     if (!(result instanceof Promise)) {
       this.#judge({ state, event, result, before, hasChanged });
@@ -88,12 +88,12 @@ export class ApplyCheck {
     return this.#toItsEnd(result, before, event, isLeftAlone);
   }
 
-  #picture(state: unknown): StatePicture | undefined {
+  #fingerprint(state: unknown): StateFingerprint | undefined {
     if (this.#credit <= 0) return undefined;
     try {
-      const picture = new StatePicture(state, maxValues);
-      this.#credit -= picture.isWhole ? picture.size : Infinity;
-      return picture;
+      const fingerprint = new StateFingerprint(state, maxValues);
+      this.#credit -= fingerprint.isWhole ? fingerprint.size : Infinity;
+      return fingerprint;
     } catch {
       this.#credit = -Infinity; // A proxy does not want to be read.
       return undefined;
@@ -143,7 +143,7 @@ export class ApplyCheck {
 
   async #toItsEnd(
     result: Promise<unknown>,
-    before: StatePicture,
+    before: StateFingerprint,
     event: unknown,
     isLeftAlone?: Promise<boolean>,
   ): Promise<void> {

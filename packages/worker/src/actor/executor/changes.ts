@@ -4,13 +4,13 @@ import { notSerializable } from '../../executor/tasks/failure.ts';
 import { RunningTask } from '../../executor/tasks/running-task.ts';
 import { isSubscription, remindOf } from '../define/orders.ts';
 import type { DurableState } from './durable-state.ts';
-import type { Gate } from './gate.ts';
+import type { Mutex } from './gate.ts';
 import { unviewed } from './state-guard.ts';
 
-interface ChangesOptions {
+interface DirtyCheckOptions {
   readonly actor: RunningTask;
   readonly durable: DurableState;
-  readonly gate: Gate;
+  readonly mutex: Mutex;
   /** The running messages by their numbers. */
   readonly messages: ReadonlyMap<number, RunningTask>;
   readonly crash: (error: unknown) => void;
@@ -23,14 +23,14 @@ interface ChangesOptions {
  * Changes are undone if they cannot be saved, or if a message fails that will come again. That happens in place only while no other
  * handler runs, whose changes would go with them.
  */
-export class Changes {
-  readonly #options: ChangesOptions;
+export class DirtyCheckScheduler {
+  readonly #options: DirtyCheckOptions;
   /** Why the changes of this running message cannot be saved. It fails when its handler has ended. */
   #refusal: { readonly of: RunningTask; readonly error: unknown } | undefined;
   /** By the contexts of the running handlers that are repeated or kept if they fail: the deletion that each has asked for. */
   readonly #deletions: WeakMap<object, (() => void) | undefined> = new WeakMap();
 
-  constructor(options: ChangesOptions) {
+  constructor(options: DirtyCheckOptions) {
     this.#options = options;
     if (options.durable.stored === undefined) return;
     options.durable.output.beforeShowing = (id) => {
@@ -90,9 +90,9 @@ export class Changes {
 
   /** Records what has changed. False: that is impossible, so its message fails, or else the actor continues with its saved state after a crash. */
   capture(by: HostedTask | undefined): boolean {
-    const { actor, durable, gate } = this.#options;
+    const { actor, durable, mutex } = this.#options;
     if (actor.state === 'ended') return true;
-    const author = authorOf(gate, by) ?? actor;
+    const author = authorOf(mutex, by) ?? actor;
     try {
       if (this.#refusal !== undefined) throw this.#refusal.error;
       durable.capture(author);
@@ -159,21 +159,21 @@ export class Changes {
 
   /** Whether it is a message, and no other code of the actor is under way. */
   #isAlone(message: RunningTask): boolean {
-    const { gate, messages } = this.#options;
-    if (!messages.has(message.id) || (gate.inside ?? message) !== message) return false;
+    const { mutex, messages } = this.#options;
+    if (!messages.has(message.id) || (mutex.owner ?? message) !== message) return false;
     for (const other of messages.values()) if (other !== message && !isSubscription(other.job)) return false;
     return true;
   }
 
   #messageOf(ctx: object): RunningTask | undefined {
-    const { gate, messages } = this.#options;
-    if (gate.inside instanceof RunningTask && gate.inside.context === ctx) return gate.inside;
+    const { mutex, messages } = this.#options;
+    if (mutex.owner instanceof RunningTask && mutex.owner.context === ctx) return mutex.owner;
     for (const message of messages.values()) if (message.context === ctx) return message;
     return undefined;
   }
 }
 
 /** Changes belong to the message that occupies the actor, whoever shows them, since they must be saved with its idempotency key. */
-export function authorOf({ inside }: Gate, by: HostedTask | undefined): RunningTask | undefined {
-  return [inside, by].find((task): task is RunningTask => task instanceof RunningTask && task.state !== 'ended');
+export function authorOf({ owner }: Mutex, by: HostedTask | undefined): RunningTask | undefined {
+  return [owner, by].find((task): task is RunningTask => task instanceof RunningTask && task.state !== 'ended');
 }

@@ -16,14 +16,14 @@ export class Checkpoint {
   static of(state: unknown, maxValues: number): Checkpoint {
     const checkpoint = new Checkpoint();
     const objects = new Set<object>(isObject(state) ? [state] : []);
-    let room = maxValues;
+    let capacity = maxValues;
     for (const object of objects) {
-      room -= sizeOf(object);
-      if (room < 0) break;
+      capacity -= sizeOf(object);
+      if (capacity < 0) break;
       checkpoint.add(object);
       for (const child of childrenOf(object)) if (isObject(child)) objects.add(child);
     }
-    checkpoint.isWhole &&= room >= 0;
+    checkpoint.isWhole &&= capacity >= 0;
     return checkpoint;
   }
 

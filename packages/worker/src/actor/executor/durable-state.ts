@@ -416,8 +416,8 @@ export class DurableState {
    */
   async snapshot(): Promise<(() => Promise<void>) | undefined> {
     const { snapshot } = this.#options;
-    const hasNews = this.#recorded + this.#replies > 0 || this.isOverdue;
-    if (!hasNews || (this.stored ?? snapshot) === undefined || !this.#mayWrite) return undefined;
+    const hasChanges = this.#recorded + this.#replies > 0 || this.isOverdue;
+    if (!hasChanges || (this.stored ?? snapshot) === undefined || !this.#mayWrite) return undefined;
     const { host } = this.#actor;
     this.#recorded = this.#replies = 0;
     this.isOverdue = false;
@@ -473,13 +473,13 @@ export class DurableState {
 
   /** Applies the decoded events, like a later replay, and not the handler's objects, so that differences show at once. */
   #apply(packed: Uint8Array): void {
-    const verdicts: Promise<void>[] = [];
+    const checks: Promise<void>[] = [];
     let isUntouched = true;
     this.#check.pay();
     try {
       for (const event of this.#unpack(packed)) {
-        const verdict = this.#check.apply(this.#state, event);
-        if (verdict !== undefined) verdicts.push(verdict);
+        const check = this.#check.apply(this.#state, event);
+        if (check !== undefined) checks.push(check);
         isUntouched = false;
       }
       this.#restored?.check();
@@ -487,7 +487,7 @@ export class DurableState {
       if (!isUntouched || !(error instanceof NextStateError)) this.#actor.blame(error);
       throw error;
     } finally {
-      if (verdicts.length > 0) this.output.waitFor(Promise.all(verdicts));
+      if (checks.length > 0) this.output.waitFor(Promise.all(checks));
     }
   }
 

@@ -4,16 +4,16 @@
  * Not on p-queue: every executor loads this module, and p-queue would add 16 ms of CPU time to each start. A message to an
  * actor takes 0.02 µs here, and would take 2.3 µs.
  */
-export class Gate {
+export class Mutex {
   readonly #waiting: { readonly who: object; readonly enter: () => void }[] = [];
-  #inside: object | undefined;
+  #owner: object | undefined;
 
-  get isOccupied(): boolean {
-    return this.#inside !== undefined;
+  get isLocked(): boolean {
+    return this.#owner !== undefined;
   }
 
-  get inside(): object | undefined {
-    return this.#inside;
+  get owner(): object | undefined {
+    return this.#owner;
   }
 
   isWaiting(who: object): boolean {
@@ -22,19 +22,19 @@ export class Gate {
 
   /** Calls `enter` when no other task is inside. The next one follows after `leave`. */
   enter(who: object, enter: () => void): void {
-    if (this.#inside !== undefined) return void this.#waiting.push({ who, enter });
-    this.#inside = who;
+    if (this.#owner !== undefined) return void this.#waiting.push({ who, enter });
+    this.#owner = who;
     enter();
   }
 
   /** The task has ended, or no longer waits. */
   leave(who: object): void {
-    if (this.#inside !== who) {
+    if (this.#owner !== who) {
       const at = this.#waiting.findIndex((waiting) => waiting.who === who);
       if (at >= 0) this.#waiting.splice(at, 1);
       return;
     }
-    this.#inside = undefined;
+    this.#owner = undefined;
     const next = this.#waiting.shift();
     if (next !== undefined) this.enter(next.who, next.enter);
   }

@@ -13,7 +13,7 @@ import { FunctionTask } from '../../executor/tasks/function-task.ts';
 //   its process has ended; the other actors move out if they can, and the agent kills the process behind the last one
 
 /** The pauses between two looks at the handler, in ms. Each look collects all garbage. */
-const looks = { first: 100, max: 10_000 };
+const pollMs = { first: 100, max: 10_000 };
 
 /** Cuts off the handler `occupant`, and returns the task that replies when that can have no further effect. */
 export function haltTask(order: RunOptions, occupant: object | undefined): FunctionTask {
@@ -29,7 +29,7 @@ export function haltTask(order: RunOptions, occupant: object | undefined): Funct
 async function waitFor(handler: WeakRef<Promise<void>> | undefined, clock: Clock): Promise<void> {
   const settled = new AbortController();
   void handler?.deref()?.finally(() => settled.abort());
-  for (let ms = looks.first; !settled.signal.aborted; ms = Math.min(2 * ms, looks.max)) {
+  for (let ms = pollMs.first; !settled.signal.aborted; ms = Math.min(2 * ms, pollMs.max)) {
     await outside(() => pause(ms, { clock, signal: settled.signal }));
     collectAll();
     if (handler?.deref() === undefined) return;

@@ -5,7 +5,7 @@ import type { HostedTask } from '../../executor/host.ts';
 import type { HostedActor } from './hosted-actor.ts';
 import type { Reply } from './replies.ts';
 import { sooner } from './reminders.ts';
-import { Replies } from './replies.ts';
+import { IdempotencyCache } from './replies.ts';
 import type { StoredState } from './stored-state.ts';
 
 /** The sender of a durable message, and the message's number. */
@@ -41,7 +41,7 @@ interface Running {
 }
 
 /** What a handler has done since its last `await`, and before. */
-interface Deeds {
+interface Effects {
   readonly first: Unsent;
   readonly now: Set<'record' | 'send'>;
   before?: 'record' | 'send';
@@ -73,10 +73,10 @@ export class KeyedMessages {
   #repeatable: WeakMap<HostedTask, boolean> | undefined;
   readonly #actor: HostedActor;
   readonly #output: ActorOutput;
-  readonly #replies: Replies = new Replies();
+  readonly #replies: IdempotencyCache = new IdempotencyCache();
   readonly #running: Map<HostedTask, Running> = new Map();
   readonly #byId: Map<string, Running> = new Map();
-  #deeds: WeakMap<HostedTask, Deeds> | undefined;
+  #effects: WeakMap<HostedTask, Effects> | undefined;
   /** Of one message at a time, since events must keep their order. */
   #unsent: Unsent | undefined;
   /** Replies of the snapshot from which a replay begins, as far as it was read. */
@@ -231,24 +231,24 @@ export class KeyedMessages {
     return (this.#unsent ??= { by, lists: [], outgoing: [], reminders: [], bytes: 0 });
   }
 
-  #hold(by: HostedTask, deed?: 'record' | 'send'): Unsent {
+  #hold(by: HostedTask, effect?: 'record' | 'send'): Unsent {
     const running = this.#running.get(by);
     if (running !== undefined) running.hasRecorded = true;
     const unsent = this.#unsentOf(by);
-    if (!this.#sends || this.#stored !== undefined || deed === undefined) return unsent;
-    const deeds: Deeds = this.#deeds?.get(by) ?? { first: unsent, now: new Set() };
-    (this.#deeds ??= new WeakMap()).set(by, deeds);
-    if (deeds.now.size === 0) queueMicrotask(() => this.#expectTogether(by, deeds));
-    deeds.now.add(deed);
+    if (!this.#sends || this.#stored !== undefined || effect === undefined) return unsent;
+    const effects: Effects = this.#effects?.get(by) ?? { first: unsent, now: new Set() };
+    (this.#effects ??= new WeakMap()).set(by, effects);
+    if (effects.now.size === 0) queueMicrotask(() => this.#expectTogether(by, effects));
+    effects.now.add(effect);
     return unsent;
   }
 
   /** During an `await`, an error or any output of the actor would save a debit without its credit. So such a handler fails at its first run. */
-  #expectTogether(by: HostedTask, deeds: Deeds): void {
-    const deed = deeds.now.has('record') ? 'record' : 'send';
-    deeds.now.clear();
-    if ((deeds.before ??= deed) === deed) return;
-    const isSaved = deeds.first !== this.#unsent;
+  #expectTogether(by: HostedTask, effects: Effects): void {
+    const effect = effects.now.has('record') ? 'record' : 'send';
+    effects.now.clear();
+    if ((effects.before ??= effect) === effect) return;
+    const isSaved = effects.first !== this.#unsent;
     if (isSaved) this.#output.catchUp();
     const text = `"${by.job.name}" awaits between ctx.record and ctx.send, where a failure would part them. ${isSaved ? 'Both are' : 'Neither is'} saved. Await first, then record and send. If they are separate steps, record an event beside each ctx.send.`;
     this.#actor.blame(new ClusterError('bad_options', text));

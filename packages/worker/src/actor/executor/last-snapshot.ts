@@ -3,10 +3,10 @@ import { withVersion } from '../agent/journal/state-version.ts';
 import { maxObjectBytes } from '../../wire/inbox.ts';
 import { described } from '../../executor/tasks/failure.ts';
 import { withoutAddedNaN } from './added-field.ts';
-import type { Gate } from './gate.ts';
+import type { Mutex } from './gate.ts';
 import type { HostedTask } from '../../executor/host.ts';
 import type { StepLimit } from './shared-time.ts';
-import { isShared, SharedTime, tell } from './shared-time.ts';
+import { isShared, SharedDeadlines, tell } from './shared-time.ts';
 import { packWithRefs, passingRefRemedy } from './storing-codec.ts';
 
 const empty = new Uint8Array(0);
@@ -53,7 +53,7 @@ export function atMost<T>(
   return new Promise((resolve, reject) => {
     const late = (): void => resolve(undefined);
     const timer = isShared(actor) ? undefined : host.clock.after(limit.ms, late);
-    const watched = SharedTime.of(host).watch(actor, { ...limit, late }, work);
+    const watched = SharedDeadlines.of(host).watch(actor, { ...limit, late }, work);
     void watched.then(resolve, reject).then(() => timer?.cancel());
   });
 }
@@ -62,9 +62,9 @@ export function atMost<T>(
  * Tries a snapshot whenever the agent wants to end an idle actor. The last one comes when the actor's signal is aborted, which is too late
  * to stay. One that is taken between the actor's steps is stored, in case the last one fails.
  */
-export class Trials {
+export class SnapshotProbe {
   readonly #actor: HostedTask;
-  readonly #gate: Gate;
+  readonly #mutex: Mutex;
   readonly #snapshot: () => unknown;
   readonly #stopMs: number;
   /** The try that will be stored, while it is under way. */
@@ -72,9 +72,9 @@ export class Trials {
   /** Its state may be damaged. */
   #hasCrashed = false;
 
-  constructor(actor: HostedTask, gate: Gate, snapshot: () => unknown) {
+  constructor(actor: HostedTask, mutex: Mutex, snapshot: () => unknown) {
     this.#actor = actor;
-    this.#gate = gate;
+    this.#mutex = mutex;
     this.#snapshot = snapshot;
     this.#stopMs = actor.job.actor?.rules.stopMs ?? 0;
   }
@@ -91,7 +91,7 @@ export class Trials {
     while (await isAsked()) {
       cause = await this.#failure();
       this.#storing = undefined;
-      this.#gate.leave(this);
+      this.#mutex.leave(this);
     }
   }
 
@@ -100,21 +100,21 @@ export class Trials {
     const storing = isCrash ? undefined : this.#storing;
     this.#hasCrashed = isCrash;
     const isStored = storing !== undefined && (await storing.cause) === '';
-    this.#gate.leave(this);
+    this.#mutex.leave(this);
     return isStored && this.#actor.host.clock.now() - storing.began > this.#stopMs / 2;
   }
 
   /** Empty: the snapshot succeeds. */
   async #failure(): Promise<string> {
-    const [actor, gate, half] = [this.#actor, this.#gate, this.#stopMs / 2];
-    await SharedTime.of(actor.host).turn(actor);
+    const [actor, mutex, half] = [this.#actor, this.#mutex, this.#stopMs / 2];
+    await SharedDeadlines.of(actor.host).turn(actor);
     if (actor.state !== 'open') return '';
-    const entered = new Promise<void>((resolve) => gate.enter(this, resolve));
-    if (gate.isWaiting(this)) {
+    const entered = new Promise<void>((resolve) => mutex.enter(this, resolve));
+    if (mutex.isWaiting(this)) {
       // A running timer may last until the signal is aborted, so only a failure waits for it. It may leave half of the time.
       const cause = await this.#try(half, 'half of stopMs beside a running timer', packed);
       if (cause !== '') await atMost(actor, { ms: half, divides: false }, () => entered);
-      if (gate.isWaiting(this) || actor.state !== 'open') return cause;
+      if (mutex.isWaiting(this) || actor.state !== 'open') return cause;
     }
     this.#storing = { began: actor.host.clock.now(), cause: this.#try(this.#stopMs, 'stopMs', sendSnapshot) };
     return this.#storing.cause;

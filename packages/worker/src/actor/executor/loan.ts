@@ -34,9 +34,9 @@ export class Loan {
   }
 
   /** Adds the part with all that it leads to. False: that is more than `room` values, or includes a large object. Nothing is added then. */
-  add(part: object, room: number, isLarge: (object: object) => boolean): boolean {
+  add(part: object, capacity: number, isLarge: (object: object) => boolean): boolean {
     const count = this.#objects.length;
-    const size = this.#addTree(part, room, isLarge);
+    const size = this.#addTree(part, capacity, isLarge);
     if (size !== Infinity) {
       this.size += size;
       return true;
@@ -46,13 +46,13 @@ export class Loan {
   }
 
   /** Returns the number of values that it has added, or Infinity if it has given up. */
-  #addTree(part: object, room: number, isLarge: (object: object) => boolean): number {
+  #addTree(part: object, capacity: number, isLarge: (object: object) => boolean): number {
     let found: object[] | undefined;
     let size = 0;
     for (let object: object | undefined = part; object !== undefined; object = found?.pop()) {
       if (this.#contents.has(object) || this.#unchecked.has(object) || this.#foreign?.has(object) === true) continue;
       const sort = sortOf(object);
-      const content = isLarge(object) ? undefined : contentOf(object, sort, room - size);
+      const content = isLarge(object) ? undefined : contentOf(object, sort, capacity - size);
       if (content === undefined) return Infinity;
       size += 1 + (sort === 'bytes' ? Math.min(bytesOf(object).length, maxBytes) / 256 : content.length);
       this.#contents.set(object, content);
@@ -77,10 +77,10 @@ export class Loan {
     });
     if (changed.length === 0) return undefined;
     const replaced = new Map<object, object>();
-    const verdicts = changed.map((object) => ({ object, verdict: this.#judge(object, replaced) }));
-    for (const { object, verdict } of verdicts)
-      if (verdict !== 'kept') restore(object, this.#contents.get(object) as Content);
-    const faults = verdicts.map(({ verdict }) => verdict).filter((verdict) => typeof verdict === 'object');
+    const results = changed.map((object) => ({ object, result: this.#judge(object, replaced) }));
+    for (const { object, result } of results)
+      if (result !== 'kept') restore(object, this.#contents.get(object) as Content);
+    const faults = results.map(({ result }) => result).filter((result) => typeof result === 'object');
     return { fault: faults.find(({ object }) => !replaced.has(object)) };
   }
 
@@ -89,7 +89,7 @@ export class Loan {
     if (sort === 'date' || sort === 'bytes') return { object };
     const before = keyed(sort, this.#contents.get(object) as Content);
     const now = keyed(sort, wholeContentOf(object));
-    let verdict: 'kept' | 'equal' = 'equal';
+    let result: 'kept' | 'equal' = 'equal';
     for (const key of new Set([...before.keys(), ...now.keys()])) {
       const old = before.get(key);
       const value = now.get(key);
@@ -98,12 +98,12 @@ export class Loan {
       const sides = [before, now].filter((side) => side.has(key)).map((side) => side.get(key));
       if (isHarmless(key, sides) || (sort === 'instance' && isLazyField(object, String(key), old))) {
         if (isObject(value) && !isVacant(value)) this.#unchecked.add(value);
-        verdict = 'kept';
+        result = 'kept';
       } else if (!isInBoth || !this.#isEqual(old, value, replaced))
         return { object, key: sort === 'set' ? undefined : key };
     }
-    const hasOrder = verdict === 'equal' && (sort === 'map' || sort === 'set');
-    return hasOrder && !isSame([...before.keys()], [...now.keys()]) ? { object } : verdict;
+    const hasOrder = result === 'equal' && (sort === 'map' || sort === 'set');
+    return hasOrder && !isSame([...before.keys()], [...now.keys()]) ? { object } : result;
   }
 
   /** Code that takes a change back may put a copy in the place of an object. `replaced` gets such objects. */
@@ -129,17 +129,17 @@ export class Loan {
 }
 
 /** Undefined: it has more than `room` values. */
-function contentOf(object: object, sort: Sort, room: number): Content | undefined {
+function contentOf(object: object, sort: Sort, capacity: number): Content | undefined {
   switch (sort) {
     case 'record':
     case 'instance':
-      return fieldsOf(object, sort, room);
+      return fieldsOf(object, sort, capacity);
     case 'list':
-      return (object as unknown[]).length > room ? undefined : [...(object as unknown[])];
+      return (object as unknown[]).length > capacity ? undefined : [...(object as unknown[])];
     case 'map':
-      return 2 * (object as Set<unknown>).size > room ? undefined : pairsOf(object as Map<unknown, unknown>);
+      return 2 * (object as Set<unknown>).size > capacity ? undefined : pairsOf(object as Map<unknown, unknown>);
     case 'set':
-      return (object as Set<unknown>).size > room ? undefined : [...Set.prototype.values.call(object)];
+      return (object as Set<unknown>).size > capacity ? undefined : [...Set.prototype.values.call(object)];
     case 'date':
       return [(object as Date).getTime()];
     case 'bytes':
@@ -153,9 +153,9 @@ function wholeContentOf(object: object): Content {
   return contentOf(object, sortOf(object), Infinity) as Content;
 }
 
-function fieldsOf(object: object, sort: Sort, room: number): Content | undefined {
+function fieldsOf(object: object, sort: Sort, capacity: number): Content | undefined {
   const all = Object.keys(object);
-  if (2 * all.length > room) return undefined;
+  if (2 * all.length > capacity) return undefined;
   const names = sort === 'instance' ? all.filter((name) => !cacheName.test(name)) : all;
   // oxlint-disable-next-line unicorn/no-new-array -- a list that grows takes three times the memory, for each row of a scan
   const content = new Array<unknown>(2 * names.length);

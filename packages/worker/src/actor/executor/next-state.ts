@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ApplyText } from './apply-text.ts';
-import type { StatePicture } from './state-picture.ts';
+import type { StateFingerprint } from './state-picture.ts';
 import { isObject } from './state-picture.ts';
 
 /** A call of `apply` that has changed nothing in the picture. */
 export interface IdleApply {
-  readonly before: StatePicture;
+  readonly before: StateFingerprint;
   readonly event: unknown;
   readonly result: unknown;
   readonly text: ApplyText;

@@ -41,8 +41,8 @@ function timeOf(when: unknown): object {
 
 /** The agent counts a delay from when it gets the reminder, which may have been kept back for so many ms. */
 export function sooner(payload: Uint8Array, keptMs: number): Uint8Array {
-  const wish = readChange(payload) as { readonly ms?: number };
-  return wish.ms === undefined ? payload : packChange({ ...wish, ms: wish.ms - keptMs });
+  const request = readChange(payload) as { readonly ms?: number };
+  return request.ms === undefined ? payload : packChange({ ...request, ms: request.ms - keptMs });
 }
 
 /** What the agent gets for `ctx.cancelReminder`. @throws ClusterError `bad_options` */

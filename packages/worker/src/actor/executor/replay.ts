@@ -115,7 +115,7 @@ export class Replay {
 
 /** A log has these entries for every run, and for the messages that a deleted actor has sent. */
 function outlivesActor({ kind, bytes }: JournalEntry): boolean {
-  if (kind !== entryKinds.agenda) return kind === entryKinds.life || kind === entryKinds.outbox;
+  if (kind !== entryKinds.pendingWork) return kind === entryKinds.life || kind === entryKinds.outbox;
   const { name, removed = name } = readChange(bytes) as { readonly name?: string; readonly removed?: string };
   return removed === '' || (removed !== undefined && isFailedName(removed));
 }

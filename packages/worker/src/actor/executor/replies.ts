@@ -18,7 +18,7 @@ export interface Reply {
 }
 
 /** The replies of one actor to messages with idempotency keys. */
-export class Replies {
+export class IdempotencyCache {
   /** The oldest come first. */
   readonly #all: Map<string, Reply> = new Map();
   /** The ids of those that have bytes, in the same order. */

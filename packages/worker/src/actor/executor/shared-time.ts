@@ -22,21 +22,21 @@ interface Step extends StepLimit {
   usedMs: number;
 }
 
-const times: WeakMap<Host, SharedTime> = new WeakMap();
+const times: WeakMap<Host, SharedDeadlines> = new WeakMap();
 
 /**
  * The time limits of the snapshots and ends of actors that share a process. Their agent cannot tell an actor that hangs from one that waits for
  * its neighbours. So the limits are kept here, and the agent steps in only if the process is silent for longer than it has announced.
  */
-export class SharedTime {
+export class SharedDeadlines {
   readonly #clock: Clock;
   /** The oldest comes first. */
   readonly #steps: Set<Step> = new Set();
   #lastTurn: Promise<void> = Promise.resolve();
   #isTicking = false;
 
-  static of(host: Host): SharedTime {
-    const time = times.get(host) ?? new SharedTime(host.clock);
+  static of(host: Host): SharedDeadlines {
+    const time = times.get(host) ?? new SharedDeadlines(host.clock);
     times.set(host, time);
     return time;
   }

@@ -101,9 +101,9 @@ export class StateGuard {
     const isPaid = this.#credit >= this.#loan.size;
     if (isPaid) this.#credit -= this.#loan.size;
     const parts = new Set(isPaid ? this.#parts : this.#parts.slice(-recentParts));
-    const room = isPaid ? Math.max(this.#credit, maxSmall) : maxSmall;
+    const capacity = isPaid ? Math.max(this.#credit, maxSmall) : maxSmall;
     this.#loan = new Loan(this.#unchecked);
-    this.#parts = [...parts].filter((part) => this.#loan.add(part, room, this.#isLarge));
+    this.#parts = [...parts].filter((part) => this.#loan.add(part, capacity, this.#isLarge));
   }
 
   readonly #isLarge = (object: object): boolean => this.#views.has(object);

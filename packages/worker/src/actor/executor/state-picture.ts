@@ -4,7 +4,7 @@ import { types } from 'node:util';
 const computed = Symbol('computed');
 
 /** What the objects of a state contain at one moment, to see later whether any has changed. It copies no object. */
-export class StatePicture {
+export class StateFingerprint {
   readonly state: unknown;
   /** Number of values in it. */
   readonly size: number = 0;

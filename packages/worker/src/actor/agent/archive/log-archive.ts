@@ -2,13 +2,13 @@
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { ValueCodec, valueLimits } from '@muster/rexi';
-import { Agenda, type AgendaChange, readChange } from '../reminders/agenda.ts';
+import { PendingWork, type PendingWorkChange, readChange } from '../reminders/agenda.ts';
 import { factsOf, type Failed, isFailedName } from '../reminders/failed.ts';
 import { Outbox, type OutboxChange } from '../reminders/outbox.ts';
 import { isFirstState, readStored } from '../journal/state-version.ts';
 import { applyChange, isChange } from '../journal/state-change.ts';
 import { blankEndOf } from '../journal/blank-logs.ts';
-import { GivenLogs } from '../placement/given-logs.ts';
+import { LogHandover } from '../placement/given-logs.ts';
 import { entryKinds, pieceBytes } from '../journal/journal-entry.ts';
 import { identityOf, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
@@ -22,7 +22,7 @@ import { isSnapshot, readSnapshot, snapshotsIn, writeSnapshot } from './stored-s
 //   explain        makes its entries readable
 //   moveLogs       copies all logs to another store (move-logs.ts)
 
-type ReadPart = (after: number) => ReturnType<GivenLogs['part']>;
+type ReadPart = (after: number) => ReturnType<LogHandover['part']>;
 
 /** How often a log is read again that was trimmed or removed meanwhile. */
 const maxAttempts = 5;
@@ -51,13 +51,13 @@ export async function entriesOf(read: ReadPart): Promise<Uint8Array[]> {
 /** The actors in a log store, for an operator. */
 export class StoredActors {
   readonly #store: LogStore;
-  readonly #logs: GivenLogs;
+  readonly #logs: LogHandover;
   /** The identity that the store had before its first list. */
   #identity: string | undefined;
 
   constructor(store: LogStore) {
     this.#store = store;
-    this.#logs = new GivenLogs(store, '');
+    this.#logs = new LogHandover(store, '');
   }
 
   /** Where the logs were moved to. Undefined: they count where they are. */
@@ -164,7 +164,7 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
     else if (kind === entryKinds.events) yield { is: 'events', value: unpacked([...events.splice(0), bytes]) };
     else if (kind === entryKinds.keyed || kind === entryKinds.step)
       yield* keyedOf(unpacked([...events.splice(0), bytes]), (list) => recorded('events', list));
-    else if (kind === entryKinds.agenda) yield* planOf(bytes);
+    else if (kind === entryKinds.pendingWork) yield* planOf(bytes);
     else if (kind === entryKinds.outbox) outbox.apply(readChange(bytes) as OutboxChange);
     else if (kind === entryKinds.trimmed) yield { is: 'trimmed' };
     else if (kind === entryKinds.snapshotBegin) {
@@ -184,10 +184,10 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
 
 /** The reminders and messages that a log keeps as failed. `entries` begin behind its last deletion. */
 export function failedIn(entries: readonly Uint8Array[]): Failed[] {
-  const agenda = new Agenda();
+  const pendingWork = new PendingWork();
   for (const entry of entries)
-    if (entry[0] === entryKinds.agenda) agenda.apply(readChange(entry.subarray(1)) as AgendaChange);
-  return [...agenda.failed.values()];
+    if (entry[0] === entryKinds.pendingWork) pendingWork.apply(readChange(entry.subarray(1)) as PendingWorkChange);
+  return [...pendingWork.failed.values()];
 }
 
 function* waitingIn({ changes }: Outbox): Generator<{ readonly is: string; readonly value: unknown }> {

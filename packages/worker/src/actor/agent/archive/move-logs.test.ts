@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { NodeDisk } from '../../../testing/node-disk.ts';
 import { ActorLogs } from '../journal/actor-logs.ts';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
-import { GivenLogs } from '../placement/given-logs.ts';
+import { LogHandover } from '../placement/given-logs.ts';
 import { bringLogs, moveLogs } from './move-logs.ts';
 import { identify } from '../journal/store-identity.ts';
 import { withLog } from '../journal/whole-log.ts';
@@ -28,9 +28,9 @@ it.each([
 ])('A node brings a copy that had begun to leave, of which the store has half from %s', async (journey, expected) => {
   const [from, to] = [place('from'), place('to')];
   await write(from, 'k/1', 'old');
-  await new GivenLogs(from.store, 'a').depart('k/1', 'its own drain');
+  await new LogHandover(from.store, 'a').depart('k/1', 'its own drain');
   const deliver = (part: number, text: string) =>
-    new GivenLogs(to.store, 'b').take('k/1', { journey, part, values: [Buffer.from(text)], isLast: part === 1 });
+    new LogHandover(to.store, 'b').take('k/1', { journey, part, values: [Buffer.from(text)], isLast: part === 1 });
   await deliver(0, 'old');
   await bringLogs('a', await identify(from.store, 'id'), from.store, to);
   await deliver(1, 'new');
@@ -51,7 +51,7 @@ describe('Moving logs to another store', () => {
     const [a, b, to] = [place('a'), place('b'), place('to')];
     for (const name of ['k/arrived', 'k/under way']) {
       await write(a, name, 'old');
-      await new GivenLogs(a.store, 'a').give(name, 0);
+      await new LogHandover(a.store, 'a').give(name, 0);
     }
     await write(b, 'k/arrived', 'old', 'new');
     await moveLogs([a, b], to);
@@ -62,7 +62,7 @@ describe('Moving logs to another store', () => {
     const [from, to] = [place('from'), place('to')];
     await write(from, 'k/1', 'old');
     await write(to, 'k/1', 'old', 'new');
-    for (const { store } of [from, to]) await new GivenLogs(store, '').depart('k/1', '1');
+    for (const { store } of [from, to]) await new LogHandover(store, '').depart('k/1', '1');
     await expect(moveLogs([from], to)).rejects.toThrow('different logs of actor k/1');
     expect(await read(to, 'k/1')).toEqual(['old', 'new']);
   });
@@ -71,12 +71,12 @@ describe('Moving logs to another store', () => {
     const [a, b, to] = [place('a'), place('b'), place('to')];
     await write(a, 'k/1', 'old');
     const values = ['old', 'new'].map((text) => Buffer.from(text));
-    await new GivenLogs(b.store, '').take('k/1', { journey: '1', part: 0, values, isLast: true, replaces: ['1'] });
-    await new GivenLogs(b.store, '').depart('k/1', '2');
-    await new GivenLogs(a.store, '').depart('k/1', '1');
+    await new LogHandover(b.store, '').take('k/1', { journey: '1', part: 0, values, isLast: true, replaces: ['1'] });
+    await new LogHandover(b.store, '').depart('k/1', '2');
+    await new LogHandover(a.store, '').depart('k/1', '1');
     await moveLogs([a, b], to);
     expect(await read(to, 'k/1')).toEqual(['old', 'new']);
-    await new GivenLogs(b.store, '').forget('k/1', ['1']);
+    await new LogHandover(b.store, '').forget('k/1', ['1']);
     await expect(moveLogs([a, b], place('other'))).rejects.toThrow('different logs of actor k/1');
   });
 

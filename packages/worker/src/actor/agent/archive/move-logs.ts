@@ -5,8 +5,8 @@ import type { LogStore } from '@muster/log';
 import type { Roster } from '@muster/rexi';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import type { LogPart } from '../placement/given-logs.ts';
-import { broughtBy, GivenLogs } from '../placement/given-logs.ts';
-import { KeptRoster } from '../placement/kept-roster.ts';
+import { broughtBy, LogHandover } from '../placement/given-logs.ts';
+import { StoredRoster } from '../placement/kept-roster.ts';
 import { identityOf, mark, seal, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
@@ -71,7 +71,7 @@ export async function moveLogs(sources: readonly Place[], target: Place): Promis
  * @throws ClusterError `unavailable`; LogError
  */
 export async function bringLogs(node: string, id: string, store: LogStore, to: Place): Promise<Roster | undefined> {
-  const [from, roster, sealed] = [{ store, label: node }, new KeptRoster(node), await sealOf(store)];
+  const [from, roster, sealed] = [{ store, label: node }, new StoredRoster(node), await sealOf(store)];
   if ((await identityOf(store)) !== id || (sealed ?? to.label) !== to.label) return undefined;
   await roster.open(store, id);
   if (roster.isRestored || roster.own?.state === 'given-up') return undefined;
@@ -187,8 +187,8 @@ async function each<T>(items: readonly T[], work: (item: T) => Promise<void>): P
   }
 }
 
-function logsOf({ store }: Place): GivenLogs {
-  return new GivenLogs(store, '');
+function logsOf({ store }: Place): LogHandover {
+  return new LogHandover(store, '');
 }
 
 function differ(actor: string, one: Place, other: Place): ClusterError {

@@ -5,7 +5,7 @@ import { openLogs } from '@muster/log';
 import { expectFinished } from '../journal/unfinished-store.ts';
 import { snapshotLog } from '../snapshots/log-snapshots.ts';
 
-const patienceMs = 5_000;
+const timeoutMs = 5_000;
 
 /**
  * Refuses to begin in a database while the folder of a service holds state.
@@ -13,7 +13,7 @@ const patienceMs = 5_000;
  */
 export async function expectMoved(folder: string, logs: LogStoreConfig): Promise<void> {
   if (!holdsState(folder)) return;
-  const limits = { ms: patienceMs, clock: systemClock, holdsProcess: true };
+  const limits = { ms: timeoutMs, clock: systemClock, holdsProcess: true };
   const isUsed = await within(isInUse(logs), limits).catch(() => undefined);
   const target = logs.kind === 'postgres' && logs['schema'] === undefined ? '$DATABASE_URL' : 'logs.json';
   const file = target === 'logs.json' ? `, where that file describes the store, as in {"kind": "${logs.kind}", …}` : '';

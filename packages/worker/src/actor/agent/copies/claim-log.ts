@@ -2,9 +2,9 @@ import type { Clock } from '@muster/base';
 import { pause } from '@muster/base';
 import type { Log, LogEntry } from '@muster/log';
 import { LogError } from '@muster/log';
-import { Turns } from '../turns.ts';
+import { KeyedMutex } from '../turns.ts';
 
-interface ClaimLogOptions<Entry> {
+interface LeaseLogOptions<Entry> {
   readonly open: () => Promise<Log>;
   readonly clock: Clock;
   /** Gets each entry once and in order, also those of this node. */
@@ -16,7 +16,7 @@ interface ClaimLogOptions<Entry> {
 }
 
 /** Milliseconds between two turns. A turn asks the store nothing unless a renewal is due or late. */
-const turnMs = 200;
+const stepMs = 200;
 const entriesPerTrim = 32;
 export const renewalsPerLease = 5;
 
@@ -24,25 +24,25 @@ export const renewalsPerLease = 5;
  * A log in which nodes renew claims, as JSON. Each entry names the one before it, so its writer has read all others. It also tells for how
  * long a claim was not renewed while it could have been.
  */
-export class ClaimLog<Entry> {
+export class LeaseLog<Entry> {
   /** The position of the newest entry that this node knows. */
   end = 0;
   /** Milliseconds that an append takes. A single slow one raises it little. */
   tripMs: number = Infinity;
-  readonly #options: ClaimLogOptions<Entry>;
-  readonly #turns: Turns = new Turns();
+  readonly #options: LeaseLogOptions<Entry>;
+  readonly #mutex: KeyedMutex = new KeyedMutex();
   readonly #ending: AbortController = new AbortController();
   #log: Log | undefined;
   #isFollowed = false;
-  #turnedAt: number;
+  #steppedAt: number;
   /** Milliseconds in which this node was running, and did not wait for the store. */
   #awakeMs = 0;
   /** When the store has failed last, on that scale. */
   #failedAt = 0;
 
-  constructor(options: ClaimLogOptions<Entry>) {
+  constructor(options: LeaseLogOptions<Entry>) {
     this.#options = options;
-    this.#turnedAt = options.clock.now();
+    this.#steppedAt = options.clock.now();
   }
 
   /** The moment to remember for `silence`. */
@@ -59,24 +59,24 @@ export class ClaimLog<Entry> {
   async keep(): Promise<void> {
     const [{ clock }, { signal }] = [this.#options, this.#ending];
     // The store reports its own outages.
-    const turn = (): Promise<void> => this.turn().catch(() => undefined);
-    await turn();
+    const step = (): Promise<void> => this.step().catch(() => undefined);
+    await step();
     void (async () => {
-      while (!signal.aborted) await pause(turnMs, { clock, signal }).then(turn);
+      while (!signal.aborted) await pause(stepMs, { clock, signal }).then(step);
     })();
   }
 
   /** Does the work, by default `tend`, when no other is under way. @throws LogError, ClusterError */
-  async turn(work: () => Promise<void> = this.#options.tend): Promise<void> {
+  async step(work: () => Promise<void> = this.#options.tend): Promise<void> {
     if (this.#ending.signal.aborted) return;
-    await this.#turns.take('', async () => {
+    await this.#mutex.take('', async () => {
       const now = this.#options.clock.now();
       // A long gap says that the store or this node stood still, and nothing about the others.
-      this.#awakeMs += Math.min(now - this.#turnedAt, 2 * turnMs);
-      this.#turnedAt = now;
+      this.#awakeMs += Math.min(now - this.#steppedAt, 2 * stepMs);
+      this.#steppedAt = now;
       try {
         this.#log ??= await this.#options.open();
-        if (!this.#isFollowed) await this.look().then(() => void this.#follow());
+        if (!this.#isFollowed) await this.catchUp().then(() => void this.#follow());
         await work();
       } catch (error) {
         this.#failedAt = this.#awakeMs;
@@ -86,14 +86,14 @@ export class ClaimLog<Entry> {
   }
 
   /** Within a turn: reads what is new. */
-  async look(): Promise<void> {
+  async catchUp(): Promise<void> {
     try {
       for await (const entry of (this.#log as Log).read(this.#behind)) this.#read(entry);
     } catch (error) {
       if (!(error instanceof LogError) || (error.code !== 'trimmed' && error.code !== 'conflict')) throw error;
       this.end = 0;
       this.#options.missed?.();
-      await this.look();
+      await this.catchUp();
     }
   }
 
@@ -113,14 +113,14 @@ export class ClaimLog<Entry> {
       return true;
     } catch (error) {
       if (!(error instanceof LogError) || error.code !== 'conflict') throw error;
-      if (this.end === after) await this.look();
+      if (this.end === after) await this.catchUp();
       return false;
     }
   }
 
   /** If the store fails in the last turn, the others wait until the claim has run out. */
   async close(last: () => Promise<void>): Promise<void> {
-    const done = this.turn(last);
+    const done = this.step(last);
     this.#ending.abort();
     await done.finally(() => this.#log?.close()).catch(() => undefined);
   }

@@ -2,7 +2,7 @@ import { virtualClock } from '@muster/base/testing';
 import type { Log } from '@muster/log';
 import { memoryLogs } from '@muster/log';
 import { describe, expect, it } from 'vitest';
-import { Claim } from './claim.ts';
+import { QueueLease } from './claim.ts';
 
 const ms = 1_000;
 
@@ -15,8 +15,8 @@ function world() {
         return log[name]?.bind(log);
       },
     });
-  const claimOf = (address: string, copy = address, side = { secrets: ['old'], coordinators: 1 }): Claim =>
-    new Claim({
+  const leaseOf = (address: string, copy = address, side = { secrets: ['old'], coordinators: 1 }): QueueLease =>
+    new QueueLease({
       open: async () => logOf(address),
       self: { version: 1, copy, address, ms },
       side: () => side,
@@ -29,16 +29,16 @@ function world() {
       await new Promise(setImmediate);
     }
   };
-  return { store, cut, claimOf, pass };
+  return { store, cut, claimOf: leaseOf, pass };
 }
 
 describe('The claim of a queue', () => {
   it('stays with the first of two copies that start together, in a log that stays short', async () => {
-    const { store, claimOf, pass } = world();
-    const [a, b] = [claimOf('a'), claimOf('b')];
+    const { store, claimOf: leaseOf, pass } = world();
+    const [a, b] = [leaseOf('a'), leaseOf('b')];
     await pass(20 * ms);
     await b.take();
-    expect([a.holder, b.holder]).toMatchObject([{ term: 1 }, { term: 1, address: 'a' }]);
+    expect([a.owner, b.owner]).toMatchObject([{ term: 1 }, { term: 1, address: 'a' }]);
     let entries = 0;
     for await (const _ of store.open('claim').read()) entries += 1;
     expect(entries).toBeLessThan(40);
@@ -49,8 +49,8 @@ describe('The claim of a queue', () => {
     ['passes to a larger side with another secret', ['new'], 2, true],
     ['passes to a node that shares one of two secrets', ['new', 'old'], 1, true],
   ])('%s', async (_what, secrets, coordinators, passes) => {
-    const { claimOf, pass } = world();
-    const [a, b] = [claimOf('a', 'listed'), claimOf('b', 'listed', { secrets, coordinators })];
+    const { claimOf: leaseOf, pass } = world();
+    const [a, b] = [leaseOf('a', 'listed'), leaseOf('b', 'listed', { secrets, coordinators })];
     await pass(ms);
     await b.take();
     await pass(2 * ms);
@@ -58,17 +58,17 @@ describe('The claim of a queue', () => {
   });
 
   it('passes from a node of 0.4, which names no side, to its peer', async () => {
-    const { store, claimOf } = world();
-    const holder = { version: 1, copy: 'listed', address: 'a', term: 1, ms };
-    await store.open('claim').append([Buffer.from(JSON.stringify(holder))], { after: 0 });
-    const b = claimOf('b', 'listed');
+    const { store, claimOf: leaseOf } = world();
+    const owner = { version: 1, copy: 'listed', address: 'a', term: 1, ms };
+    await store.open('claim').append([Buffer.from(JSON.stringify(owner))], { after: 0 });
+    const b = leaseOf('b', 'listed');
     await b.take();
     expect(b.isMine).toBe(true);
   });
 
   it('passes on at once after a release, and to a node of the same copy that asks for it', async () => {
-    const { claimOf, pass } = world();
-    const [a, sibling, b] = [claimOf('a'), claimOf('a2', 'a'), claimOf('b')];
+    const { claimOf: leaseOf, pass } = world();
+    const [a, sibling, b] = [leaseOf('a'), leaseOf('a2', 'a'), leaseOf('b')];
     await pass(ms);
     await sibling.take();
     expect(sibling.isMine).toBe(true);
@@ -79,8 +79,8 @@ describe('The claim of a queue', () => {
   });
 
   it('is taken from a silent holder, who does not take it back', async () => {
-    const { cut, claimOf, pass } = world();
-    const [a, b] = [claimOf('a'), claimOf('b')];
+    const { cut, claimOf: leaseOf, pass } = world();
+    const [a, b] = [leaseOf('a'), leaseOf('b')];
     await pass(ms);
     cut.add('a');
     await pass(ms / 2);
@@ -92,8 +92,8 @@ describe('The claim of a queue', () => {
   });
 
   it('stays with its holder through an outage of the store', async () => {
-    const { cut, claimOf, pass } = world();
-    const [, b] = [claimOf('a'), claimOf('b')];
+    const { cut, claimOf: leaseOf, pass } = world();
+    const [, b] = [leaseOf('a'), leaseOf('b')];
     await pass(ms);
     cut.add('a').add('b');
     await pass(5 * ms);
@@ -101,6 +101,6 @@ describe('The claim of a queue', () => {
     await pass(ms / 4);
     cut.clear();
     await pass(2 * ms);
-    expect(b.holder).toMatchObject({ address: 'a', term: 1 });
+    expect(b.owner).toMatchObject({ address: 'a', term: 1 });
   });
 });

@@ -1,8 +1,8 @@
 import { ClusterError } from '@muster/rexi';
 import type { JobView } from '../../../contract/views.ts';
-import type { Listed, Roll, Wait } from './roll.ts';
+import type { ListedMember, ActorDirectory, Wait } from './roll.ts';
 
-interface DeadlocksOptions {
+interface DeadlockDetectorOptions {
   readonly address: string;
   readonly wallClock: () => number;
   readonly fail: (job: JobView, error: ClusterError) => void;
@@ -24,12 +24,12 @@ const maxListed = 200;
  * Ends cycles of calls that no coordinator sees whole, because they have entered through different copies. Each node lists in its renewals
  * which actors wait for which. Those are from different moments, so a cycle counts only when all its calls were listed once more.
  */
-export class Deadlocks {
-  readonly #options: DeadlocksOptions;
+export class DeadlockDetector {
+  readonly #options: DeadlockDetectorOptions;
   /** The calls of this node, by the number of their task. */
   readonly #calls: Map<number, { job: JobView; wait: Wait; seen?: { cycle: string; at: number } }> = new Map();
 
-  constructor(options: DeadlocksOptions) {
+  constructor(options: DeadlockDetectorOptions) {
     this.#options = options;
   }
 
@@ -49,19 +49,19 @@ export class Deadlocks {
   }
 
   /** Fails each call of this node that is the newest of a cycle. */
-  check({ members }: Roll): void {
+  check({ members }: ActorDirectory): void {
     const { address, fail } = this.#options;
     const steps = [...members.values()].flatMap(stepsOf);
     steps.sort((a, b) => a.at - b.at || (a.name < b.name ? -1 : 1));
     const older = new Map<string, Step[]>();
     for (const step of steps) {
       const call = step.name === `${address}/${step.id}` ? this.#calls.get(step.id) : undefined;
-      const way = call && cycleOf(step, older);
+      const path = call && cycleOf(step, older);
       older.set(step.from, [...(older.get(step.from) ?? []), step]);
-      if (call === undefined || way === undefined) continue;
-      const [cycle, positions] = [way.map(({ name }) => name).join(), way.map(({ position }) => position)];
+      if (call === undefined || path === undefined) continue;
+      const [cycle, positions] = [path.map(({ name }) => name).join(), path.map(({ position }) => position)];
       if (call.seen?.cycle !== cycle) call.seen = { cycle, at: Math.max(...positions) };
-      else if (Math.min(...positions) > call.seen.at && this.#calls.delete(step.id)) fail(call.job, errorOf(way));
+      else if (Math.min(...positions) > call.seen.at && this.#calls.delete(step.id)) fail(call.job, errorOf(path));
     }
   }
 }
@@ -69,21 +69,21 @@ export class Deadlocks {
 /** A message may go on after its caller has left or has its answer. */
 const isAwaited = (job: JobView): boolean => job.state !== 'dying' && job.isOver !== true && job.isAnswered !== true;
 
-const stepsOf = ({ address, position, waits }: Listed): Step[] =>
+const stepsOf = ({ address, position, waits }: ListedMember): Step[] =>
   waits.map((wait) => ({ ...wait, name: `${address}/${wait.id}`, position }));
 
 /** The shortest way back to the sender of `first`. */
 function cycleOf(first: Step, bySender: ReadonlyMap<string, readonly Step[]>): Step[] | undefined {
-  const ways = new Map([[first.to, [first]]]);
-  for (const [actor, way] of ways) {
-    if (actor === first.from) return way;
-    for (const step of bySender.get(actor) ?? []) if (!ways.has(step.to)) ways.set(step.to, [...way, step]);
+  const paths = new Map([[first.to, [first]]]);
+  for (const [actor, path] of paths) {
+    if (actor === first.from) return path;
+    for (const step of bySender.get(actor) ?? []) if (!paths.has(step.to)) paths.set(step.to, [...path, step]);
   }
   return undefined;
 }
 
-function errorOf(way: readonly Step[]): ClusterError {
-  const actors = [way[0]?.from, ...way.map(({ to }) => to)].join(' → ');
+function errorOf(path: readonly Step[]): ClusterError {
+  const actors = [path[0]?.from, ...path.map(({ to }) => to)].join(' → ');
   const text = `Deadlock: these actors wait for each other in a cycle: ${actors}. An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".`;
   return new ClusterError('bad_options', text, { detail: 'cycle' });
 }

@@ -1,8 +1,8 @@
 import { virtualClock } from '@muster/base/testing';
 import { memoryLogs } from '@muster/log';
 import { describe, expect, it } from 'vitest';
-import type { HostingOptions } from './hosting.ts';
-import { Hosting } from './hosting.ts';
+import type { OwnershipOptions } from './hosting.ts';
+import { ActorOwnership } from './hosting.ts';
 
 function world() {
   const [clock, store] = [virtualClock(), memoryLogs()];
@@ -15,7 +15,7 @@ function world() {
   };
   const start = async (address: string, works = true) => {
     const live = new Map<string, object>();
-    const hosting = new Hosting({
+    const ownership = new ActorOwnership({
       clock,
       wallClock: () => clock.now(),
       self: { version: 1, address, copy: address, node: 'n', ms: 7_000, pid: 1 },
@@ -26,11 +26,11 @@ function world() {
       residents: { live, inUse: () => new Set(live.keys()) },
       waits: () => [],
       changed: () => undefined,
-    } as unknown as HostingOptions);
+    } as unknown as OwnershipOptions);
     await pass(500);
     /** Returns where a message goes, and starts the actor if that is here. */
     const send = (key: string, running = 0): string => {
-      const place = hosting.placeOf({ kind: 'runs', key });
+      const place = ownership.destinationOf({ kind: 'runs', key });
       if (place !== 'here') return Object.values(place).join();
       const name = `runs/${key}`;
       if (!live.has(name))

@@ -20,7 +20,7 @@ const maxListed = 200;
  * Places the actors that have no home: the owners of runs, and catalogs. One belongs to the node that first lists it among those that it
  * keeps. The writer of an entry has read all earlier ones, so no two nodes list the same.
  */
-export class FirstUse {
+export class FirstUsePlacement {
   readonly #options: FirstUseOptions;
   /** When a message has last asked for each, the earliest first. */
   readonly #usedAt: Map<string, number> = new Map();
@@ -38,7 +38,7 @@ export class FirstUse {
     this.#usedAt.delete(name);
     this.#usedAt.set(name, clock.now());
     if (residents.live.has(name)) return true;
-    if (this.#listed.has(name) && membership.roll.keeperOf(name) === address) return true;
+    if (this.#listed.has(name) && membership.directory.listedOwnerOf(name) === address) return true;
     if (!this.#isAnnouncing) void this.#announce();
     return false;
   }
@@ -51,7 +51,7 @@ export class FirstUse {
     let surplus = this.#usedAt.size - maxListed;
     for (const [name, usedAt] of this.#usedAt) {
       const actor = residents.live.get(name);
-      const isFree = (membership.roll.keeperOf(name) ?? address) === address;
+      const isFree = (membership.directory.listedOwnerOf(name) ?? address) === address;
       const isWanted = clock.now() - usedAt < recentMs;
       if (!isWanted && !inUse.has(name)) this.#usedAt.delete(name);
       else if (isFree && (inUse.has(name) || membership.mayStart(kindOf(name)))) listed.add(name);
@@ -71,7 +71,7 @@ export class FirstUse {
     const began = clock.now();
     this.#isAnnouncing = true;
     await membership.announce().catch(() => undefined);
-    await pause(2 * membership.roll.members.size * (clock.now() - began), { clock });
+    await pause(2 * membership.directory.members.size * (clock.now() - began), { clock });
     this.#isAnnouncing = false;
   }
 }

@@ -3,9 +3,9 @@ import type { Log } from '@muster/log';
 import { memoryLogs } from '@muster/log';
 import { describe, expect, it } from 'vitest';
 import type { JobView } from '../../../contract/views.ts';
-import { Deadlocks } from './deadlocks.ts';
-import type { HostingOptions } from './hosting.ts';
-import { Hosting } from './hosting.ts';
+import { DeadlockDetector } from './deadlocks.ts';
+import type { OwnershipOptions } from './hosting.ts';
+import { ActorOwnership } from './hosting.ts';
 import { Membership } from './membership.ts';
 
 const keys = Array.from({ length: 24 }, (_, n) => `k${n}`);
@@ -30,8 +30,8 @@ function world() {
     const entryOf = (kind: string) => ({ actor: { kind, rules: { durable: kind === 'room', version } } });
     const jobs = new Map(handlers.map((name) => [`room.${name}`, entryOf('room')])).set('memo.read', entryOf('memo'));
     const common = { address, clock, wallClock: () => clock.now() };
-    const deadlocks = new Deadlocks({ ...common, fail: (_job, { text }) => events.push(`${address}: ${text}`) });
-    const hosting: Hosting = new Hosting({
+    const deadlocks = new DeadlockDetector({ ...common, fail: (_job, { text }) => events.push(`${address}: ${text}`) });
+    const ownership: ActorOwnership = new ActorOwnership({
       ...common,
       self: { version: 1, address, copy: address, node: 'n', ms: 7_000, pid: 1 },
       leaseMs: 5_000,
@@ -41,18 +41,18 @@ function world() {
       logs: { store: async () => ({ open: () => logOf(address) }) },
       residents: { live: new Map(), inUse: () => new Set() },
       waits: () => deadlocks.waits,
-      changed: () => deadlocks.check(hosting.membership.roll),
+      changed: () => deadlocks.check(ownership.membership.directory),
       note: (event: string) => events.push(`${address}: ${event}`),
       struckOff: () => events.push(`${address}: struck off`),
-    } as unknown as HostingOptions);
+    } as unknown as OwnershipOptions);
     await pass(500);
     let id = 0;
     return {
-      hosting,
+      ownership,
       places: () =>
         new Set(
           keys
-            .map((key) => hosting.placeOf({ kind: 'room', key }))
+            .map((key) => ownership.destinationOf({ kind: 'room', key }))
             .map((place) => (place === 'here' ? address : Object.values(place).join())),
         ),
       call(from: string, to: string) {
@@ -83,14 +83,14 @@ describe('A copy of a service', () => {
     expect(b.places()).toEqual(new Set(['move']));
     await pass(8_000);
     expect(b.places()).toEqual(new Set('b'));
-    await b.hosting.membership.leave();
+    await b.ownership.membership.leave();
     expect(events.filter((event) => event.startsWith('b'))).toEqual([]);
   });
 
   it('lets no message into a plain actor without its lease, even if it knows of no other copy', async () => {
     const { cut, pass, start } = world();
-    const { hosting } = await start('a');
-    const place = (): unknown => hosting.placeOf({ kind: 'memo', key: 'k' });
+    const { ownership } = await start('a');
+    const place = (): unknown => ownership.destinationOf({ kind: 'memo', key: 'k' });
     cut.add('a');
     await pass(5_000);
     expect(place()).toEqual({ waitsFor: 'database' });
@@ -114,7 +114,7 @@ describe('A copy of a service', () => {
     const { pass, start } = world();
     const [a, b, c] = [await start('a'), await start('b', ['read', 'added']), await start('c')];
     for (const copy of [a, b, c]) expect(copy.places()).toEqual(new Set('b'));
-    await b.hosting.membership.leave();
+    await b.ownership.membership.leave();
     await pass(500);
     expect(a.places()).toEqual(new Set('ac'));
   });
@@ -126,7 +126,7 @@ describe('A copy of a service', () => {
     const c = await start('c', ['read', 'dropped']);
     const d = await start('d', ['read'], 3);
     for (const copy of [a, b, c, d]) expect(copy.places()).toEqual(new Set('bd'));
-    for (const copy of [b, d]) await copy.hosting.membership.leave();
+    for (const copy of [b, d]) await copy.ownership.membership.leave();
     await pass(500);
     for (const copy of [a, c]) expect(copy.places()).toEqual(new Set('a'));
   });
@@ -146,7 +146,7 @@ describe('A copy of a service', () => {
     const [, b, c] = [await start('a'), await start('b', ['read', 'one']), await start('c', ['read', 'other'])];
     expect(b.places()).toEqual(new Set('abc'));
     cut.add('a');
-    await c.hosting.membership.leave();
+    await c.ownership.membership.leave();
     await pass(500);
     expect(b.places()).toEqual(new Set(['move']));
     cut.clear();

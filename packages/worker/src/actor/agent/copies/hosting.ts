@@ -4,13 +4,13 @@ import type { ActorRules } from '../../../contract/actor-table.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 import type { Residents } from '../actors.ts';
 import type { Snapshot } from '../snapshots/snapshots.ts';
-import { FirstUse } from './first-use.ts';
+import { FirstUsePlacement } from './first-use.ts';
 import type { MembershipOptions } from './membership.ts';
 import { Membership } from './membership.ts';
-import type { Claims, Listed, Placed } from './roll.ts';
-import { kindOf, markOf, rollLog } from './roll.ts';
+import type { Claims, ListedMember, ActorIdentity } from './roll.ts';
+import { kindOf, markOf, directoryLog } from './roll.ts';
 
-export interface HostingOptions
+export interface OwnershipOptions
   extends
     Pick<ActorsOptions, 'executors' | 'logs' | 'note'>,
     Pick<MembershipOptions, 'clock' | 'wallClock' | 'self' | 'leaseMs' | 'hasEnded' | 'waits'> {
@@ -30,10 +30,11 @@ export interface HostingOptions
 }
 
 /** Where a message goes: into the actor here, to the node with an address, or nowhere yet. */
-export type Place = 'here' | { readonly at: string } | { readonly waitsFor: 'database' | 'host' | 'move' | 'upgrade' };
+export type Destination =
+  'here' | { readonly at: string } | { readonly waitsFor: 'database' | 'host' | 'move' | 'upgrade' };
 
 /** So many names fit into an entry. If more actors would rather stay, they move all the same. */
-const maxKeeps = 2_000;
+const maxKept = 2_000;
 /** Milliseconds between two looks at actors that are leaving. */
 const leavingMs = 20;
 
@@ -43,29 +44,29 @@ export function goesToFirstUser({ durable, isOwn, claimMs }: ActorRules): boolea
 }
 
 /** Decides which actors this node may run, and ends the others. */
-export class Hosting {
+export class ActorOwnership {
   readonly membership: Membership;
-  readonly #options: HostingOptions;
+  readonly #options: OwnershipOptions;
   /** The actors that are here and have another home, and whether they were told to end. */
-  readonly #strays: Map<string, boolean> = new Map();
+  readonly #misplaced: Map<string, boolean> = new Map();
   readonly #pinned: Set<string> = new Set();
-  readonly #firstUse: FirstUse;
+  readonly #firstUse: FirstUsePlacement;
   #kinds: ReadonlyMap<string, ActorRules> = new Map();
-  #look: Timer | undefined;
+  #pollTimer: Timer | undefined;
   #isClosing = false;
   #memberCount = 0;
 
-  constructor(options: HostingOptions) {
+  constructor(options: OwnershipOptions) {
     this.#options = options;
     this.#readKinds();
     this.membership = new Membership({
       ...options,
-      open: async () => (await options.logs.store()).open(rollLog),
+      open: async () => (await options.logs.store()).open(directoryLog),
       claims: () => this.#claims(),
       changed: (hasMoved) => this.#changed(hasMoved),
       lapsed: (isStruckOff) => this.#lapsed(isStruckOff),
     });
-    this.#firstUse = new FirstUse({ ...options, address: options.self.address, membership: this.membership });
+    this.#firstUse = new FirstUsePlacement({ ...options, address: options.self.address, membership: this.membership });
   }
 
   /** Whether the copies have one actor for each name of a kind with these rules. */
@@ -86,41 +87,43 @@ export class Hosting {
 
   /** Whether there are other nodes, so that a pin says something. */
   get hasSiblings(): boolean {
-    return this.membership.roll.members.size > 1;
+    return this.membership.directory.members.size > 1;
   }
 
   /** The addresses of all other nodes, if it knows of another copy. */
   get others(): string[] {
-    const { isAlone, hasJoined, roll } = this.membership;
-    return isAlone || !hasJoined ? [] : [...roll.members.keys()].filter((each) => each !== this.#options.self.address);
+    const { isAlone, hasJoined, directory } = this.membership;
+    return isAlone || !hasJoined
+      ? []
+      : [...directory.members.keys()].filter((each) => each !== this.#options.self.address);
   }
 
   /** `joins`: the message is for the run that there is, even if that is to end. */
-  placeOf(actor: Placed, joins: boolean = false): Place {
+  destinationOf(actor: ActorIdentity, joins: boolean = false): Destination {
     const [{ membership }, { self, residents }] = [this, this.#options];
     if (this.isAlone) return this.lacksLease(actor.kind) ? { waitsFor: 'database' } : 'here';
     const name = `${actor.kind}/${actor.key}`;
-    if (this.#hasNoHome(name)) return this.#placeOfFirstUse(name);
+    if (this.#hasNoHome(name)) return this.#destinationByFirstUse(name);
     if (!membership.isHeld) return { waitsFor: 'database' };
-    if (residents.live.has(name)) return this.#strays.get(name) === true && !joins ? { waitsFor: 'move' } : 'here';
-    const owner = membership.roll.members.get(membership.roll.ownerOf(actor) ?? '');
+    if (residents.live.has(name)) return this.#misplaced.get(name) === true && !joins ? { waitsFor: 'move' } : 'here';
+    const owner = membership.directory.members.get(membership.directory.ownerOf(actor) ?? '');
     if (owner === undefined) return { waitsFor: 'host' };
-    if (owner.address !== self.address) return this.#placeAt(owner);
+    if (owner.address !== self.address) return this.#destinationAt(owner);
     const mayStart = !this.#isClosing && membership.mayStart(actor.kind);
-    return mayStart && membership.roll.homeOf(actor) === self.address ? 'here' : { waitsFor: 'move' };
+    return mayStart && membership.directory.homeOf(actor) === self.address ? 'here' : { waitsFor: 'move' };
   }
 
-  #placeOfFirstUse(name: string): Place {
-    const { roll, isHeld } = this.membership;
+  #destinationByFirstUse(name: string): Destination {
+    const { directory, isHeld } = this.membership;
     if (!isHeld) return { waitsFor: 'database' };
-    const keeper = roll.members.get(roll.keeperOf(name) ?? '');
-    if (keeper !== undefined && keeper.address !== this.#options.self.address) return this.#placeAt(keeper);
+    const owner = directory.members.get(directory.listedOwnerOf(name) ?? '');
+    if (owner !== undefined && owner.address !== this.#options.self.address) return this.#destinationAt(owner);
     if (this.#isClosing) return { waitsFor: 'host' };
     return this.#firstUse.take(name) ? 'here' : { waitsFor: 'move' };
   }
 
   /** A message to a node that turns out to be dead would be in doubt. */
-  #placeAt(owner: Listed): Place {
+  #destinationAt(owner: ListedMember): Destination {
     if (this.membership.isSilent(owner)) return { waitsFor: 'move' };
     return owner.versions === undefined ? { waitsFor: 'upgrade' } : { at: owner.address };
   }
@@ -156,7 +159,7 @@ export class Hosting {
   close(): void {
     this.#isClosing = true;
     if (this.membership.isAlone) return;
-    this.#findStrays();
+    this.#findMisplaced();
     this.#announce();
   }
 
@@ -182,10 +185,10 @@ export class Hosting {
     for (const [kind, { version = 1 }] of hosted) {
       if (version === 1 || !kinds.includes(kind)) continue;
       versions[kind] = version;
-      handlers.push(...this.membership.roll.precedenceOf(kind, version, handlers));
+      handlers.push(...this.membership.directory.precedenceOf(kind, version, handlers));
     }
     const keeps =
-      this.#strays.size > maxKeeps ? 'many' : [...Array.from(this.#strays.keys(), markOf), ...this.#firstUsed()];
+      this.#misplaced.size > maxKept ? 'many' : [...Array.from(this.#misplaced.keys(), markOf), ...this.#firstUsed()];
     const waits = this.#options.waits().filter(({ from }) => this.#isShared(from));
     return { kinds, handlers, versions, keeps, waits };
   }
@@ -198,8 +201,8 @@ export class Hosting {
   }
 
   #changed(hasMoved: boolean): void {
-    if (hasMoved) this.#findStrays();
-    const { size } = this.membership.roll.members;
+    if (hasMoved) this.#findMisplaced();
+    const { size } = this.membership.directory.members;
     if (size < this.#memberCount) this.#options.left?.();
     this.#memberCount = size;
     this.#options.changed();
@@ -220,15 +223,15 @@ export class Hosting {
     return rules !== undefined && goesToFirstUser(rules);
   }
 
-  #findStrays(): void {
-    const [{ roll }, { self }] = [this.membership, this.#options];
+  #findMisplaced(): void {
+    const [{ directory }, { self }] = [this.membership, this.#options];
     for (const name of this.#shared()) {
       if (!this.#isClosing && this.#hasNoHome(name)) continue;
       const kind = kindOf(name);
       const pin = this.#pinned.has(name) ? self.node : undefined;
-      const isHome = this.isAlone || roll.homeOf({ kind, key: name.slice(kind.length + 1), pin }) === self.address;
-      if (this.#isClosing || !isHome) this.#strays.set(name, this.#isClosing || this.#strays.get(name) === true);
-      else this.#strays.delete(name);
+      const isHome = this.isAlone || directory.homeOf({ kind, key: name.slice(kind.length + 1), pin }) === self.address;
+      if (this.#isClosing || !isHome) this.#misplaced.set(name, this.#isClosing || this.#misplaced.get(name) === true);
+      else this.#misplaced.delete(name);
     }
     this.#shed();
   }
@@ -236,22 +239,22 @@ export class Hosting {
   /** An actor stays while a move would cost it its state, a link or a stream other than a subscription. */
   #shed(): void {
     const { residents, clock } = this.#options;
-    this.#look?.cancel();
-    if (this.#strays.size === 0) return;
-    const [inUse, before] = [residents.inUse(), this.#strays.size];
+    this.#pollTimer?.cancel();
+    if (this.#misplaced.size === 0) return;
+    const [inUse, before] = [residents.inUse(), this.#misplaced.size];
     let [staying, leaving] = [0, 0];
-    for (const [name, isTold] of this.#strays) {
+    for (const [name, isTold] of this.#misplaced) {
       const actor = residents.live.get(name);
-      if (!inUse.has(name)) this.#strays.delete(name);
-      else if (!isTold && actor?.mayMove === false && staying < maxKeeps) staying += 1;
+      if (!inUse.has(name)) this.#misplaced.delete(name);
+      else if (!isTold && actor?.mayMove === false && staying < maxKept) staying += 1;
       else {
         leaving += 1;
-        this.#strays.set(name, true);
+        this.#misplaced.set(name, true);
         if (actor?.isLeaving === false) void actor.end('moved');
       }
     }
-    if (this.#strays.size < before) this.#announce();
-    this.#look = clock.after(leaving > 0 ? leavingMs : 10 * leavingMs, () => this.#shed());
+    if (this.#misplaced.size < before) this.#announce();
+    this.#pollTimer = clock.after(leaving > 0 ? leavingMs : 10 * leavingMs, () => this.#shed());
   }
 
   /**

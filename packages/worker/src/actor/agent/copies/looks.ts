@@ -1,4 +1,4 @@
-import { Recent } from '../recent.ts';
+import { BoundedMap } from '../recent.ts';
 
 /** Milliseconds between two polls: a share of the time since the last letter, within these bounds. */
 const polls = { share: 1 / 3, min: 2, max: 50, alone: 250 };
@@ -8,9 +8,9 @@ const aloneAfterMs = 10_000;
 const notifiedMs = 1_000;
 
 /** Decides when the relay looks for letters. It polls while it cannot hear notifications, or talks to a copy that may send none. */
-export class Looks {
+export class RelayPoller {
   /** The addresses whose letters have said that they notify. */
-  readonly #notifiers: Recent<true> = new Recent();
+  readonly #notifiers: BoundedMap<true> = new BoundedMap();
   /** When the others were last written to. The empty address stands for those that have written. */
   readonly #others: Map<string, number> = new Map();
   #busyAt = -Infinity;

@@ -80,6 +80,6 @@ describe('With a distant database', () => {
     cut.add('n0');
     await pass(30_000);
     expect(lapses).toEqual([]);
-    expect(nodes.at(-1)?.roll.members.size).toBe(count - 1);
+    expect(nodes.at(-1)?.directory.members.size).toBe(count - 1);
   });
 });

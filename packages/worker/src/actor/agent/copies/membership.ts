@@ -1,8 +1,8 @@
 import type { Clock, Timer } from '@muster/base';
 import type { Log } from '@muster/log';
-import { ClaimLog, isLate, renewalsPerLease } from './claim-log.ts';
-import type { Claims, Listed, Member, RollEntry } from './roll.ts';
-import { Roll } from './roll.ts';
+import { LeaseLog, isLate, renewalsPerLease } from './claim-log.ts';
+import type { Claims, ListedMember, Member, DirectoryEntry } from './roll.ts';
+import { ActorDirectory } from './roll.ts';
 
 export interface MembershipOptions {
   readonly open: () => Promise<Log>;
@@ -31,12 +31,12 @@ const waitingMs = 1_000;
 /** The round trips from one entry until the next one is known: a notice, a read, an append, and the same again. */
 const tripsPerEntry = 3;
 /** The share of its lease after which a node lets no other go first. */
-const courtesy = 0.85;
+const urgentLeaseShare = 0.85;
 
 /** Keeps this node on the roll, and strikes off those that have stopped renewing. */
 export class Membership {
-  roll: Roll = new Roll();
-  /** Of the newest entry in `roll`. */
+  directory: ActorDirectory = new ActorDirectory();
+  /** Of the newest entry in `directory`. */
   position = 0;
   /** Grows each time that this node was struck off. */
   term = 0;
@@ -45,7 +45,7 @@ export class Membership {
   /** Whether it has joined, and knows of no other copy. */
   isAlone = false;
   readonly #options: MembershipOptions;
-  readonly #log: ClaimLog<RollEntry>;
+  readonly #log: LeaseLog<DirectoryEntry>;
   /** By address, on the log's scale. */
   readonly #heardAt: Map<string, number> = new Map();
   /** The position from which it claims its present kinds. */
@@ -64,11 +64,11 @@ export class Membership {
     this.#options = options;
     const missed = (): void => {
       const was = this.#own;
-      this.roll = new Roll();
+      this.directory = new ActorDirectory();
       if (was !== undefined) this.#struckOff();
     };
-    const saw = (entry: RollEntry, position: number): void => this.#saw(entry, position);
-    this.#log = new ClaimLog({ ...options, saw, missed, tend: () => this.#tend() });
+    const saw = (entry: DirectoryEntry, position: number): void => this.#saw(entry, position);
+    this.#log = new LeaseLog({ ...options, saw, missed, tend: () => this.#tend() });
     void this.#log.keep();
   }
 
@@ -80,18 +80,18 @@ export class Membership {
 
   /** Whether it may start the actors of this kind whose home it is. */
   mayStart(kind: string): boolean {
-    return this.roll.hasHeardAll(this.#options.self.address, kind, this.#since);
+    return this.directory.hasHeardAll(this.#options.self.address, kind, this.#since);
   }
 
   /** Whether that node has missed a renewal, or has not answered the joining of this one. */
-  isSilent({ address, ms, position }: Listed): boolean {
+  isSilent({ address, ms, position }: ListedMember): boolean {
     return position < this.#joinedAt || isLate(this.#log.silence(this.#heardAt.get(address) ?? Infinity), ms);
   }
 
   /** Writes what it claims at once. @throws LogError, ClusterError */
   announce(): Promise<void> {
     this.#isAwaited = true;
-    return this.#log.turn();
+    return this.#log.step();
   }
 
   leave(): Promise<void> {
@@ -102,18 +102,18 @@ export class Membership {
     });
   }
 
-  get #own(): Listed | undefined {
-    return this.roll.members.get(this.#options.self.address);
+  get #own(): ListedMember | undefined {
+    return this.directory.members.get(this.#options.self.address);
   }
 
-  get #others(): Listed[] {
-    return [...this.roll.members.values()].filter((member) => member !== this.#own);
+  get #others(): ListedMember[] {
+    return [...this.directory.members.values()].filter((member) => member !== this.#own);
   }
 
   async #tend(): Promise<void> {
     // A look would only hold up the next renewal while entries arrive, or if that is due: it fails unless this node has read all.
     const isQuiet = this.#options.clock.now() - this.#sawAt > tripsPerEntry * this.#log.tripMs;
-    if (isQuiet && !this.#isDue && this.#others.some((member) => this.isSilent(member))) await this.#log.look();
+    if (isQuiet && !this.#isDue && this.#others.some((member) => this.isSilent(member))) await this.#log.catchUp();
     while (!this.#isLeaving) {
       const dead = this.#others.find((member) => this.#isDead(member));
       if (dead !== undefined) await this.#write({ gone: dead.address });
@@ -130,14 +130,14 @@ export class Membership {
     const { clock, leaseMs, waits } = this.#options;
     const own = this.#own;
     const age = clock.now() - this.#renewedAt;
-    if (this.#isAwaited || own === undefined || age >= courtesy * leaseMs) return true;
+    if (this.#isAwaited || own === undefined || age >= urgentLeaseShare * leaseMs) return true;
     if (age < Math.min(leaseMs / renewalsPerLease, waits().length > 0 ? waitingMs : Infinity)) return false;
     const earlier = this.#others.filter(({ position }) => position < own.position).length;
     return clock.now() - this.#sawAt >= earlier * tripsPerEntry * this.#log.tripMs;
   }
 
   /** A service that starts again after a crash should not wait for its own earlier run. */
-  #isDead({ address, machine, pid, at, ms }: Listed): boolean {
+  #isDead({ address, machine, pid, at, ms }: ListedMember): boolean {
     const { self, wallClock, hasEnded } = this.#options;
     const age = wallClock() - at;
     if (!this.hasJoined && age > ms + skewMs) return true;
@@ -163,17 +163,17 @@ export class Membership {
     changed(false);
   }
 
-  #write(entry: RollEntry): Promise<boolean> {
+  #write(entry: DirectoryEntry): Promise<boolean> {
     const oldest = (): number => Math.min(this.#log.end, ...this.#others.map(({ position }) => position));
     return this.#log.write(entry, () => Math.min(oldest(), this.#own?.position ?? Infinity));
   }
 
-  #saw(entry: RollEntry, position: number): void {
+  #saw(entry: DirectoryEntry, position: number): void {
     const { self, changed, clock } = this.#options;
     this.#sawAt = clock.now();
     this.position = position;
     const wasListed = this.#own !== undefined;
-    const hasMoved = this.roll.apply(entry, position);
+    const hasMoved = this.directory.apply(entry, position);
     if (!wasListed && this.#own !== undefined) this.#joinedAt = position;
     if ('gone' in entry) {
       this.#heardAt.delete(entry.gone);
@@ -183,9 +183,9 @@ export class Membership {
     this.isAlone = (this.#own !== undefined || this.#isLeaving) && this.#others.every(({ copy }) => copy === self.copy);
     changed(hasMoved);
     const isNewcomer = hasMoved && !('gone' in entry) && entry.address !== self.address;
-    const isAwaited = isNewcomer || this.roll.reshuffledAt === position;
+    const isAwaited = isNewcomer || this.directory.reshuffledAt === position;
     if (isAwaited && this.#own !== undefined) this.announce().catch(() => undefined);
-    else if (this.#own !== undefined && this.#isDue) this.#log.turn().catch(() => undefined);
+    else if (this.#own !== undefined && this.#isDue) this.#log.step().catch(() => undefined);
   }
 
   #struckOff(): void {

@@ -8,12 +8,12 @@
 //
 // Letters of releases 0.4 and 0.5 have no numbers, and pass as they come. Those releases ignore numbers and probes.
 import type { Clock, Timer } from '@muster/base';
-import { Recent } from '../recent.ts';
-import type { Head, Letter, Numbers } from './relay.ts';
+import { BoundedMap } from '../recent.ts';
+import type { Head, RelayMessage, Numbers } from './relay.ts';
 
-interface NumberingOptions {
+interface PeerSequenceOptions {
   readonly clock: Clock;
-  readonly send: (letter: Letter) => void;
+  readonly send: (message: RelayMessage) => void;
   readonly deliver: (head: Head, body: Uint8Array) => void;
   /** All messages between this node and that one are over. `read`: it has read the letters up to this number, and will read no others. */
   readonly broke: (address: string, why: string, read?: number) => void;
@@ -39,13 +39,13 @@ const lastProbeMs = 32_000;
 /** No message has it. */
 const noId = -1;
 
-export class Numbering {
-  readonly #options: NumberingOptions;
-  readonly #pairs: Recent<Pair> = new Recent();
+export class PeerSequence {
+  readonly #options: PeerSequenceOptions;
+  readonly #pairs: BoundedMap<Pair> = new BoundedMap();
   /** By address: whether its letters have numbers. */
-  readonly #isNumbered: Recent<boolean> = new Recent();
+  readonly #isNumbered: BoundedMap<boolean> = new BoundedMap();
 
-  constructor(options: NumberingOptions) {
+  constructor(options: PeerSequenceOptions) {
     this.#options = options;
   }
 
@@ -58,12 +58,12 @@ export class Numbering {
    * Returns the number of the letter. A `break` has none, since an epoch says the same to those who read it.
    * `isRepeated`: another one follows soon in any case, so no probe has to.
    */
-  send(letter: Letter, isRepeated: boolean = false): number {
-    const pair = this.#pairOf(letter.to);
-    if (letter.head.is !== 'break') pair.sent += 1;
+  send(message: RelayMessage, isRepeated: boolean = false): number {
+    const pair = this.#pairOf(message.to);
+    if (message.head.is !== 'break') pair.sent += 1;
     if (!isRepeated) pair.awaited = pair.sent;
-    this.#write(letter, pair);
-    this.#planProbe(letter.to, pair);
+    this.#write(message, pair);
+    this.#planProbe(message.to, pair);
     return pair.sent;
   }
 
@@ -140,12 +140,12 @@ export class Numbering {
     this.#write({ to, head: { is, id: noId } }, this.#pairOf(to));
   }
 
-  #write(letter: Letter, { epoch, sent, received, acked, read }: Pair): void {
+  #write(message: RelayMessage, { epoch, sent, received, acked, read }: Pair): void {
     const numbers = { epoch, sent, received, read: acked === undefined ? read : undefined };
-    this.#options.send({ ...letter, head: { ...letter.head, numbers } });
+    this.#options.send({ ...message, head: { ...message.head, numbers } });
   }
 }
 
-function isAcked({ acked = -1 }: Pair, letter: number): boolean {
-  return acked >= letter;
+function isAcked({ acked = -1 }: Pair, message: number): boolean {
+  return acked >= message;
 }

@@ -1,39 +1,39 @@
 import { virtualClock } from '@muster/base/testing';
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it, vi } from 'vitest';
-import type { Word } from './post.ts';
-import { Post } from './post.ts';
-import type { Letter } from './relay.ts';
+import type { RelayCall } from './post.ts';
+import { RelayChannel } from './post.ts';
+import type { RelayMessage } from './relay.ts';
 
 function postAt(address: string, hasNumbers: boolean = true) {
-  const letters: Letter[] = [];
+  const letters: RelayMessage[] = [];
   const collectors: (() => void)[] = [];
-  const heard: Word[] = [];
+  const heard: RelayCall[] = [];
   const broke = vi.fn();
-  const post = new Post({
+  const channel = new RelayChannel({
     address,
     clock: virtualClock(),
-    numbering: { send: (letter) => letters.push(letter), hasNumbers: () => hasNumbers },
+    sequence: { send: (sequenceNumber) => letters.push(sequenceNumber), hasNumbers: () => hasNumbers },
     beforeSending: (collect) => collectors.push(collect),
     others: () => ['b'],
-    heard: (_from, word) => heard.push(word),
+    heard: (_from, call) => heard.push(call),
     broke,
   });
   /** Brings its letters to another post. Returns their bytes. */
-  const carryTo = (other: Post): number => {
+  const carryTo = (other: RelayChannel): number => {
     for (const collect of collectors.splice(0)) collect();
     for (const { head, body = Buffer.alloc(0) } of letters) other.received(head as never, body);
     return letters
       .splice(0)
       .reduce((sum, { head, body }) => sum + JSON.stringify(head).length + (body?.length ?? 0), 0);
   };
-  return { post, letters, heard, broke, carryTo };
+  return { channel, letters, heard, broke, carryTo };
 }
 
 describe('The post between copies', () => {
   it('ends the messages of this node at a reset, and tells the others at once', () => {
-    const { post, broke, letters } = postAt('a');
-    post.reset('why');
+    const { channel, broke, letters } = postAt('a');
+    channel.reset('why');
     expect(broke.mock.calls).toEqual([[undefined, 'why', false]]);
     expect(letters).toEqual([{ to: 'b', head: { is: 'break', from: 'a', id: 0 } }]);
   });
@@ -45,9 +45,9 @@ describe('The post between copies', () => {
       const batch = randomBytes(size);
       let bytes = 0;
       for (let id = 1; id <= 500; id += 1) {
-        a.post.send('b', { id, say: 'rows', args: [1, batch] });
+        a.channel.send('b', { id, say: 'rows', args: [1, batch] });
         if (id % 100 > 0) continue;
-        bytes += a.carryTo(b.post);
+        bytes += a.carryTo(b.channel);
         const received = b.heard.splice(0).map(({ args }) => args[1] as Buffer);
         // A reader that changes its rows must not change those of the next.
         expect(received.filter((rows) => rows.equals(batch) && rows.fill(0))).toHaveLength(100);
@@ -57,8 +57,8 @@ describe('The post between copies', () => {
   );
 
   it('sends each word in a letter of its own to a copy of 0.5', () => {
-    const { post, letters } = postAt('a', false);
-    for (const id of [1, 2]) post.send('b', { id, say: 'rows', args: [1, Uint8Array.of(7)] });
+    const { channel, letters } = postAt('a', false);
+    for (const id of [1, 2]) channel.send('b', { id, say: 'rows', args: [1, Uint8Array.of(7)] });
     const head = { is: 'word', from: 'a', say: 'rows', json: '[1,{"$bytes":1}]', bytes: 1 };
     expect(letters).toEqual([1, 2].map((id) => ({ to: 'b', head: { ...head, id }, body: Buffer.of(7) })));
   });
@@ -71,13 +71,13 @@ describe('The post between copies', () => {
       const [a, b] = [postAt('a', hasNumbers), postAt('b')];
       for (let id = 1; id <= 400; id += 1) {
         const [one, other] = [(id * id) % 23, id % 29].map((at) => small[at] ?? null);
-        a.post.send('b', {
+        a.channel.send('b', {
           id,
           say: id % 5 === 0 ? 'reply' : 'rows',
           args: [id % 66 === 0 ? large[id % 4 === 0 ? 0 : 1] : one, { other }],
         });
-        if (id % 7 === 0 || id === 400) a.carryTo(b.post);
-        if (id % 91 === 0) a.post.forget('b');
+        if (id % 7 === 0 || id === 400) a.carryTo(b.channel);
+        if (id % 91 === 0) a.channel.forget('b');
       }
       const name = (bytes: unknown): number => batches.findIndex((batch) => bytes && batch.equals(bytes as Buffer));
       return b.heard.map(({ id, say, args }) => [id, say, name(args[0]), name((args[1] as { other: unknown }).other)]);

@@ -1,11 +1,11 @@
 import type { Clock, Timer } from '@muster/base';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import type { Numbering } from './numbering.ts';
+import type { PeerSequence } from './numbering.ts';
 import type { Head } from './relay.ts';
-import { Repeats } from './repeats.ts';
+import { SentBatchCache } from './repeats.ts';
 
 /** One call of a method, on its way between the two ends of a message. `id` is the number of that message at its caller's node. */
-export interface Word {
+export interface RelayCall {
   readonly id: number;
   readonly say: string;
   /** JSON, with bytes at any depth. */
@@ -14,26 +14,26 @@ export interface Word {
 
 /** The number of the letter that has carried a word, once there is one. */
 export interface Receipt {
-  letter?: number;
+  sequenceNumber?: number;
 }
 
-interface PostOptions {
+interface RelayChannelOptions {
   readonly address: string;
   readonly clock: Clock;
-  readonly numbering: Pick<Numbering, 'send' | 'hasNumbers'>;
+  readonly sequence: Pick<PeerSequence, 'send' | 'hasNumbers'>;
   /** Calls the function when the relay is about to send. */
   readonly beforeSending: (collect: () => void) => void;
   /** The addresses of all others. */
   readonly others: () => Iterable<string>;
-  readonly heard: (from: string, word: Word) => void;
+  readonly heard: (from: string, call: RelayCall) => void;
   /** Words from and to this node, or to any, may have been lost. Later ones arrive. `isUnsent`: none has ever left. */
   readonly broke: (address: string | undefined, why: string, isUnsent?: boolean) => void;
 }
 
 /** A word whose bytes were taken out. They follow each other in the body of its letter. */
-type Packed = readonly [id: number, say: string, json: string];
+type PackedCall = readonly [id: number, say: string, json: string];
 
-/** What stands for bytes in the JSON of a word: their length, or the slot of `Repeats` that has them, or both. */
+/** What stands for bytes in the JSON of a word: their length, or the slot of `SentBatchCache` that has them, or both. */
 interface BytesMark {
   readonly $bytes?: number;
   readonly $slot?: number | undefined;
@@ -41,7 +41,7 @@ interface BytesMark {
 
 /** The words for one node that travel together. */
 interface Bundle {
-  readonly words: Packed[];
+  readonly calls: PackedCall[];
   readonly parts: Uint8Array[];
   readonly receipt: Receipt;
   bytes: number;
@@ -51,8 +51,8 @@ interface Bundle {
 class Peer {
   /** The beginning of its next body. */
   readonly pieces: Uint8Array[] = [];
-  readonly sent: Repeats = new Repeats();
-  readonly received: Repeats = new Repeats();
+  readonly sent: SentBatchCache = new SentBatchCache();
+  readonly received: SentBatchCache = new SentBatchCache();
   bundle: Bundle | undefined;
 }
 
@@ -64,37 +64,37 @@ const noticeMs = 500;
  * Carries words of any size over the relay, and tells both ends when some may be missing. A node that numbers its letters gets all words
  * that wait in one, and equal rows once. So a publication travels once, however many subscribers that node has.
  */
-export class Post {
-  readonly #options: PostOptions;
+export class RelayChannel {
+  readonly #options: RelayChannelOptions;
   readonly #peers: Map<string, Peer> = new Map();
   /** Those who have not been told of a failure. */
   readonly #owed: Set<string> = new Set();
   #notice: Timer | undefined;
 
-  constructor(options: PostOptions) {
+  constructor(options: RelayChannelOptions) {
     this.#options = options;
   }
 
   /** It copies the bytes. */
-  send(to: string, { id, say, args }: Word): Receipt {
-    const { numbering, beforeSending } = this.#options;
+  send(to: string, { id, say, args }: RelayCall): Receipt {
+    const { sequence, beforeSending } = this.#options;
     this.#tellFailure(to);
     const peer = this.#peerAt(to);
-    const isBundled = numbering.hasNumbers(to);
+    const isBundled = sequence.hasNumbers(to);
     if (isBundled && peer.bundle === undefined) beforeSending(() => this.#flush(to));
-    peer.bundle ??= { words: [], parts: [], receipt: {}, bytes: 0 };
+    peer.bundle ??= { calls: [], parts: [], receipt: {}, bytes: 0 };
     const { bundle } = peer;
     const json = JSON.stringify(args, function (this: Record<string, unknown>, name, value: unknown) {
       const given = this[name];
       if (!(given instanceof Uint8Array)) return value;
-      const repeats = isBundled && say === 'rows' ? peer.sent : undefined;
-      const known = repeats?.find(given);
+      const cache = isBundled && say === 'rows' ? peer.sent : undefined;
+      const known = cache?.find(given);
       if (known !== undefined) return { $slot: known } satisfies BytesMark;
       bundle.parts.push(Buffer.from(given));
       bundle.bytes += given.length;
-      return { $bytes: given.length, $slot: repeats?.keep(given) } satisfies BytesMark;
+      return { $bytes: given.length, $slot: cache?.keep(given) } satisfies BytesMark;
     });
-    bundle.words.push([id, say, json]);
+    bundle.calls.push([id, say, json]);
     bundle.bytes += json.length;
     if (!isBundled || bundle.bytes > pieceBytes) this.#flush(to);
     return bundle.receipt;
@@ -112,7 +112,7 @@ export class Post {
     if (body.length !== head.bytes) return;
     let at = head.listBytes ?? 0;
     const list = at > 0 ? inflateRawSync(body.subarray(0, at)).toString() : undefined;
-    const words = list === undefined ? [[head.id, head.say, head.json] as const] : (JSON.parse(list) as Packed[]);
+    const calls = list === undefined ? [[head.id, head.say, head.json] as const] : (JSON.parse(list) as PackedCall[]);
     let isComplete = true;
     const revive = (_name: string, mark: BytesMark | null): unknown => {
       const { $bytes, $slot } = mark ?? {};
@@ -122,7 +122,7 @@ export class Post {
       else if ($bytes !== undefined && $slot !== undefined) peer.received.keep(bytes, $slot);
       return bytes;
     };
-    for (const [id, say, json] of words) {
+    for (const [id, say, json] of calls) {
       const args = JSON.parse(json, revive) as unknown[];
       // Otherwise it is for a message that this node has given up, since it took the sender for ended.
       if (isComplete) this.#options.heard(from, { id, say, args });
@@ -158,22 +158,22 @@ export class Post {
   }
 
   #flush(to: string): void {
-    const { address: from, numbering } = this.#options;
+    const { address: from, sequence } = this.#options;
     const peer = this.#peers.get(to);
     if (peer?.bundle === undefined) return;
-    const { words, parts, receipt } = peer.bundle;
+    const { calls, parts, receipt } = peer.bundle;
     peer.bundle = undefined;
-    const list = words.length > 1 ? deflateRawSync(JSON.stringify(words)) : undefined;
-    const [id, say, json] = list === undefined ? (words[0] as Packed) : [0, '', ''];
+    const list = calls.length > 1 ? deflateRawSync(JSON.stringify(calls)) : undefined;
+    const [id, say, json] = list === undefined ? (calls[0] as PackedCall) : [0, '', ''];
     let body = Buffer.concat(list === undefined ? parts : [list, ...parts]);
     const head = { is: 'word', from, id, say, json, bytes: body.length, listBytes: list?.length } as const;
     for (; body.length > pieceBytes; body = body.subarray(pieceBytes))
-      numbering.send({ to, head: { is: 'piece', from, id }, body: body.subarray(0, pieceBytes) });
-    receipt.letter = numbering.send({ to, head, body });
+      sequence.send({ to, head: { is: 'piece', from, id }, body: body.subarray(0, pieceBytes) });
+    receipt.sequenceNumber = sequence.send({ to, head, body });
   }
 
   #tellFailure(to: string): void {
-    const { address: from, numbering } = this.#options;
-    if (this.#owed.delete(to)) numbering.send({ to, head: { is: 'break', from, id: 0 } });
+    const { address: from, sequence } = this.#options;
+    if (this.#owed.delete(to)) sequence.send({ to, head: { is: 'break', from, id: 0 } });
   }
 }

@@ -3,7 +3,7 @@ import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
 import { bytesOf, lacksRight, PostgresConnection, reading, sqlOf } from '@muster/backends/postgres';
 import type { Clock, ErrorCode } from '@muster/base';
 import { ClusterError, messageOf, pause, within } from '@muster/base';
-import { Looks } from './looks.ts';
+import { RelayPoller } from './looks.ts';
 
 export const relayVersion = 1;
 
@@ -38,7 +38,7 @@ export type Head = { readonly id: number; readonly notifier?: string; readonly n
   | { readonly is: 'break'; readonly from: string }
 );
 
-export interface Letter {
+export interface RelayMessage {
   readonly to: string;
   readonly head: Head;
   /** Packed arguments, or a packed result. */
@@ -69,15 +69,15 @@ const table: Table = {
 /** Nobody waits for older letters. The bound also keeps a look short while somebody's long transaction holds deleted rows. */
 const oldest = `now() - interval '30 s'`;
 const sweepMs = 60_000;
-const atOnce = { letters: 1_000, bytes: 4 * 2 ** 20 };
+const maxPerExchange = { messages: 1_000, bytes: 4 * 2 ** 20 };
 /** Milliseconds until the next look after an error. */
-const rests = { failed: 500, denied: 60_000 };
+const backoffMs = { failed: 500, denied: 60_000 };
 /** The log store reports a server that is away. After so many failures in a row, the relay does so too. */
 const maxQuietFailures = 20;
 const empty = new Uint8Array(0);
 
 /** How long a start waits for the database, in ms. */
-const patienceMs = 2_000;
+const startTimeoutMs = 2_000;
 
 /** The log store warns of the same server. */
 function connect(database: PostgresOptions, clock: Clock): Promise<PostgresConnection> {
@@ -91,7 +91,7 @@ export async function expectRelay(database: PostgresOptions, clock: Clock): Prom
     const text = `${reading} with taken as (delete from ${connection.table} where false returning version) insert into ${connection.table} (version) select version from taken`;
     await connection.query({ text }).finally(() => connection.close());
   };
-  await within(probe(), { ms: patienceMs, clock, holdsProcess: true }).catch((cause: unknown) => {
+  await within(probe(), { ms: startTimeoutMs, clock, holdsProcess: true }).catch((cause: unknown) => {
     if (!lacksRight(cause)) return;
     const text = `Copies of this service could not reach each other's actors and queues. The user of the database needs select, insert and delete on the table relay: ${messageOf(cause)}`;
     throw new ClusterError('bad_options', text, { detail: 'logs', cause });
@@ -104,11 +104,11 @@ export async function expectRelay(database: PostgresOptions, clock: Clock): Prom
  */
 export class Relay {
   readonly #options: RelayOptions;
-  readonly #unsent: Letter[] = [];
+  readonly #unsent: RelayMessage[] = [];
   readonly #collectors: (() => void)[] = [];
   readonly #flushing: (() => void)[] = [];
   #connection: PostgresConnection | undefined;
-  readonly #looks: Looks = new Looks();
+  readonly #poller: RelayPoller = new RelayPoller();
   #listener: { readonly isHeard: boolean } | undefined;
   /** Ends the pause behind the present exchange. */
   #hurry: AbortController | undefined;
@@ -124,9 +124,9 @@ export class Relay {
     void this.#run();
   }
 
-  send(letter: Letter): void {
+  send(message: RelayMessage): void {
     this.#wake();
-    this.#unsent.push(letter);
+    this.#unsent.push(message);
   }
 
   /** Lets the function send its letters at the last moment, so that all which comes until then can share one. */
@@ -175,7 +175,7 @@ export class Relay {
     this.#collectors.length = 0;
     this.#options.failed(error, this.#connection === undefined || (code === 'denied' && !this.#hasWorked));
     if (wasQuiet && this.#failures >= maxQuietFailures && !this.#isClosed) this.#options.stuck(error);
-    return code === 'denied' ? rests.denied : rests.failed;
+    return code === 'denied' ? backoffMs.denied : backoffMs.failed;
   }
 
   /** Returns the milliseconds until the next look. */
@@ -184,35 +184,35 @@ export class Relay {
     this.#connection ??= await connect(database, clock);
     this.#listener ??= this.#connection.listen((topic = address) => topic === address && this.#hurry?.abort(null));
     for (const collect of this.#collectors.splice(0)) collect();
-    const letters = this.#take();
-    for (const { to, head } of letters) if (head.is !== 'probe') this.#looks.sent(to, clock.now());
-    const rows: Row[] = await this.#connection.query({ text: this.#statements(this.#connection, letters) });
+    const messages = this.#take();
+    for (const { to, head } of messages) if (head.is !== 'probe') this.#poller.sent(to, clock.now());
+    const rows: Row[] = await this.#connection.query({ text: this.#statements(this.#connection, messages) });
     this.#hasWorked = true;
     this.#failures = 0;
     for (const [json, body] of rows) {
       const head = JSON.parse(bytesOf(json).toString()) as Head;
-      this.#looks.received(head.notifier, clock.now());
+      this.#poller.received(head.notifier, clock.now());
       received(head, bytesOf(body));
     }
-    return this.#looks.nextIn(clock.now(), this.#listener.isHeard);
+    return this.#poller.nextIn(clock.now(), this.#listener.isHeard);
   }
 
-  #take(): Letter[] {
+  #take(): RelayMessage[] {
     let [count, bytes] = [0, 0];
-    for (; count < Math.min(this.#unsent.length, atOnce.letters) && bytes < atOnce.bytes; count += 1)
+    for (; count < Math.min(this.#unsent.length, maxPerExchange.messages) && bytes < maxPerExchange.bytes; count += 1)
       bytes += this.#unsent[count]?.body?.length ?? 0;
     return this.#unsent.splice(0, count);
   }
 
-  #statements(connection: PostgresConnection, letters: readonly Letter[]): string {
+  #statements(connection: PostgresConnection, messages: readonly RelayMessage[]): string {
     const [{ address, clock }, name] = [this.#options, connection.table];
     const sweeps = clock.now() - this.#sweptAt >= sweepMs;
     if (sweeps) this.#sweptAt = clock.now();
-    const values = letters.map(
+    const values = messages.map(
       ({ to, head, body = empty }) =>
         `(${(this.#count += 1)}, ${relayVersion}, ${literalOf(to)}, ${sqlOf(Buffer.from(JSON.stringify({ ...head, notifier: address })))}, ${sqlOf(body)})`,
     );
-    const notices = [...new Set(letters.map(({ to }) => to))].map((to) => connection.notifying(to));
+    const notices = [...new Set(messages.map(({ to }) => to))].map((to) => connection.notifying(to));
     const insert = `insert into ${name} (n, version, recipient, head, body) overriding system value values ${values.join()} returning ${notices.join()}`;
     return `${reading}
       ${sweeps ? `delete from ${name} where at < ${oldest};` : ''}

@@ -4,7 +4,7 @@ const slots = 8;
 const maxBytes = 2 ** 21;
 
 /** The last batches of rows that one node has sent to another. Both keep them, so that an equal one can travel as the number of its slot. */
-export class Repeats {
+export class SentBatchCache {
   readonly #kept: Buffer[] = [];
   #count = 0;
 

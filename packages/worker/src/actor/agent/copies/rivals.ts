@@ -5,23 +5,23 @@ import { ClusterError, pause, wallClock, within } from '@muster/base';
 import { livenessOf, machineMark } from '@muster/base/os';
 import type { Log, LogStore } from '@muster/log';
 import { newestOf, withLog } from '../journal/whole-log.ts';
-import type { RollEntry } from './roll.ts';
-import { Roll, rollLog } from './roll.ts';
+import type { DirectoryEntry } from './roll.ts';
+import { ActorDirectory, directoryLog } from './roll.ts';
 
 /** Its newest entry has the time at which any node that is no copy last showed that it runs. */
 const nodesLog = '/nodes';
 
 /** Milliseconds between two such entries. */
-export const signMs = 2_000;
+export const heartbeatMs = 2_000;
 /** Clocks of machines differ by less. */
 export const skewMs = 60_000;
 /** The longest wait for a sign of life, whatever the lease is. */
 const maxWaitMs = 30_000;
-const lookMs = 200;
+const pollMs = 200;
 
 /** A database that is away does not stop a start. */
 export function unlessAway<T>(answer: Promise<T>, clock: Clock): Promise<T | undefined> {
-  return within(answer, { ms: signMs, clock, holdsProcess: true }).catch(() => undefined);
+  return within(answer, { ms: heartbeatMs, clock, holdsProcess: true }).catch(() => undefined);
 }
 
 export const parse = (value: Uint8Array): unknown => JSON.parse(Buffer.from(value).toString());
@@ -43,16 +43,16 @@ export async function expectNoNodes(open: Promise<LogStore>, clock: Clock): Prom
     open.then((store) => withLog(store, nodesLog, newestOf)),
     clock,
   );
-  const ms = 3 * signMs;
+  const ms = 3 * heartbeatMs;
   if (newest === undefined || wallClock() - Number(parse(newest.value)) > ms + skewMs) return;
   const isRenewed = async (log: Log): Promise<boolean> => (await log.end()) > newest.position;
-  if (await withLog(await open, nodesLog, (log) => happens(() => isRenewed(log), ms, clock)))
-    throw rivalry('Nodes run actors on this database. Stop them first, or use connect() to reach them.');
+  if (await withLog(await open, nodesLog, (log) => pollUntil(() => isRenewed(log), ms, clock)))
+    throw conflictError('Nodes run actors on this database. Stop them first, or use connect() to reach them.');
 }
 
 /** @throws ClusterError `bad_options` */
 export async function expectNoCopies(open: Promise<LogStore>, clock: Clock): Promise<void> {
-  const read = async (): Promise<Roll> => withLog(await open, rollLog, rollOf);
+  const read = async (): Promise<ActorDirectory> => withLog(await open, directoryLog, directoryOf);
   const listed = [...((await unlessAway(read(), clock))?.members.values() ?? [])];
   const isHere = (machine: string | undefined): boolean => machine !== undefined && machine === machineMark();
   const members = listed.filter(
@@ -63,28 +63,28 @@ export async function expectNoCopies(open: Promise<LogStore>, clock: Clock): Pro
   const isRenewed = async (): Promise<boolean> =>
     [...(await read()).members.values()].some((each) => each.position > position);
   const isRunning = members.some(({ at, ms, machine }) => isHere(machine) && wallClock() - at <= ms);
-  if (isRunning || (await happens(isRenewed, Math.max(...members.map(({ ms }) => ms)), clock)))
-    throw rivalry(
+  if (isRunning || (await pollUntil(isRenewed, Math.max(...members.map(({ ms }) => ms)), clock)))
+    throw conflictError(
       'A copy of a service runs with Cluster.start or Cluster.local on the database of --logs. Stop all copies first.',
     );
 }
 
-async function rollOf(log: Log): Promise<Roll> {
-  const roll = new Roll();
-  for await (const { value, position } of log.read()) roll.apply(parse(value) as RollEntry, position);
-  return roll;
+async function directoryOf(log: Log): Promise<ActorDirectory> {
+  const directory = new ActorDirectory();
+  for await (const { value, position } of log.read()) directory.apply(parse(value) as DirectoryEntry, position);
+  return directory;
 }
 
-export async function happens(look: () => Promise<boolean>, ms: number, clock: Clock): Promise<boolean> {
+export async function pollUntil(check: () => Promise<boolean>, ms: number, clock: Clock): Promise<boolean> {
   const until = clock.now() + Math.min(ms, maxWaitMs);
   while (clock.now() < until) {
-    await pause(lookMs, { clock, holdsProcess: true });
-    if (await unlessAway(look(), clock)) return true;
+    await pause(pollMs, { clock, holdsProcess: true });
+    if (await unlessAway(check(), clock)) return true;
   }
   return false;
 }
 
-function rivalry(text: string): ClusterError {
+function conflictError(text: string): ClusterError {
   const why = 'Copies and nodes would each run their own actor of one name. Another service needs its own schema.';
   return new ClusterError('bad_options', `${text} ${why}`, { detail: 'logs' });
 }

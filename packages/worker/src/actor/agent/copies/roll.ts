@@ -41,19 +41,19 @@ export interface Member {
 /** The part of an entry that changes while its node runs. */
 export type Claims = Pick<Member, 'kinds' | 'handlers' | 'versions' | 'keeps' | 'waits'>;
 
-export const rollLog = '/copies';
+export const directoryLog = '/copies';
 
 /** An entry of that log: a node joins or renews, or it has left or was struck off. */
-export type RollEntry = Member | { readonly gone: string };
+export type DirectoryEntry = Member | { readonly gone: string };
 
-export interface Listed extends Omit<Member, 'keeps'> {
+export interface ListedMember extends Omit<Member, 'keeps'> {
   readonly keeps: ReadonlySet<string> | 'many';
   /** Of its newest entry. */
   readonly position: number;
 }
 
 /** An actor, as far as it decides where it runs. */
-export interface Placed {
+export interface ActorIdentity {
   readonly kind: string;
   readonly key: string;
   /** The name of the node to which it is pinned. */
@@ -72,17 +72,17 @@ export function markOf(actor: string): string {
  * The nodes of all copies, and which of them runs which actor. Each actor has a home, which follows from the list alone. It starts there
  * once no other node can run it: each has written an entry since the home has joined, and so knows of it, and does not keep that actor.
  */
-export class Roll {
-  readonly members: Map<string, Listed> = new Map();
+export class ActorDirectory {
+  readonly members: Map<string, ListedMember> = new Map();
   /** The position of the last entry that may have moved actors between any two nodes, and not only to or from the one that it names. */
   reshuffledAt = 0;
   /** Whether a node is passed over because it lacks a handler. */
   #isNarrowed = false;
   /** By kind, then by copy. */
-  readonly #hosts: Map<string, Map<string, Listed[]>> = new Map();
+  readonly #hosts: Map<string, Map<string, ListedMember[]>> = new Map();
 
   /** Returns whether actors may have other homes now. */
-  apply(entry: RollEntry, position: number): boolean {
+  apply(entry: DirectoryEntry, position: number): boolean {
     if ('gone' in entry) return this.members.delete(entry.gone) && this.#changed(position);
     const before = this.members.get(entry.address);
     const keeps = entry.keeps === 'many' ? entry.keeps : new Set(entry.keeps);
@@ -92,9 +92,9 @@ export class Roll {
   }
 
   /** The address of the actor's home. Within a copy, it is the node that its coordinator would choose. Undefined: no node has the kind. */
-  homeOf({ kind, key, pin }: Placed): string | undefined {
+  homeOf({ kind, key, pin }: ActorIdentity): string | undefined {
     const [copies, name] = [this.#hostsOf(kind), `${kind}\0${key}`];
-    const fits = ({ node }: Listed): boolean => pin === undefined || node === pin;
+    const fits = ({ node }: ListedMember): boolean => pin === undefined || node === pin;
     const ranked = rendezvous([...copies.keys()], name).map((copy) => copies.get(copy) ?? []);
     const nodes = ranked.find((all) => all.some(fits))?.filter(fits) ?? ranked[0] ?? [];
     if (nodes.length < 2) return nodes[0]?.address;
@@ -106,12 +106,12 @@ export class Roll {
   }
 
   /** The address of the node that keeps the actor, or else of its home. */
-  ownerOf(actor: Placed): string | undefined {
-    return this.keeperOf(`${actor.kind}/${actor.key}`, actor.pin) ?? this.homeOf(actor);
+  ownerOf(actor: ActorIdentity): string | undefined {
+    return this.listedOwnerOf(`${actor.kind}/${actor.key}`, actor.pin) ?? this.homeOf(actor);
   }
 
   /** The address of the node that lists the actor with this name among those that it keeps. */
-  keeperOf(name: string, pin?: string): string | undefined {
+  listedOwnerOf(name: string, pin?: string): string | undefined {
     let mark: string | undefined;
     for (const { address, node, keeps } of this.members.values()) {
       if (keeps === 'many' || keeps.size === 0 || (pin ?? node) !== node) continue;
@@ -150,20 +150,20 @@ export class Roll {
     return true;
   }
 
-  #having(kind: string): Listed[] {
+  #having(kind: string): ListedMember[] {
     return [...this.members.values()].filter(({ kinds }) => kinds.includes(kind));
   }
 
   /** In a deployment, the nodes that have every handler of the kind can serve all callers. If there are none, all take part. */
-  #fittest(kind: string): Listed[] {
+  #fittest(kind: string): ListedMember[] {
     const all = this.#having(kind);
-    const handlersOf = ({ handlers }: Listed): string[] => handlers.filter((name) => name.startsWith(`${kind}.`));
+    const handlersOf = ({ handlers }: ListedMember): string[] => handlers.filter((name) => name.startsWith(`${kind}.`));
     const known = new Set(all.flatMap(handlersOf));
     const complete = all.filter((member) => handlersOf(member).length === known.size);
     return complete.length > 0 ? complete : all;
   }
 
-  #hostsOf(kind: string): ReadonlyMap<string, Listed[]> {
+  #hostsOf(kind: string): ReadonlyMap<string, ListedMember[]> {
     let copies = this.#hosts.get(kind);
     if (copies !== undefined) return copies;
     this.#hosts.set(kind, (copies = new Map()));

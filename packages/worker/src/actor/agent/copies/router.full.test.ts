@@ -10,13 +10,13 @@ import { describe, expect, it, vi } from 'vitest';
 import type { Executor, ExecutorEvents, JobEntry } from '../../../contract/executor.ts';
 import type { JobView } from '../../../contract/views.ts';
 import type { MessageListener } from '../life/message.ts';
-import { Deadlocks } from './deadlocks.ts';
-import { Hosting } from './hosting.ts';
-import { Numbering } from './numbering.ts';
-import { Post } from './post.ts';
-import type { Head, Letter } from './relay.ts';
+import { DeadlockDetector } from './deadlocks.ts';
+import { ActorOwnership } from './hosting.ts';
+import { PeerSequence } from './numbering.ts';
+import { RelayChannel } from './post.ts';
+import type { Head, RelayMessage } from './relay.ts';
 import { Router } from './router.ts';
-import { Visit } from './visit.ts';
+import { InboundCall } from './visit.ts';
 
 type Bug = 'ignores-gaps' | 'sends-no-probe' | 'repeats-what-was-read' | 'starts-at-once' | 'breaks-for-each-outage';
 
@@ -51,7 +51,7 @@ class World {
   readonly messages: Map<string, Message> = new Map();
   readonly violations: Set<string> = new Set();
   /** The table `relay`. */
-  rows: Letter[] = [];
+  rows: RelayMessage[] = [];
   /** Of the database, in each direction. */
   delayMs = 2;
   /** By caller and actor: the newest message that has run. */
@@ -111,8 +111,8 @@ class Copy {
   sleepsUntil = 0;
   readonly #world: World;
   readonly #router: Router;
-  readonly #hosting: Hosting;
-  readonly #unsent: Letter[] = [];
+  readonly #ownership: ActorOwnership;
+  readonly #unsent: RelayMessage[] = [];
   readonly #collectors: (() => void)[] = [];
   readonly #own: Map<JobView, { end: (how: string) => void; executor?: Executor }> = new Map();
   #tasks = 0;
@@ -123,24 +123,24 @@ class Copy {
     this.address = address;
     const common = { address, clock, wallClock: () => clock.now() };
     const fail = (job: JobView, error: ClusterError): void =>
-      job instanceof Visit ? job.refuse(error) : this.#own.get(job)?.end(error.code);
-    const deadlocks = new Deadlocks({ ...common, fail });
+      job instanceof InboundCall ? job.refuse(error) : this.#own.get(job)?.end(error.code);
+    const deadlocks = new DeadlockDetector({ ...common, fail });
     const logs = { node: 'n', store: async () => ({ open: () => this.#slowLog() }) };
-    const numbering = new Numbering({
+    const sequence = new PeerSequence({
       clock,
       send: (letter) => void ((bug !== 'sends-no-probe' || letter.head.is !== 'probe') && this.#unsent.push(letter)),
-      deliver: (head, body) => post.received(head as never, body),
+      deliver: (head, body) => channel.received(head as never, body),
       broke: (other, why, read) => this.#router.broke(other, why, false, bug === 'repeats-what-was-read' ? 0 : read),
     });
-    const post: Post = new Post({
+    const channel: RelayChannel = new RelayChannel({
       ...common,
-      numbering,
+      sequence,
       beforeSending: (collect) => this.#collectors.push(collect),
-      others: () => this.#hosting.others,
+      others: () => this.#ownership.others,
       heard: (from, word) => this.#router.heard(from, word),
       broke: (...news) => this.#router.broke(...news),
     });
-    this.#hosting = new Hosting({
+    this.#ownership = new ActorOwnership({
       ...common,
       self: { version: 1, address, copy: address, node: 'n', ms: 7_000, pid: 1 },
       leaseMs: 5_000,
@@ -152,24 +152,24 @@ class Copy {
       changed: () => this.#router.changed(),
       note: () => undefined,
       struckOff: () => {
-        numbering.reset();
-        post.reset('struck off');
+        sequence.reset();
+        channel.reset('struck off');
       },
     } as never);
-    if (bug === 'starts-at-once') this.#hosting.membership.mayStart = () => true;
+    if (bug === 'starts-at-once') this.#ownership.membership.mayStart = () => true;
     this.#router = new Router({
       clock,
       fail,
       logs,
-      post,
+      channel,
       deadlocks,
-      hosting: this.#hosting,
+      ownership: this.#ownership,
       nextTask: () => (this.#tasks += 1),
       entryOf: (job: string) => jobs.get(job),
       enter: (job: JobView, told: MessageListener) => this.#enter(job, told),
       leave: () => undefined,
     } as never);
-    void this.#relay(numbering, post, isOld || bug === 'ignores-gaps');
+    void this.#relay(sequence, channel, isOld || bug === 'ignores-gaps');
   }
 
   send(message: Message): void {
@@ -261,7 +261,7 @@ class Copy {
   }
 
   /** As `Relay` does. An exchange that fails may have had its effect. */
-  async #relay(numbering: Numbering, post: Post, isOld: boolean): Promise<void> {
+  async #relay(sequence: PeerSequence, channel: RelayChannel, isOld: boolean): Promise<void> {
     const world = this.#world;
     const { clock, random } = world;
     const rest = (ms: number): Promise<void> => new Promise((done) => clock.after(ms, done));
@@ -275,14 +275,14 @@ class Copy {
       if (isFailing) {
         this.#unsent.length = 0;
         this.#collectors.length = 0;
-        numbering.reset();
-        post.failed('the database is away');
+        sequence.reset();
+        channel.failed('the database is away');
         await rest(460);
-      } else if (!this.isKilled) for (const { head, body } of taken) numbering.received(head, body ?? Buffer.alloc(0));
+      } else if (!this.isKilled) for (const { head, body } of taken) sequence.received(head, body ?? Buffer.alloc(0));
     }
   }
 
-  #exchange(letters: readonly Letter[], isOld: boolean): Letter[] {
+  #exchange(letters: readonly RelayMessage[], isOld: boolean): RelayMessage[] {
     const world = this.#world;
     const plain = (head: Head): Head => ({ ...head, numbers: undefined as never });
     for (const { head, ...letter } of letters) {
@@ -375,7 +375,7 @@ describe('The router of actors', { timeout: 120_000 }, () => {
     const world = new World(1);
     for (let count = 0; count < 2; count += 1) world.add();
     await world.clock.pass(1_000);
-    using _ = vi.spyOn(Hosting.prototype, 'placeOf').mockReturnValue({ waitsFor: 'upgrade' });
+    using _ = vi.spyOn(ActorOwnership.prototype, 'destinationOf').mockReturnValue({ waitsFor: 'upgrade' });
     const call = world.send(false);
     await world.clock.pass(11_000);
     expect(call.end).toBe('version_mismatch');
@@ -409,9 +409,9 @@ describe('The router of actors', { timeout: 120_000 }, () => {
     world.delayMs = 3_000;
     world.add();
     const calls = Array.from({ length: 3_000 }, () => world.send(false));
-    using placeOf = vi.spyOn(Hosting.prototype, 'placeOf');
+    using destinationOf = vi.spyOn(ActorOwnership.prototype, 'destinationOf');
     await world.clock.pass(1_000);
-    expect(placeOf.mock.calls.length).toBeLessThan(50);
+    expect(destinationOf.mock.calls.length).toBeLessThan(50);
     world.delayMs = 2;
     await world.clock.pass(15_000);
     expect(new Set(calls.map(({ end }) => end))).toEqual(new Set(['ok']));

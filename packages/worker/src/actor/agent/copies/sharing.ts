@@ -2,16 +2,19 @@ import { livenessOf, machineMark } from '@muster/base/os';
 import type { Constants } from '@muster/rexi';
 import { constants as tableOf } from '@muster/rexi';
 import { renewalsPerLease } from './claim-log.ts';
-import type { HostingOptions } from './hosting.ts';
+import type { OwnershipOptions } from './hosting.ts';
 
 /** What a service has chosen for its copies. */
-export interface CopyChoices extends Partial<Pick<HostingOptions, 'plainActors' | 'left' | 'renewed'>> {
+export interface CopyChoices extends Partial<Pick<OwnershipOptions, 'plainActors' | 'left' | 'renewed'>> {
   readonly work?: boolean | undefined;
   readonly constants: Partial<Constants> | undefined;
 }
 
-interface Sharing extends Pick<HostingOptions, 'works' | 'plainActors' | 'left' | 'renewed' | 'leaseMs' | 'hasEnded'> {
-  readonly self: Pick<HostingOptions['self'], 'ms' | 'machine' | 'pid'>;
+interface Sharing extends Pick<
+  OwnershipOptions,
+  'works' | 'plainActors' | 'left' | 'renewed' | 'leaseMs' | 'hasEnded'
+> {
+  readonly self: Pick<OwnershipOptions['self'], 'ms' | 'machine' | 'pid'>;
 }
 
 /** How this node shares actors with other copies. */

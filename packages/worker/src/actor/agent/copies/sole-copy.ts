@@ -6,12 +6,12 @@ import { ClusterError, pause, wallClock } from '@muster/base';
 import { livenessOf, machineMark } from '@muster/base/os';
 import type { Log, LogStore } from '@muster/log';
 import { newestOf, withLog } from '../journal/whole-log.ts';
-import { happens, parse, signMs, skewMs, unlessAway } from './rivals.ts';
+import { pollUntil, parse, heartbeatMs, skewMs, unlessAway } from './rivals.ts';
 
 /** Its newest entry is the last sign of life of any node of the copy. */
-const signLog = '/sole-copy';
+const heartbeatLog = '/sole-copy';
 
-interface Sign {
+interface Heartbeat {
   readonly copy: string;
   readonly at: number;
   readonly machine: string | undefined;
@@ -23,15 +23,15 @@ interface Sign {
 export async function expectSoleCopy(open: Promise<LogStore>, copy: string, clock: Clock): Promise<void> {
   const store = await unlessAway(open, clock);
   if (store === undefined) return;
-  await withLog(store, signLog, async (log) => {
+  await withLog(store, heartbeatLog, async (log) => {
     const newest = await unlessAway(newestOf(log), clock);
     const isRenewed = async (): Promise<boolean> => {
       const next = await newestOf(log);
       return next !== undefined && next.position !== newest?.position && mayBeRival(next.value, copy);
     };
     const isRunning =
-      newest !== undefined && mayBeRival(newest.value, copy) && (await happens(isRenewed, 3 * signMs, clock));
-    const signed = isRunning ? undefined : await unlessAway(sign(log, copy, newest?.position ?? 0), clock);
+      newest !== undefined && mayBeRival(newest.value, copy) && (await pollUntil(isRenewed, 3 * heartbeatMs, clock));
+    const signed = isRunning ? undefined : await unlessAway(writeHeartbeat(log, copy, newest?.position ?? 0), clock);
     // If the sign has failed, another copy may have been quicker.
     if (signed !== undefined || !(isRunning || (await unlessAway(isRenewed(), clock)))) return;
     const text =
@@ -47,19 +47,19 @@ export async function showSoleCopy(
   waits: { clock: Clock; signal: AbortSignal },
 ): Promise<void> {
   const renew = async (log: Log): Promise<void> => {
-    const position = await sign(log, copy, await log.end());
+    const position = await writeHeartbeat(log, copy, await log.end());
     if (position > 1) await log.trim(position - 1);
   };
   while (!waits.signal.aborted) {
     await open()
-      .then((store) => withLog(store, signLog, renew))
+      .then((store) => withLog(store, heartbeatLog, renew))
       .catch(() => undefined); // The store reports its own outages, and another node's sign serves as well.
-    await pause(signMs, waits);
+    await pause(heartbeatMs, waits);
   }
 }
 
-function sign(log: Log, copy: string, after: number): Promise<number> {
-  const own: Sign = {
+function writeHeartbeat(log: Log, copy: string, after: number): Promise<number> {
+  const own: Heartbeat = {
     copy,
     at: Math.round(wallClock()),
     machine: machineMark(),
@@ -70,8 +70,8 @@ function sign(log: Log, copy: string, after: number): Promise<number> {
 }
 
 function mayBeRival(value: Uint8Array, own: string): boolean {
-  const { copy, at, machine, service, node } = parse(value) as Sign;
-  if (copy === own || wallClock() - at > 3 * signMs + skewMs) return false;
+  const { copy, at, machine, service, node } = parse(value) as Heartbeat;
+  if (copy === own || wallClock() - at > 3 * heartbeatMs + skewMs) return false;
   if (machine !== machineMark()) return true;
   return livenessOf(service) !== 'ended' && livenessOf(node) !== 'ended';
 }

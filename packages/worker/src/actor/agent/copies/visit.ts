@@ -6,34 +6,34 @@ import { requestsMs } from '../../define/actor-rules.ts';
 import type { MessageListener, Turn } from '../life/message.ts';
 
 /** What the caller's node is told: an event of the executor without its task, the `done` of an order, or `refused`. */
-export type News = keyof ExecutorEvents | 'done' | 'refused';
+export type CallEvent = keyof ExecutorEvents | 'done' | 'refused';
 
 export type Refused = Pick<ClusterError, 'code' | 'text' | 'detail'>;
 
-interface VisitOptions extends Pick<JobView, 'session' | 'entry' | 'task'> {
+interface InboundCallOptions extends Pick<JobView, 'session' | 'entry' | 'task'> {
   readonly clock: Clock;
   /** Bytes must be copied at once. */
-  readonly tell: (news: News, ...args: unknown[]) => void;
+  readonly tell: (event: CallEvent, ...args: unknown[]) => void;
   /** Called once, when nothing of it runs any more. */
   readonly over: () => void;
 }
 
 /** How long a handler may ignore that it was aborted, in ms, unless its kind allows more. */
-const patienceMs = 5_000;
+const abortGraceMs = 5_000;
 /** The caller's node fails the requests of a handler that is out of time. They need so many ms to get here. */
 const lastAnswersMs = 1_000;
 /** The reasons of an abort for which a handler has its finish time. */
-const ofCaller: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);
+const callerReasons: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);
 const empty = new Uint8Array(0);
 
 /** A message from another copy, at the node of its actor. Like any other, it passes the mailbox, and its answer waits for the log. */
-export class Visit implements JobView, MessageListener {
+export class InboundCall implements JobView, MessageListener {
   readonly session: SessionView;
   readonly entry: JobEntry;
   readonly task: Task;
   lost: string | undefined;
   hasReturned = false;
-  readonly #options: VisitOptions;
+  readonly #options: InboundCallOptions;
   /** Requests of the handler that the caller's node has not answered. */
   readonly #asked: Map<number, string> = new Map();
   #executor: Executor | undefined;
@@ -41,11 +41,11 @@ export class Visit implements JobView, MessageListener {
   #isOver = false;
   /** Its executor has confirmed the abort, so its event loop runs. */
   #isAborting = false;
-  #patience: Timer | undefined;
-  #patientUntil = Infinity;
+  #killTimer: Timer | undefined;
+  #killAt = Infinity;
   #turn: Turn | undefined;
 
-  constructor(options: VisitOptions) {
+  constructor(options: InboundCallOptions) {
     this.#options = options;
     this.session = options.session;
     this.entry = options.entry;
@@ -83,7 +83,7 @@ export class Visit implements JobView, MessageListener {
   }
 
   abort(reason: string): void {
-    this.#abort(reason, ofCaller.has(reason));
+    this.#abort(reason, callerReasons.has(reason));
   }
 
   #stopListening(): void {
@@ -97,14 +97,14 @@ export class Visit implements JobView, MessageListener {
     const executor = this.#executor;
     const rules = this.entry.actor?.rules;
     if (this.#isOver) return;
-    if (this.#patience === undefined && !this.hasReturned) executor?.abort(this.task.id, reason);
+    if (this.#killTimer === undefined && !this.hasReturned) executor?.abort(this.task.id, reason);
     if (executor === undefined || this.hasReturned || rules?.claimMs !== undefined) return this.#end('stopped');
     const finishMs = hasLeft ? requestsMs(this.entry) : undefined;
-    const ms = finishMs === undefined ? Math.max(patienceMs, rules?.finishMs ?? 0) : finishMs + lastAnswersMs;
-    if (clock.now() + ms >= this.#patientUntil) return;
-    this.#patientUntil = clock.now() + ms;
-    this.#patience?.cancel();
-    this.#patience = clock.after(ms, () => this.#giveUp(executor, finishMs !== undefined));
+    const ms = finishMs === undefined ? Math.max(abortGraceMs, rules?.finishMs ?? 0) : finishMs + lastAnswersMs;
+    if (clock.now() + ms >= this.#killAt) return;
+    this.#killAt = clock.now() + ms;
+    this.#killTimer?.cancel();
+    this.#killTimer = clock.after(ms, () => this.#giveUp(executor, finishMs !== undefined));
   }
 
   #giveUp(executor: Executor, mayHalt: boolean): void {
@@ -132,15 +132,15 @@ export class Visit implements JobView, MessageListener {
     if (this.#asked.delete(request)) this.#executor?.answer(request, ok, payload);
   }
 
-  #tell(news: News, ...args: unknown[]): void {
-    if (this.#isHeard) this.#options.tell(news, ...args);
+  #tell(event: CallEvent, ...args: unknown[]): void {
+    if (this.#isHeard) this.#options.tell(event, ...args);
   }
 
-  #end(news: News, ...args: unknown[]): void {
+  #end(event: CallEvent, ...args: unknown[]): void {
     if (this.#isOver) return;
-    this.#tell(news, ...args);
+    this.#tell(event, ...args);
     [this.#isOver, this.#isHeard] = [true, false];
-    this.#patience?.cancel();
+    this.#killTimer?.cancel();
     this.#dropRequests();
     this.#options.over();
   }
@@ -169,7 +169,7 @@ export class Visit implements JobView, MessageListener {
       aborting: () => void (this.#isAborting = true),
       returned: () => {
         this.hasReturned = true;
-        if (this.#patience !== undefined) this.#end('stopped');
+        if (this.#killTimer !== undefined) this.#end('stopped');
       },
       notice: (task, notice) =>
         this.#isHeard && isFollowed ? this.#tell('notice', notice) : executor.noted(task, true),

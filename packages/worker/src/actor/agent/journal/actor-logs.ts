@@ -7,13 +7,13 @@ import { sharedStoreOf } from '@muster/rexi';
 import { isSharedKind } from '../../log-code.ts';
 import { bringLogs } from '../archive/move-logs.ts';
 import type { Holding } from '../placement/given-logs.ts';
-import { GivenLogs } from '../placement/given-logs.ts';
-import { KeptRoster } from '../placement/kept-roster.ts';
-import { Recent } from '../recent.ts';
+import { LogHandover } from '../placement/given-logs.ts';
+import { StoredRoster } from '../placement/kept-roster.ts';
+import { BoundedMap } from '../recent.ts';
 import { hasLogsOf, identify, sealOf, unseal } from './store-identity.ts';
-import { StartLine } from './start-line.ts';
+import { ActivationLimiter } from './start-line.ts';
 import type { StoreMemory } from './store-memory.ts';
-import { Turns } from '../turns.ts';
+import { KeyedMutex } from '../turns.ts';
 import { expectFinished, finish } from './unfinished-store.ts';
 import { allowDeletions, VanishedLogs } from './vanished-logs.ts';
 
@@ -29,7 +29,7 @@ const startsPerConnection = 2;
 /** A store that was found to be the right one. */
 interface Checked {
   readonly store: LogStore;
-  readonly given: GivenLogs;
+  readonly given: LogHandover;
   /** Undefined: its logs end with the node by design, so nobody misses them. */
   readonly id: string | undefined;
 }
@@ -42,22 +42,22 @@ export class ActorLogs {
   /** The node's ID. */
   readonly node: string;
   /** By actor: whatever makes, moves or removes a log, or asks whether it exists, takes a turn. */
-  readonly turns: Turns = new Turns();
+  readonly locks: KeyedMutex = new KeyedMutex();
   /** With a store of the node's own, it is complete once that is open. */
-  readonly roster: KeptRoster;
+  readonly roster: StoredRoster;
   /** Whether other nodes can use the same logs. */
   readonly isShared: boolean;
   /** Whether the logs outlive the node, and it remembers where they are. */
   readonly lasts: boolean;
   readonly vanished: VanishedLogs;
   /** Only PostgreSQL has one, since it takes one request at a time on each connection. */
-  readonly startLine: StartLine | undefined;
+  readonly activationLimiter: ActivationLimiter | undefined;
   readonly #closing = new AbortController();
   readonly #config: LogStoreConfig | LogStore;
   readonly #memory: StoreMemory | undefined;
   readonly #entropy: Entropy;
   /** Actors that may begin in a shared store although other nodes hold logs of their kind. */
-  readonly #begun: Recent<true> = new Recent();
+  readonly #begun: BoundedMap<true> = new BoundedMap();
   /** Actors that were refused because a shared store has only a part of their logs. */
   readonly #halves: Set<string> = new Set();
   #store: Promise<LogStore> | undefined;
@@ -72,12 +72,12 @@ export class ActorLogs {
     { memory, entropy = systemEntropy }: ActorLogsOptions = {},
   ) {
     this.node = node;
-    this.roster = new KeptRoster(node);
+    this.roster = new StoredRoster(node);
     this.vanished = new VanishedLogs(node);
     this.isShared = 'kind' in config ? isSharedKind(config.kind) : config.reach === 'network';
     this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
     if ('kind' in config && config.kind === 'postgres')
-      this.startLine = new StartLine(startsPerConnection * Number(config['connections'] ?? 4));
+      this.activationLimiter = new ActivationLimiter(startsPerConnection * Number(config['connections'] ?? 4));
     this.#config = config;
     this.#memory = memory;
     this.#entropy = entropy;
@@ -119,12 +119,12 @@ export class ActorLogs {
   }
 
   /** @throws like `of` */
-  async given(): Promise<GivenLogs> {
+  async given(): Promise<LogHandover> {
     return (await this.#check()).given;
   }
 
   /** Logs that are this node's alone; undefined: all nodes share them. @throws like `of` */
-  async own(): Promise<GivenLogs | undefined> {
+  async own(): Promise<LogHandover | undefined> {
     await this.#bringing;
     return this.isShared ? undefined : this.given();
   }
@@ -167,7 +167,7 @@ export class ActorLogs {
   }
 
   /** The store is about to get a log. */
-  async receiving(actor: string): Promise<GivenLogs> {
+  async receiving(actor: string): Promise<LogHandover> {
     const { id, given } = await this.#checkAgain();
     await this.#remember(id);
     const { kinds = [], node } = this.roster.own ?? {};
@@ -214,7 +214,7 @@ export class ActorLogs {
       return this.#check().then(() => 'store');
     }
     const wasUnfinished = (await finish(store)) || this.#halves.size > 0;
-    for (const actor of this.#halves) await new GivenLogs(store, this.node).dropHalf(actor);
+    for (const actor of this.#halves) await new LogHandover(store, this.node).dropHalf(actor);
     this.#halves.clear();
     if ((await sealOf(store)) !== undefined) await unseal(store);
     else if (used === undefined || (await hasLogsOf(store, used)))
@@ -245,8 +245,8 @@ export class ActorLogs {
   }
 
   async #remember(id: string | undefined): Promise<void> {
-    if (this.#remembered === id && !this.turns.has('')) return;
-    await this.turns.take('', async () => {
+    if (this.#remembered === id && !this.locks.has('')) return;
+    await this.locks.take('', async () => {
       if (this.#remembered !== id) await this.#memory?.write(id);
       this.#remembered = id;
     });
@@ -279,7 +279,7 @@ export class ActorLogs {
     if (this.lasts) await expectFinished(store, this.node);
     const isOther = used !== undefined && !isAccepted && !(await hasLogsOf(store, used));
     const brought = isOther ? await this.#bring(used, store) : undefined;
-    const given = new GivenLogs(store, this.node);
+    const given = new LogHandover(store, this.node);
     const id = this.lasts ? await this.#identityOf(store) : undefined;
     if (id !== undefined && !this.isShared) {
       await roster.open(store, id);
@@ -312,7 +312,7 @@ export class ActorLogs {
 
   /** A node that has drained has no logs to bring, but it may be the only one that knows where they went. */
   async #earlierRoster(): Promise<Roster> {
-    const roster = new KeptRoster(this.node);
+    const roster = new StoredRoster(this.node);
     await this.#withEarlier((earlier) => roster.open(earlier, '')).catch(() => undefined);
     return roster.entries.filter(({ node, state }) => node !== this.node || state !== 'holds');
   }

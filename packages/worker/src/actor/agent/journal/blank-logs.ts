@@ -4,7 +4,7 @@ import type { ActorLogs } from './actor-logs.ts';
 import { entryKinds } from './journal-entry.ts';
 import { newestOf, withLog } from './whole-log.ts';
 
-export interface BlankLogsOptions {
+export interface EmptyLogSweeperOptions {
   readonly logs: ActorLogs;
   readonly clock: Clock;
   readonly isLive: (actor: string) => boolean;
@@ -32,8 +32,8 @@ export async function blankEndOf(log: Log): Promise<number | undefined> {
  * Removes blank logs from a store that only this node has. There, the log of an actor says that it lives here, so it exists before
  * anything is recorded, and after a deletion.
  */
-export class BlankLogs {
-  readonly #options: BlankLogsOptions;
+export class EmptyLogSweeper {
+  readonly #options: EmptyLogSweeperOptions;
   /** Actors whose logs may be blank, and the round from which on they may be removed. */
   readonly #suspects: Map<string, number> = new Map();
   #round = 0;
@@ -41,7 +41,7 @@ export class BlankLogs {
   #hasSearched = false;
   #isClosed = false;
 
-  constructor(options: BlankLogsOptions) {
+  constructor(options: EmptyLogSweeperOptions) {
     this.#options = options;
   }
 
@@ -109,6 +109,6 @@ export class BlankLogs {
         else await (log.fence?.()?.removeAt(end) ?? store.remove(actor));
       });
     };
-    await logs.turns.take(actor, remove).catch(() => undefined);
+    await logs.locks.take(actor, remove).catch(() => undefined);
   }
 }

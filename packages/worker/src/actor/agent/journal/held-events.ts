@@ -5,7 +5,7 @@ import { readChange } from '../reminders/agenda.ts';
 import type { Outgoing } from '../reminders/outbox.ts';
 import type { Journal } from './journal.ts';
 
-export interface HeldEventsOptions {
+export interface OutputGateOptions {
   /** The receiver of the message's events. */
   readonly events: ExecutorEvents;
   readonly journal: Journal;
@@ -40,8 +40,8 @@ const empty = new Uint8Array(0);
  * The events of one message to a durable actor. All output and all requests are delayed, in order, until everything that the actor recorded before
  * is durable. This includes messages that only read, because their result may contain changes of others.
  */
-export class HeldEvents implements ExecutorEvents {
-  readonly #options: HeldEventsOptions;
+export class OutputGate implements ExecutorEvents {
+  readonly #options: OutputGateOptions;
   /** Whether its remaining events are dropped. */
   #isGone = false;
   /** Whether its answer is that of an earlier message with the same idempotency key. */
@@ -54,7 +54,7 @@ export class HeldEvents implements ExecutorEvents {
   /** Whether any of its events is durable, or it has acted outside the actor. Then it must not be repeated. */
   hasEffects = false;
 
-  constructor(options: HeldEventsOptions) {
+  constructor(options: OutputGateOptions) {
     this.#options = options;
   }
 

@@ -24,7 +24,7 @@ export const entryKinds = {
   /** The actor was deleted: nothing before this entry counts. */
   deleted: 20,
   /** A change of its reminders, or of the time of its last use: see `packChange`. */
-  agenda: 21,
+  pendingWork: 21,
   /** A change of the messages that it has sent: see `OutboxChange`. */
   outbox: 22,
 } as const;

@@ -2,7 +2,7 @@ import { LogError, memoryLogs } from '@muster/log';
 import { describe, expect, it, vi } from 'vitest';
 import type { ExecutorEvents } from '../../../contract/executor.ts';
 import { Replay } from '../../executor/replay.ts';
-import { HeldEvents } from './held-events.ts';
+import { OutputGate } from './held-events.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes, readPage } from './journal-entry.ts';
@@ -169,7 +169,7 @@ it('The next message of a durable actor starts at once, unless many bytes wait f
   const events = { reply: ignored } as unknown as ExecutorEvents;
   const reply = (size: number): void => {
     journal.record(new Uint8Array(size), ignored);
-    new HeldEvents({ events, journal, executor: { answer: ignored }, failed: ignored, handlerEnded }).reply(
+    new OutputGate({ events, journal, executor: { answer: ignored }, failed: ignored, handlerEnded }).reply(
       1,
       bytes('x'),
       [],

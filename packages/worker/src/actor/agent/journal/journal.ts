@@ -2,8 +2,8 @@ import type { LogFence } from '@muster/log';
 import { LogError } from '@muster/log';
 import { ClusterError } from '@muster/rexi';
 import { InvalidMessage } from '../../../wire/inbox.ts';
-import type { AgendaChange } from '../reminders/agenda.ts';
-import { Agenda, entryOf, packChange, readChange, standInFor } from '../reminders/agenda.ts';
+import type { PendingWorkChange } from '../reminders/agenda.ts';
+import { PendingWork, entryOf, packChange, readChange, standInFor } from '../reminders/agenda.ts';
 import type { OutboxChange } from '../reminders/outbox.ts';
 import type { EntryKind } from './journal-entry.ts';
 import {
@@ -72,7 +72,7 @@ const snapshotKinds: ReadonlySet<number> = new Set([
  * Output of the actor waits here until all previous events are durable.
  */
 export class Journal {
-  readonly agenda: Agenda = new Agenda();
+  readonly pendingWork: PendingWork = new PendingWork();
   /** Whether the actor has recorded nothing, in this run or before. Known once the log has been read. */
   isBlank = true;
   /** Whether it was deleted, and has recorded no events since. Its log may have stayed for its messages. */
@@ -102,7 +102,7 @@ export class Journal {
   /** Resolves when the deletion of the actor has succeeded or failed. */
   #erasure: Promise<unknown> | undefined;
   /** Questions about the end of the log for which output waits. */
-  readonly #questions: Set<Promise<unknown>> = new Set();
+  readonly #ownerChecks: Set<Promise<unknown>> = new Set();
 
   constructor(options: JournalOptions) {
     this.#options = options;
@@ -135,8 +135,8 @@ export class Journal {
 
   /** Deletes the actor, behind all that was recorded. Output waits until its data has left the store. */
   erase(): void {
-    this.agenda.clear();
-    const keptFrom = this.agenda.hasSent ? this.#keepOnlyOutbox() : undefined;
+    this.pendingWork.clear();
+    const keptFrom = this.pendingWork.hasSent ? this.#keepOnlyOutbox() : undefined;
     this.isBlank = true;
     const earlier = new Promise<void>((resolve) => (this.#opening ? this.whenOwned(resolve) : this.whenSaved(resolve)));
     const { log } = this.#options;
@@ -149,24 +149,24 @@ export class Journal {
 
   /** Returns the position up to which the log can be trimmed. A log that ended with `deleted` would be removed. */
   #keepOnlyOutbox(): number {
-    const [{ outbox }, last] = [this.agenda, this.#last];
+    const [{ outbox }, last] = [this.pendingWork, this.#last];
     // A store trims only whole writes.
     this.writeAfter(new Promise<void>((resolve) => this.whenSaved(resolve)));
     this.#append([packEntry(entryKinds.deleted), standInFor(outbox)]);
     this.changeOutbox(outbox.changes);
-    for (const failed of this.agenda.changes) this.change(failed);
+    for (const failed of this.pendingWork.changes) this.change(failed);
     return last;
   }
 
   /** `beside` is saved with them, or not at all. */
-  changeOutbox(changes: readonly OutboxChange[], ...beside: readonly AgendaChange[]): void {
+  changeOutbox(changes: readonly OutboxChange[], ...beside: readonly PendingWorkChange[]): void {
     if (changes.length > 0) this.#append([...this.#stage(changes), ...beside.map((each) => this.#applied(each))]);
   }
 
   /** Writes all but the last of these changes, and returns the entries that complete them. */
   #stage(changes: readonly OutboxChange[]): Uint8Array[] {
     if (changes.length === 0) return [];
-    const { outbox } = this.agenda;
+    const { outbox } = this.pendingWork;
     for (const change of changes) outbox.apply(change);
     const entries = changes.map((change) => packEntry(entryKinds.outbox, packChange(change)));
     const last = entries.splice(-1);
@@ -189,7 +189,7 @@ export class Journal {
   }
 
   /** Writes changes of the agenda, all or none. */
-  change(...changes: readonly AgendaChange[]): void {
+  change(...changes: readonly PendingWorkChange[]): void {
     if (changes.length > 0) this.#append(changes.map((change) => this.#applied(change)));
   }
 
@@ -203,16 +203,17 @@ export class Journal {
     );
   }
 
-  #applied(change: AgendaChange): Uint8Array {
-    if (!this.isErased) this.agenda.apply(change);
+  #applied(change: PendingWorkChange): Uint8Array {
+    if (!this.isErased) this.pendingWork.apply(change);
     return entryOf(change);
   }
 
   #replayed(value: Uint8Array): void {
-    if (value[0] === entryKinds.agenda) this.agenda.apply(readChange(value.subarray(1)) as AgendaChange);
-    else if (value[0] === entryKinds.deleted) this.agenda.clear();
-    else if (value[0] === entryKinds.outbox) this.agenda.outbox.apply(readChange(value.subarray(1)) as OutboxChange);
-    else if (value[0] === entryKinds.life) this.agenda.outbox.dropStaged();
+    if (value[0] === entryKinds.pendingWork) this.pendingWork.apply(readChange(value.subarray(1)) as PendingWorkChange);
+    else if (value[0] === entryKinds.deleted) this.pendingWork.clear();
+    else if (value[0] === entryKinds.outbox)
+      this.pendingWork.outbox.apply(readChange(value.subarray(1)) as OutboxChange);
+    else if (value[0] === entryKinds.life) this.pendingWork.outbox.dropStaged();
     this.wasDeleted = value[0] === entryKinds.deleted || (this.wasDeleted && !stateKinds.has(value[0]));
     if (value[0] !== entryKinds.life) this.isBlank = value[0] === entryKinds.deleted;
   }
@@ -248,7 +249,7 @@ export class Journal {
   record(
     events: Uint8Array,
     saved: () => void,
-    changes: readonly AgendaChange[] = [],
+    changes: readonly PendingWorkChange[] = [],
     sent: readonly OutboxChange[] = [],
   ): void {
     this.wasDeleted = false;
@@ -277,8 +278,8 @@ export class Journal {
     const isBegin = kind === entryKinds.snapshotBegin;
     if (isBegin) this.#snapshotAt = this.#last + 1;
     // The agenda is no part of the state, and its entries are about to be trimmed.
-    if (kind === entryKinds.snapshotEnd) for (const change of this.agenda.changes) this.change(change);
-    if (kind === entryKinds.snapshotEnd) this.changeOutbox(this.agenda.outbox.changes);
+    if (kind === entryKinds.snapshotEnd) for (const change of this.pendingWork.changes) this.change(change);
+    if (kind === entryKinds.snapshotEnd) this.changeOutbox(this.pendingWork.outbox.changes);
     await this.#write(isBegin ? snapshotBeginEntry(this.#options.node) : Uint8Array.prototype.slice.call(entry));
     // If removing old entries fails, the next snapshot removes them.
     if (kind === entryKinds.snapshotEnd) await this.#options.log.trim(this.#snapshotAt - 1).catch(() => undefined);
@@ -326,7 +327,7 @@ export class Journal {
     const held = { after: Infinity, run };
     const saved = this.#saved;
     this.#held.push(held);
-    const question = this.#options.log.end().then(
+    const check = this.#options.log.end().then(
       (end) => {
         if (end < saved || end > this.#last) return this.#failed(undefined, true);
         // Later entries are those of this run only if its appends succeed.
@@ -335,8 +336,8 @@ export class Journal {
       },
       (error: unknown) => this.#failed(error),
     );
-    this.#questions.add(question);
-    void question.then(() => this.#questions.delete(question));
+    this.#ownerChecks.add(check);
+    void check.then(() => this.#ownerChecks.delete(check));
   }
 
   #release(): void {
@@ -349,7 +350,7 @@ export class Journal {
     void this.#entries?.return?.();
     if (this.#gate !== undefined) await this.#gate;
     await this.#erasure;
-    while (this.#questions.size > 0) await Promise.all(this.#questions);
+    while (this.#ownerChecks.size > 0) await Promise.all(this.#ownerChecks);
     await this.#options.log.close();
   }
 

@@ -3,7 +3,7 @@ import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole } from '../../../contract/executor.ts';
 import type { ActorLogs } from './actor-logs.ts';
 import { restored } from './actor-logs.ts';
-import { BlankLogs } from './blank-logs.ts';
+import { EmptyLogSweeper } from './blank-logs.ts';
 import type { Answers } from '../life/former-state.ts';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import type { JournalLoss } from './journal.ts';
@@ -12,11 +12,11 @@ import { KeyLists } from './key-lists.ts';
 import type { ActorDown } from '../../define/orders.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 import { wakes } from '../../define/actor-rules.ts';
-import { News } from '../reminders/news.ts';
+import { DueNotifier } from '../reminders/news.ts';
 import { Schedule } from '../reminders/schedule.ts';
 import { withLog } from './whole-log.ts';
 
-export interface LivesOptions {
+export interface DurableLifecycleOptions {
   readonly logs: ActorLogs;
   readonly clock: Clock;
   /** Milliseconds since the epoch. */
@@ -27,7 +27,7 @@ export interface LivesOptions {
 }
 
 /** The hold of one life on its log. */
-export interface Life {
+export interface OpenLog {
   readonly journal: Journal;
   /** Undefined: its kind has neither reminders nor expiry. */
   readonly schedule: Schedule | undefined;
@@ -40,14 +40,14 @@ export interface DueActors {
   readonly nextIn: number;
 }
 
-export interface DueQuestion {
+export interface DueRequest {
   readonly standsBy?: boolean;
   /** For how long an empty answer waits for news. */
   readonly waitMs?: number;
 }
 
 /** A life without an executor. */
-interface Visit extends Life {
+interface TemporaryOpen extends OpenLog {
   readonly expireMs: number | undefined;
   loss?: JournalLoss;
   timer?: Timer;
@@ -64,33 +64,33 @@ const servicesMs = 2_000;
 const receiptMs = 10_000;
 
 /** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
-export class Lives {
-  readonly blank: BlankLogs;
+export class DurableLifecycle {
+  readonly sweeper: EmptyLogSweeper;
   readonly answers: Answers = { snapshot: 0, log: 0 };
-  readonly #options: LivesOptions;
+  readonly #options: DurableLifecycleOptions;
   readonly #indexes: Map<string, DueIndex> = new Map();
   readonly #lists: KeyLists;
   /** By kind: when a service last asked for due actors. */
   readonly #askedAt: Map<string, number> = new Map();
-  readonly #visits: Map<string, Visit> = new Map();
-  readonly #news: News;
+  readonly #temporaryOpens: Map<string, TemporaryOpen> = new Map();
+  readonly #dueNotifier: DueNotifier;
   #gaveAt = -Infinity;
 
-  constructor(options: LivesOptions) {
+  constructor(options: DurableLifecycleOptions) {
     this.#options = options;
-    this.blank = new BlankLogs(options);
-    this.#news = new News(options);
+    this.sweeper = new EmptyLogSweeper(options);
+    this.#dueNotifier = new DueNotifier(options);
     this.#lists = new KeyLists(options.clock);
   }
 
   /** The caller begins the journal. @throws ClusterError, LogError */
-  async open({ kind, rules }: Role, key: string, lost: (loss: JournalLoss) => void): Promise<Life> {
+  async open({ kind, rules }: Role, key: string, lost: (loss: JournalLoss) => void): Promise<OpenLog> {
     const { logs, now } = this.#options;
     const index = wakes(rules) ? await this.#index(kind) : undefined;
     const isOwn = !logs.isShared;
-    if (isOwn) this.blank.used();
+    if (isOwn) this.sweeper.used();
     const actor = `${kind}/${key}`;
-    this.#endVisit(actor);
+    this.#closeTemporary(actor);
     const vanished = logs.vanished.watch(actor);
     const noted = (loss: JournalLoss): void => {
       if (loss.isVanished === true) vanished();
@@ -99,35 +99,35 @@ export class Lives {
     const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
     const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
     const note = (event: string, facts: object): void => this.#options.note(event, { actor, ...facts });
-    const [{ expireMs }, news] = [rules, this.#news];
+    const [{ expireMs }, dueNotifier] = [rules, this.#dueNotifier];
     return {
       journal,
-      schedule: index && new Schedule({ journal, index, news, kind, key, expireMs, now, note }),
+      schedule: index && new Schedule({ journal, index, dueNotifier, kind, key, expireMs, now, note }),
     };
   }
 
   /** Deletes the actor. Output waits for that. */
-  erase(actor: string, { journal, schedule }: Life): void {
+  erase(actor: string, { journal, schedule }: OpenLog): void {
     if (journal.isErased) return;
     const warning = journal.hasLog ? this.#options.logs.willDelete(actor) : undefined;
     if (warning !== undefined) journal.waitFor(warning);
     journal.erase();
     schedule?.forget();
-    this.blank.suspect(actor);
+    this.sweeper.suspect(actor);
   }
 
   /** The orders `delete` and `wake` for an actor that is not running. Its code does not run, so it need not be able to start. */
   tend(role: ActorRole, key: string, args: Uint8Array): Promise<ActorDown> {
     const actor = `${role.kind}/${key}`;
-    return this.#visit(role, key, async (life) => {
-      const { journal, schedule } = life;
+    return this.#withOpenLog(role, key, async (log) => {
+      const { journal, schedule } = log;
       // A deletion needs the outbox, which Muster's own kinds do not use.
       if (role.order !== 'delete' || role.rules.isOwn !== true) while ((await journal.page()).length > 0);
       if (role.order === 'delete') {
-        this.erase(actor, life);
+        this.erase(actor, log);
         return journal.saved().then(() => ({ reason: 'deleted' }));
       }
-      return schedule?.wake(args, () => this.erase(actor, life)) ?? { reason: 'none' };
+      return schedule?.wake(args, () => this.erase(actor, log)) ?? { reason: 'none' };
     });
   }
 
@@ -142,21 +142,21 @@ export class Lives {
   async due(
     all: readonly string[],
     max: number,
-    { standsBy = false, waitMs = 0 }: DueQuestion = {},
+    { standsBy = false, waitMs = 0 }: DueRequest = {},
   ): Promise<DueActors> {
     const kinds = all.filter((kind) => this.#isFor(kind, standsBy));
     const { now } = this.#options;
     const until = now() + waitMs;
     const first = await this.#dueNow(kinds, max, waitMs > 0);
     if (first.due.length > 0 || waitMs === 0) return first;
-    await this.#news.wait(kinds, Math.min(until, now() + first.nextIn));
+    await this.#dueNotifier.wait(kinds, Math.min(until, now() + first.nextIn));
     return { due: kinds.flatMap((kind) => this.#senders(kind, Math.ceil(max / kinds.length))), nextIn: 0 };
   }
 
   /** Their marks need not be read: they are here, and have said so. */
   #senders(kind: string, max: number): DueActors['due'] {
     const { now, isLive } = this.#options;
-    return this.#news.takeSenders(kind, max).map((key) => {
+    return this.#dueNotifier.takeSenders(kind, max).map((key) => {
       this.#indexes.get(kind)?.putOff(key, now());
       return { kind, key, isLive: isLive(`${kind}/${key}`), hasSent: true };
     });
@@ -170,7 +170,7 @@ export class Lives {
       const index = await this.#index(kind);
       // Senders get half of the room, so that a steady flow of messages holds up no reminder.
       if (takesSenders) due.push(...this.#senders(kind, Math.ceil((max - due.length) / (kinds.length - n) / 2)));
-      this.#news.read(kind);
+      this.#dueNotifier.read(kind);
       await index.refresh();
       const isOwn = (key: string): boolean => this.#options.runsHere?.(kind, key) !== false;
       // Each kind gets its share.
@@ -192,8 +192,8 @@ export class Lives {
 
   /** The node gets an order about a log. */
   notice(order: string, actor: string): void {
-    if (order === 'begin' || order === 'take' || order === 'gone') this.blank.suspect(actor);
-    if (order !== 'where') this.#endVisit(actor);
+    if (order === 'begin' || order === 'take' || order === 'gone') this.sweeper.suspect(actor);
+    if (order !== 'where') this.#closeTemporary(actor);
     if (order === 'give') this.#gaveAt = this.#options.clock.now();
   }
 
@@ -217,42 +217,46 @@ export class Lives {
     return { reason: 'keys', ...page, ...{ isShared, hasGiven: clock.now() - this.#gaveAt < recentMs } };
   }
 
-  async #visit<T>(role: Role, key: string, work: (life: Life) => Promise<T>): Promise<T> {
+  async #withOpenLog<T>(role: Role, key: string, work: (log: OpenLog) => Promise<T>): Promise<T> {
     const [actor, { expireMs }] = [`${role.kind}/${key}`, role.rules];
     // This finds out whether another node has taken the log.
-    await this.#visits
+    await this.#temporaryOpens
       .get(actor)
       ?.journal.saved()
-      .catch(() => this.#endVisit(actor));
-    if (this.#visits.get(actor)?.expireMs !== expireMs) this.#endVisit(actor);
-    const earlier = this.#takeVisit(actor);
-    const visit: Visit = earlier ?? { expireMs, ...(await this.open(role, key, (loss) => void (visit.loss = loss))) };
-    const { journal } = visit;
+      .catch(() => this.#closeTemporary(actor));
+    if (this.#temporaryOpens.get(actor)?.expireMs !== expireMs) this.#closeTemporary(actor);
+    const earlier = this.#takeTemporary(actor);
+    const opened: TemporaryOpen = earlier ?? {
+      expireMs,
+      ...(await this.open(role, key, (loss) => void (opened.loss = loss))),
+    };
+    const { journal } = opened;
     try {
       if (earlier === undefined) await journal.begin();
-      const result = await work(visit);
-      if (journal.agenda.outbox.size > 0 && !journal.isErased) this.#visits.set(actor, visit);
+      const result = await work(opened);
+      if (journal.pendingWork.outbox.size > 0 && !journal.isErased) this.#temporaryOpens.set(actor, opened);
       return result;
     } catch (cause) {
-      if (visit.loss === undefined) throw cause;
-      const text = `The log of actor ${actor} was lost meanwhile: ${visit.loss.cause}. Try again.`;
+      if (opened.loss === undefined) throw cause;
+      const text = `The log of actor ${actor} was lost meanwhile: ${opened.loss.cause}. Try again.`;
       throw new ClusterError('unavailable', text, { detail: 'log', cause });
     } finally {
-      if (this.#visits.has(actor)) visit.timer = this.#options.clock.after(receiptMs, () => this.#endVisit(actor));
+      if (this.#temporaryOpens.has(actor))
+        opened.timer = this.#options.clock.after(receiptMs, () => this.#closeTemporary(actor));
       else await journal.close();
-      this.blank.ended(actor);
+      this.sweeper.ended(actor);
     }
   }
 
-  #takeVisit(actor: string): Visit | undefined {
-    const visit = this.#visits.get(actor);
-    visit?.timer?.cancel();
-    this.#visits.delete(actor);
-    return visit;
+  #takeTemporary(actor: string): TemporaryOpen | undefined {
+    const opened = this.#temporaryOpens.get(actor);
+    opened?.timer?.cancel();
+    this.#temporaryOpens.delete(actor);
+    return opened;
   }
 
-  #endVisit(actor: string): void {
-    void this.#takeVisit(actor)
+  #closeTemporary(actor: string): void {
+    void this.#takeTemporary(actor)
       ?.journal.close()
       .catch(() => undefined);
   }
@@ -262,8 +266,8 @@ export class Lives {
     const { logs, isLive } = this.#options;
     const [actor, own] = [`${kind}/${key}`, await logs.own()];
     if (own === undefined || isLive(actor)) return true;
-    if (logs.turns.has(actor) || logs.isGivenUp || logs.roster.isRestored) return false;
-    return logs.turns.take(actor, async () => {
+    if (logs.locks.has(actor) || logs.isGivenUp || logs.roster.isRestored) return false;
+    return logs.locks.take(actor, async () => {
       if ((await own.holding(actor)) !== 'none') return true;
       if (!(await own.hasPartOf(actor))) await index.mark(key, Infinity, index.idsOf(key));
       return false;

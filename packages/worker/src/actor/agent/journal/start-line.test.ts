@@ -1,10 +1,10 @@
 import { LogError } from '@muster/log';
 import { describe, expect, it } from 'vitest';
-import { StartLine } from './start-line.ts';
+import { ActivationLimiter } from './start-line.ts';
 
 /** Four starts in a line with two slots. `begun` ends those that have begun. */
 function starts() {
-  const line = new StartLine(2);
+  const line = new ActivationLimiter(2);
   const begun: ((error?: Error) => void)[] = [];
   const work = (): Promise<void> =>
     new Promise((done, fail) => begun.push((error) => (error === undefined ? done() : fail(error))));

@@ -5,7 +5,7 @@ import { LogError } from '@muster/log';
  * Lets only so many actors fetch their state at a time. In a burst, their requests would otherwise fill the line for the database's few
  * connections, and each append of a running actor would wait behind all of them.
  */
-export class StartLine {
+export class ActivationLimiter {
   /** Grows while the line moves. */
   passed = 0;
   readonly #slots: Semaphore;

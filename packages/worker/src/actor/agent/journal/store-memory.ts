@@ -21,11 +21,11 @@ export interface StoreMemory {
 export function fileMemory(dataDir: string, { kind, directory }: LogStoreConfig): StoreMemory {
   const path = join(dataDir, 'log-store');
   const present = kind === 'lmdb' && typeof directory === 'string' ? resolve(directory) : undefined;
-  const usual = resolve(dataDir, 'logs');
+  const defaultDirectory = resolve(dataDir, 'logs');
   return {
     read: async () => (existsSync(path) ? parse(path, await readFile(path, 'utf8')).store : undefined),
     async earlier() {
-      const { directory: used = usual } = existsSync(path) ? parse(path, await readFile(path, 'utf8')) : {};
+      const { directory: used = defaultDirectory } = existsSync(path) ? parse(path, await readFile(path, 'utf8')) : {};
       if (used === present || !existsSync(join(used, 'logs.mdb'))) return undefined;
       return { kind: 'lmdb', directory: used, alone: true };
     },
@@ -33,7 +33,7 @@ export function fileMemory(dataDir: string, { kind, directory }: LogStoreConfig)
       if (store !== undefined)
         return replaceFile(
           path,
-          JSON.stringify({ version: 1, store, ...(present !== usual && { directory: present }) }),
+          JSON.stringify({ version: 1, store, ...(present !== defaultDirectory && { directory: present }) }),
         );
       await whenFree(() => rm(path, { force: true }));
       await flush(dataDir);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { FragileLogs, overriding } from '../../../testing/fragile-logs.ts';
 import { NodeDisk } from '../../../testing/node-disk.ts';
 import { ActorLogs } from './actor-logs.ts';
-import { GivenLogs } from '../placement/given-logs.ts';
+import { LogHandover } from '../placement/given-logs.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes } from './journal-entry.ts';
 import { StoredActors } from '../archive/log-archive.ts';
 import { moveLogs } from '../archive/move-logs.ts';
@@ -64,7 +64,7 @@ it('An import neither removes nor continues what a running actor writes just bef
 
 it('No actor starts from half a log that a node has handed to a shared store, until an operator gives it up', async () => {
   const { store } = new FragileLogs();
-  await new GivenLogs(store, 'b').take('k/1', { journey: '1', part: 0, values: [event], isLast: false });
+  await new LogHandover(store, 'b').take('k/1', { journey: '1', part: 0, values: [event], isLast: false });
   const node = nodeOn(store);
   await expect(node.of('k/1')).rejects.toThrow(/Only a part of the log.*accept a/);
   expect(await node.accept()).toBe('logs');

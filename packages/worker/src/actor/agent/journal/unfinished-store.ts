@@ -1,7 +1,7 @@
 /** While a command fills a store, some of its actors have no log yet, or half of one. No node uses it until the command has ended. */
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
-import { GivenLogs } from '../placement/given-logs.ts';
+import { LogHandover } from '../placement/given-logs.ts';
 import { identityOf, mark, unmark, writeOnce } from './store-identity.ts';
 import { newestOf, withLog } from './whole-log.ts';
 
@@ -29,7 +29,7 @@ export async function expectFinished(store: LogStore, node?: string): Promise<vo
 /** The store counts as it is, without logs that are not whole. False: it did so before. */
 export async function finish(store: LogStore): Promise<boolean> {
   if ((await commandOf(store)) === undefined) return false;
-  await new GivenLogs(store, '').dropHalves(['import', 'move']);
+  await new LogHandover(store, '').dropHalves(['import', 'move']);
   const id = await identityOf(store);
   if (id !== undefined) await mark(store, id);
   await store.remove(unfinishedLog);

@@ -3,10 +3,10 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { ActorEffect } from './actor-core.ts';
 import { ActorCore } from './actor-core.ts';
-import type { Letter } from './mailbox.ts';
+import type { Envelope } from './mailbox.ts';
 import { rulesOf } from '../../define/actor-rules.ts';
 
-interface Message extends Letter {
+interface Message extends Envelope {
   readonly id: number;
 }
 

@@ -1,6 +1,6 @@
 import type { ErrorCode } from '@muster/rexi';
 import type { ActorEnd } from '../../define/actor.ts';
-import type { Letter } from './mailbox.ts';
+import type { Envelope } from './mailbox.ts';
 import { Mailbox } from './mailbox.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 import { ClusterError } from '@muster/rexi';
@@ -44,7 +44,7 @@ export type ActorEffect<M> =
  *                        └──> passivating ──over──> terminated ──(a message waits)──> starting
  *     starting, restarting ──over, with a cause──> terminated: waiting messages fail, and new ones for a while
  */
-export class ActorCore<M extends Letter> {
+export class ActorCore<M extends Envelope> {
   #rules: ActorRules;
   readonly #mailbox: Mailbox<M>;
   /** The running message that excludes other non-concurrent ones. */
@@ -327,7 +327,7 @@ export class ActorCore<M extends Letter> {
     return { do: 'run', message };
   }
 
-  #mayJoin({ concurrent }: Letter): boolean {
+  #mayJoin({ concurrent }: Envelope): boolean {
     const isBesideOne = this.#phase === 'ready' && this.#exclusive !== undefined && concurrent;
     const goesOn = this.#ending !== undefined && this.#ending !== 'deleted';
     return isBesideOne && goesOn && this.#hasPlace;
@@ -338,7 +338,7 @@ export class ActorCore<M extends Letter> {
   }
 
   /** One non-concurrent message at a time, and as many concurrent calls as the mailbox can hold. */
-  #mayRun({ concurrent, isListener = false }: Letter): boolean {
+  #mayRun({ concurrent, isListener = false }: Envelope): boolean {
     if (this.#move === 'preparing' || this.#move === 'ready' || this.#check === 'running') return false;
     // No message starts in an actor that should end.
     if (this.#phase !== 'ready' || (this.#ending !== undefined && this.#ending !== 'idle')) return false;

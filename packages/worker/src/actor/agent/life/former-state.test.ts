@@ -2,13 +2,13 @@ import { memoryLogs } from '@muster/log';
 import { Stoppable, virtualClock } from '@muster/rexi/testing';
 import { expect, it, vi } from 'vitest';
 import { ActorLogs } from '../journal/actor-logs.ts';
-import { FormerState } from './former-state.ts';
+import { StorageChangeGuard } from './former-state.ts';
 
 it('A stall of the process does not keep a new actor from finding its earlier snapshot', async () => {
   const world = virtualClock();
   const process = new Stoppable(world);
   const note = vi.fn<() => void>();
-  const former = new FormerState({
+  const former = new StorageChangeGuard({
     clock: process.clock,
     note,
     logs: new ActorLogs('w1', memoryLogs()),

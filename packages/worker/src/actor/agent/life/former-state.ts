@@ -4,7 +4,7 @@ import type { ActorsOptions } from '../actors-options.ts';
 import { entryKinds, readPage, stateKinds } from '../journal/journal-entry.ts';
 import type { SnapshotWriter } from '../snapshots/keeping.ts';
 
-export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note' | 'logs'> {
+export interface StorageChangeGuardOptions extends Pick<ActorsOptions, 'clock' | 'note' | 'logs'> {
   /** The actor as `index/shard-7`. */
   readonly name: string;
   readonly snapshots: Pick<SnapshotWriter, 'exists'>;
@@ -15,17 +15,17 @@ export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note'
 export type Answers = Record<'snapshot' | 'log', number>;
 
 /** How long a start waits for a silent store that its kind does not use. A stall of this process uses up only one step. */
-const patience = { steps: 4, ms: 500 };
+const maxSilence = { steps: 4, ms: 500 };
 
 /**
  * Keeps an actor from beginning with `init` because its kind has changed where it stores its state. It refuses only if it finds
  * state: most kinds never had any in the other store, and must not depend on it.
  */
-export class FormerState {
-  readonly #options: FormerStateOptions;
+export class StorageChangeGuard {
+  readonly #options: StorageChangeGuardOptions;
   #hasOwnState = false;
 
-  constructor(options: FormerStateOptions) {
+  constructor(options: StorageChangeGuardOptions) {
     this.#options = options;
   }
 
@@ -67,24 +67,24 @@ export class FormerState {
   }
 
   /** Undefined: the store cannot say. */
-  async #finds(search: Promise<boolean>, question: keyof Answers): Promise<boolean | undefined> {
+  async #finds(search: Promise<boolean>, lookup: keyof Answers): Promise<boolean | undefined> {
     const { clock, note, name, logs, answers } = this.#options;
     // In a burst, the question waits behind those of other starts.
-    const progress = (): number => answers[question] + (logs.startLine?.passed ?? 0);
+    const progress = (): number => answers[lookup] + (logs.activationLimiter?.passed ?? 0);
     let [known, silentSteps] = [progress(), 0];
     const renews = (): boolean => {
       silentSteps = progress() === known ? silentSteps + 1 : 0;
       known = progress();
-      return silentSteps < patience.steps;
+      return silentSteps < maxSilence.steps;
     };
     try {
-      const isFound = await within(search, { ms: patience.ms, clock, renews }, () => {
-        throw new Error(`no answer within ${patience.steps * patience.ms} ms`);
+      const isFound = await within(search, { ms: maxSilence.ms, clock, renews }, () => {
+        throw new Error(`no answer within ${maxSilence.steps * maxSilence.ms} ms`);
       });
-      answers[question] += 1;
+      answers[lookup] += 1;
       return isFound;
     } catch (error) {
-      const store = question === 'snapshot' ? 'snapshots' : 'logs';
+      const store = lookup === 'snapshot' ? 'snapshots' : 'logs';
       note('actor-unchecked', { actor: name, store, cause: String(error) });
       return undefined;
     }

@@ -1,21 +1,21 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import type { Executor, ExecutorEvents, Executors, Task } from '../../../contract/executor.ts';
-import { Room } from '../room.ts';
-import type { InstanceOptions } from './instance.ts';
-import { Instance } from './instance.ts';
+import { ActorEvictor } from '../room.ts';
+import type { ActivationOptions } from './instance.ts';
+import { Activation } from './instance.ts';
 import { overdue } from '../../define/orders.ts';
 import { rulesOf } from '../../define/actor-rules.ts';
 
 const none = (): void => undefined;
 
 /** The options of an actor in this executor. */
-function optionsIn(executor: Executor, own: Pick<InstanceOptions, 'rules' | 'clock' | 'hung'>): InstanceOptions {
+function optionsIn(executor: Executor, own: Pick<ActivationOptions, 'rules' | 'clock' | 'hung'>): ActivationOptions {
   const executors = { acquire: () => Promise.resolve(executor), release: none, retire: none } as Partial<Executors>;
   return {
     executors: executors as Executors,
     name: 'a/k',
-    room: new Room(),
+    evictor: new ActorEvictor(),
     kind: 'a',
     task: 1,
     args: () => Promise.resolve(Buffer.alloc(0)),
@@ -42,7 +42,7 @@ it('What an actor does by itself may take its time once for each thing, from whe
   const executor = { ending: false, run } as Partial<Executor> as Executor;
   const rules = rulesOf('a', { limits: { wall: 50 } });
   const options = optionsIn(executor, { rules, clock, hung: () => void hung.push(clock.now()) });
-  await Instance.start(options, new AbortController().signal);
+  await Activation.start(options, new AbortController().signal);
   for (const ms of [40, 49]) {
     says(true);
     await clock.pass(ms);
@@ -75,8 +75,8 @@ async function deaf(isolation: 'shared' | 'exclusive', isUp: boolean, neighbours
   const controller = new AbortController();
   const rules = rulesOf('a', { isolation, stopMs: 100 });
   const options = optionsIn(executor, { rules, clock, hung: () => note('hung') });
-  for (let made = 0; made < neighbours; made += 1) await Instance.start(options, new AbortController().signal);
-  const starting = Instance.start(options, controller.signal);
+  for (let made = 0; made < neighbours; made += 1) await Activation.start(options, new AbortController().signal);
+  const starting = Activation.start(options, controller.signal);
   starting.catch(none);
   await clock.settle();
   /** The executor announces that it keeps the time itself, and may be silent for `ms`. */
@@ -140,9 +140,9 @@ it('A blocked process with several actors has a minute before one that is to end
 
 it('An actor that is in a hurry, as a durable one is in a drain, waits for no neighbours', async () => {
   const { clock, heard, controller, starting, watch } = await deaf('shared', true, 1);
-  const instance = await starting;
-  instance.hurry();
-  void instance.stop();
+  const activation = await starting;
+  activation.hurry();
+  void activation.stop();
   watch(10_000);
   await clock.pass(100);
   controller.abort();

@@ -10,14 +10,14 @@ import type { ActorEnd } from '../../define/actor.ts';
 import { Crash } from '../../../contract/crash.ts';
 import type { ActorExit } from '../../define/orders.ts';
 import { haltOf, overdue, trapOf } from '../../define/orders.ts';
-import type { Room } from '../room.ts';
-import { maxPackingMs, ProcessTime } from './process-time.ts';
+import type { ActorEvictor } from '../room.ts';
+import { maxPackingMs, HangDetector } from './process-time.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 
-export interface InstanceOptions {
+export interface ActivationOptions {
   readonly executors: Executors;
   readonly rules: ActorRules;
-  readonly room: Room;
+  readonly evictor: ActorEvictor;
   /** A unique name: `index/shard-7`. */
   readonly name: string;
   /** Its kind. */
@@ -36,17 +36,17 @@ export interface InstanceOptions {
   readonly said: (event: string, facts: object) => void;
   readonly clock: Clock;
   /** Called synchronously when its state is ready. */
-  readonly up: (instance: Instance) => void;
+  readonly up: (activation: Activation) => void;
   /** Called synchronously when it has ended, before anything else. */
   readonly down: (cause: string | undefined) => void;
   /** Called when its process is to be replaced, and it may be able to continue in another one. */
-  readonly movable: (instance: Instance) => void;
+  readonly movable: (activation: Activation) => void;
   /** The answer to `prepareMove`: whether its state is safe. Returns whether it moves. */
-  readonly prepared: (instance: Instance, isSafe: boolean) => boolean;
+  readonly prepared: (activation: Activation, isSafe: boolean) => boolean;
   /** The answer to `check`: why its snapshot has failed, if it has. */
-  readonly checked: (instance: Instance, cause: string | undefined) => void;
+  readonly checked: (activation: Activation, cause: string | undefined) => void;
   /** Called when its own work exceeds the time limit. */
-  readonly hung: (instance: Instance, cause: string) => void;
+  readonly hung: (activation: Activation, cause: string) => void;
 }
 
 /** The most ms by which the end of an actor is postponed for the snapshots of its neighbours. */
@@ -70,7 +70,7 @@ const noObjects = packRefusal(
  * One run of an actor, from its start in an executor until it has ended there completely. For the executor, it is a
  * task that ends on request. Its messages are separate tasks.
  */
-export class Instance implements OwnRunning {
+export class Activation implements OwnRunning {
   readonly executor: Executor;
   readonly task: number;
   /** Whether other actors may be in its process. */
@@ -80,8 +80,8 @@ export class Instance implements OwnRunning {
   usesTimers = false;
   /** Whether its subscriptions were told to end. */
   isDraining = false;
-  readonly #options: InstanceOptions;
-  readonly #time: ProcessTime;
+  readonly #options: ActivationOptions;
+  readonly #time: HangDetector;
   /** The jobs of the module with which it has started. */
   readonly #jobs: Executors['jobs'];
   /** Ends the wait for its start. Undefined once it is ready. */
@@ -107,29 +107,29 @@ export class Instance implements OwnRunning {
   #wall: Timer | undefined;
 
   /** Starts the actor. Resolves when its state is ready. @throws ClusterError */
-  static async start(options: InstanceOptions, signal: AbortSignal): Promise<Instance> {
+  static async start(options: ActivationOptions, signal: AbortSignal): Promise<Activation> {
     const args = await options.args(signal);
     let home: Home;
     do home = await findHome(options, signal);
     while (home.executor.ending);
-    const instance = new Instance(options, home);
+    const activation = new Activation(options, home);
     if (signal.aborted) {
-      instance.#over();
+      activation.#over();
       throw signal.reason;
     }
-    signal.addEventListener('abort', () => instance[forceEnd]());
-    await instance.#begin(args);
-    return instance;
+    signal.addEventListener('abort', () => activation[forceEnd]());
+    await activation.#begin(args);
+    return activation;
   }
 
-  private constructor(options: InstanceOptions, { executor, isShared }: Home) {
+  private constructor(options: ActivationOptions, { executor, isShared }: Home) {
     const { executors, task } = options;
     this.#options = options;
     this.isShared = isShared;
     this.executor = executor;
     this.task = task;
     this.#jobs = executors.jobs;
-    this.#time = ProcessTime.of(executor);
+    this.#time = HangDetector.of(executor);
     this.#time.residents.add(this);
     this.ended = new Promise((resolve, reject) => {
       this.#over = (error) => {
@@ -437,28 +437,28 @@ interface Home {
 }
 
 /** The owner is this run, or the kind, so that no other tasks share the executor. */
-function ownerOf({ kind, task }: InstanceOptions, isShared: boolean): string {
+function ownerOf({ kind, task }: ActivationOptions, isShared: boolean): string {
   return isShared ? `actors ${kind}` : `actor ${task}`;
 }
 
 /** An executor as its kind declares, or else the kind's extra process. @throws ClusterError */
-async function findHome(options: InstanceOptions, signal: AbortSignal): Promise<Home> {
-  const { executors, rules, room, kind, said } = options;
-  const { turns } = room;
+async function findHome(options: ActivationOptions, signal: AbortSignal): Promise<Home> {
+  const { executors, rules, evictor, kind, said } = options;
+  const { processStarts } = evictor;
   const isShared = rules.isolation === 'shared';
   try {
     return { executor: await acquire(options, ownerOf(options, isShared), signal), isShared };
   } catch (error) {
     // While others get their turn, it asks again.
-    if (!isOverloaded(error) || rules.mayShare !== true || room.turns > turns) throw error;
+    if (!isOverloaded(error) || rules.mayShare !== true || evictor.processStarts > processStarts) throw error;
     const executor = await executors.acquire('shared', ownerOf(options, true), {
       left: () => signal,
       fresh: true,
       aside: true,
       yields: options.yields,
     });
-    if (!isShared && !room.extraProcesses.has(kind)) said('actors-share', { kind });
-    room.extraProcesses.set(kind, executor);
+    if (!isShared && !evictor.extraProcesses.has(kind)) said('actors-share', { kind });
+    evictor.extraProcesses.set(kind, executor);
     return { executor, isShared: true };
   }
 }
@@ -469,32 +469,33 @@ function isOverloaded(error: unknown): boolean {
 
 /** On a full node, it waits for actors that are about to be idle, but leaves half of `startMs` for its start. @throws ClusterError */
 async function acquire(
-  { executors, rules, room, kind, yields, clock }: InstanceOptions,
+  { executors, rules, evictor, kind, yields, clock }: ActivationOptions,
   owner: string,
   signal: AbortSignal,
 ): Promise<Executor> {
-  const wish = { left: () => signal, fresh: true, aside: rules.isOwn === true, yields };
+  const request = { left: () => signal, fresh: true, aside: rules.isOwn === true, yields };
   const until = clock.now() + rules.startMs / 2;
-  const { turns } = room;
+  const { processStarts } = evictor;
   let timer: Timer | undefined;
   // Many processes take longer to start than one actor may. While others get theirs, it gives up in time to ask again.
   const whileSlow = (): AbortSignal => {
     const slow = new AbortController();
     timer = clock.after(rules.startMs / 2, () => {
-      if (room.turns > turns) slow.abort(new ClusterError('overloaded', 'Many actors wait for their executors.'));
+      if (evictor.processStarts > processStarts)
+        slow.abort(new ClusterError('overloaded', 'Many actors wait for their executors.'));
     });
     return AbortSignal.any([signal, slow.signal]);
   };
   try {
     const mayAskAgain = rules.mayShare === true && rules.isolation === 'exclusive';
-    return await executors.acquire('shared', owner, mayAskAgain ? { ...wish, left: whileSlow } : wish);
+    return await executors.acquire('shared', owner, mayAskAgain ? { ...request, left: whileSlow } : request);
   } catch (error) {
     timer?.cancel();
-    if (!isOverloaded(error) || room.extraProcesses.get(kind)?.ending === false) throw error;
+    if (!isOverloaded(error) || evictor.extraProcesses.get(kind)?.ending === false) throw error;
     const over = new AbortController();
     timer = clock.after(Math.max(0, until - clock.now()), () => over.abort(error));
     const left = (): AbortSignal => AbortSignal.any([signal, over.signal]);
-    return await executors.acquire('shared', owner, { ...wish, left, isPatient: true });
+    return await executors.acquire('shared', owner, { ...request, left, isPatient: true });
   } finally {
     timer?.cancel();
   }

@@ -10,19 +10,19 @@ import type { ActorEffect, Refusal } from './actor-core.ts';
 import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from '../actors-options.ts';
 import type { KeepingOptions } from '../snapshots/keeping.ts';
-import type { InstanceOptions } from './instance.ts';
+import type { ActivationOptions } from './instance.ts';
 import type { Crash } from '../../../contract/crash.ts';
 import { crashBehind } from './crash.ts';
-import { Instance } from './instance.ts';
-import type { Lives } from '../journal/lives.ts';
+import { Activation } from './instance.ts';
+import type { DurableLifecycle } from '../journal/lives.ts';
 import type { Message, MessageListener } from './message.ts';
 import type { ActorDown, ActorExit } from '../../define/orders.ts';
 import { nameOf, unreachable } from '../../define/orders.ts';
-import { mayBeEndless, Overstay } from './overstay.ts';
+import { mayBeEndless, StopDeadline } from './overstay.ts';
 import { Persistence } from './persistence.ts';
 import type { ActorRules } from '../../../contract/actor-table.ts';
 import { hasSnapshots, keepsState } from '../../define/actor-rules.ts';
-import type { Room } from '../room.ts';
+import type { ActorEvictor } from '../room.ts';
 import { Supervision } from './supervision.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
@@ -32,7 +32,7 @@ import { isSubscription, remindOf } from '../../define/orders.ts';
 //
 //   enter       gives a message to `ActorCore`, which has the mailbox and decides what happens next
 //   #perform    carries out what the core has decided
-//   #start      lets a supervisor start an `Instance`: one run of the actor, in one executor
+//   #start      lets a supervisor start an `Activation`: one run of the actor, in one executor
 //   #run        gives a message its turn, through `Persistence`, which has the snapshot or the log
 //   #crashed    tells the `Watchers`, while the supervisor starts the next run
 //   #ended      follows the last run, once its state is stored
@@ -43,8 +43,8 @@ export interface LiveActorOptions extends ActorsOptions, Pick<KeepingOptions, 'p
   readonly kind: string;
   readonly key: string;
   readonly rules: ActorRules;
-  readonly lives: Lives;
-  readonly room: Room;
+  readonly lifecycle: DurableLifecycle;
+  readonly evictor: ActorEvictor;
   /** The rules of the current jobs module. Undefined: it does not contain the kind. */
   readonly newRules: () => ActorRules | undefined;
   /** The actor has ended, and nobody waits for it. */
@@ -62,7 +62,7 @@ export class LiveActor {
   /** Requests that wait for the end of the current run. */
   readonly #watchers: Watchers = new Watchers();
   readonly #persistence: Persistence;
-  #madeOverstay: Overstay | undefined;
+  #madeOverstay: StopDeadline | undefined;
   /** Ends of linked actors that it has not been informed about yet. */
   readonly #pendingExits: ActorExit[] = [];
   /** The rules of the jobs module with which the current run started. */
@@ -73,7 +73,7 @@ export class LiveActor {
   #isLeaving = false;
   /** It has ended, and tries again to store its last snapshot. */
   #isStoring = false;
-  #instance: Instance | undefined;
+  #activation: Activation | undefined;
   /** Withdraws the offer of its executor. */
   #withdraw: (() => void) | undefined;
   readonly #since: number;
@@ -88,7 +88,7 @@ export class LiveActor {
   constructor(options: LiveActorOptions) {
     this.#options = options;
     this.name = nameOf(options);
-    this.#isRegular = options.room.hasEnded(this.name);
+    this.#isRegular = options.evictor.hasEnded(this.name);
     this.#alarm = new Alarm(options.clock, () => this.#perform(this.#core.tick(this.#now)));
     this.#since = options.clock.now();
     this.#rules = options.rules;
@@ -97,16 +97,16 @@ export class LiveActor {
       name: this.name,
       messages: this.#messages,
       end: (why) => this.#perform(this.#core.end(why, this.#now)),
-      crash: (cause) => this.#instance && this.#crash(this.#instance, cause),
+      crash: (cause) => this.#activation && this.#crash(this.#activation, cause),
       ...options,
     });
     this.#perform(this.#core.begin());
   }
 
   /** Made on first use, since an idle actor should be small. */
-  get #overstay(): Overstay {
+  get #stopDeadline(): StopDeadline {
     const { clock, fail } = this.#options;
-    return (this.#madeOverstay ??= new Overstay({
+    return (this.#madeOverstay ??= new StopDeadline({
       clock,
       fail,
       name: this.name,
@@ -140,7 +140,9 @@ export class LiveActor {
 
   /** Whether its state is newer than the snapshot from which another node would start it. */
   get owesSnapshot(): boolean {
-    return hasSnapshots(this.#rules) && (this.#instance?.owesSnapshot === true || this.#persistence.snapshots.isBehind);
+    return (
+      hasSnapshots(this.#rules) && (this.#activation?.owesSnapshot === true || this.#persistence.snapshots.isBehind)
+    );
   }
 
   enter(job: JobView, listener: MessageListener, joins: boolean = false): void {
@@ -149,7 +151,7 @@ export class LiveActor {
     const message = { job, ...listener, concurrent: concurrent && order === undefined, isListener };
     this.#messages.set(job, message);
     this.#checkExecutor();
-    this.#perform(this.#core.arrive(message, joins && this.#instance?.hasAlike(job.entry) !== false));
+    this.#perform(this.#core.arrive(message, joins && this.#activation?.hasAlike(job.entry) !== false));
   }
 
   /** The index has named it. If it is starting or ending, the index names it again. */
@@ -170,7 +172,7 @@ export class LiveActor {
   /** Whether it has messages or timers, other than endless streams. */
   get isActive(): boolean {
     const hasWork = this.#core.waiting > 0 || this.#running().some((job) => !mayBeEndless(job));
-    return hasWork || this.#instance?.usesTimers !== false;
+    return hasWork || this.#activation?.usesTimers !== false;
   }
 
   /** Whether it was told to end here. */
@@ -184,7 +186,7 @@ export class LiveActor {
   }
 
   kill(why: string): void {
-    void this.#instance?.executor.kill(why);
+    void this.#activation?.executor.kill(why);
   }
 
   /** Whether it is not running at all. */
@@ -232,23 +234,23 @@ export class LiveActor {
       this.#exitListeners.push(resolve);
       this.#isLeaving ||= why === 'closing' || why === 'moved';
       // Its state is safe, and its log may have to leave before a drain is over.
-      if (this.#isLeaving && this.#rules.durable) this.#instance?.hurry();
+      if (this.#isLeaving && this.#rules.durable) this.#activation?.hurry();
       if (this.#supervisor === undefined && !this.#isStoring) return this.#notifyExit();
-      if (why === 'moved') this.#overstay.awaited(this.keeps);
+      if (why === 'moved') this.#stopDeadline.awaited(this.keeps);
       this.#perform(this.#core.end(why, this.#now));
     });
   }
 
   /** Its messages have no more time, if it is durable. */
   evict(): void {
-    if (this.#rules.durable) this.#overstay.endAll((why) => void this.#instance?.executor.kill(why));
+    if (this.#rules.durable) this.#stopDeadline.endAll((why) => void this.#activation?.executor.kill(why));
   }
 
   /** Its node drains, and it may need time for a last snapshot. `when`: the time that is left, in ms, or the stage of the drain. */
   hurry(when: number | 'late' | 'over'): void {
     if (!hasSnapshots(this.#rules)) return;
-    if (typeof when === 'number') return this.#overstay.drain(when, this.#rules.stopMs);
-    return when === 'over' ? this.#overstay.endConcurrent() : this.#overstay.awaited(true);
+    if (typeof when === 'number') return this.#stopDeadline.drain(when, this.#rules.stopMs);
+    return when === 'over' ? this.#stopDeadline.endConcurrent() : this.#stopDeadline.awaited(true);
   }
 
   #dismiss(job: JobView): void {
@@ -258,7 +260,7 @@ export class LiveActor {
 
   #admit(): void {
     for (const message of [...this.#messages.values()])
-      if (!message.job.entry.stream && this.#instance?.hasAlike(message.job.entry) === true)
+      if (!message.job.entry.stream && this.#activation?.hasAlike(message.job.entry) === true)
         this.#perform(this.#core.join(message));
   }
 
@@ -273,7 +275,7 @@ export class LiveActor {
 
   /** No message may start in a process that is about to end. */
   #checkExecutor(): void {
-    if (this.#instance?.executor.ending === true) this.#crashed('its executor is ending');
+    if (this.#activation?.executor.ending === true) this.#crashed('its executor is ending');
   }
 
   /** An actor that is linked, or is to be told of an exit, does not become idle, and starts again if it has ended. */
@@ -286,19 +288,19 @@ export class LiveActor {
    * concern the run that ends. With `trapExit`, it is told instead, as soon as it is ready.
    */
   #exit(other: ActorExit, { isEarly = false }: Pick<Watcher, 'isEarly'> = {}): void {
-    const instance = this.#instance;
-    if (this.#rules.traps && (instance === undefined || isEarly)) this.#pendingExits.push(other);
+    const activation = this.#activation;
+    if (this.#rules.traps && (activation === undefined || isEarly)) this.#pendingExits.push(other);
     else if (this.#rules.traps)
-      instance?.tell(this.#options.nextTask(), other, (cause) => this.#crash(instance, cause));
+      activation?.tell(this.#options.nextTask(), other, (cause) => this.#crash(activation, cause));
     else if (isEarly) return;
-    else if (other.reason === 'crashed' && instance !== undefined)
-      this.#crash(instance, `${ofLink} ${nameOf(other)} crashed: ${other.cause}`);
+    else if (other.reason === 'crashed' && activation !== undefined)
+      this.#crash(activation, `${ofLink} ${nameOf(other)} crashed: ${other.cause}`);
     else this.#perform(this.#core.end('linked', this.#now));
   }
 
   #perform(effects: readonly ActorEffect<Message>[]): void {
     for (const effect of effects) this.#do(effect);
-    if (this.#core.isAwaited) this.#overstay.awaited(this.keeps);
+    if (this.#core.isAwaited) this.#stopDeadline.awaited(this.keeps);
     if (this.#core.isLeaving) this.#endSubscriptions();
     this.#offer();
     this.#alarm.ringBy(this.#core.nextAt);
@@ -306,13 +308,13 @@ export class LiveActor {
 
   /** They end last, so that they get all that the other messages publish. Their readers go on with the next run. */
   #endSubscriptions(): void {
-    const instance = this.#instance;
-    if (instance === undefined || instance.isDraining) return;
+    const activation = this.#activation;
+    if (activation === undefined || activation.isDraining) return;
     const running = this.#running();
     if (running.length === 0 || !running.every(({ entry }) => isSubscription(entry))) return;
-    instance.isDraining = true;
-    for (const { task } of running) instance.executor.drained?.(task.id);
-    this.#overstay.awaited(true);
+    activation.isDraining = true;
+    for (const { task } of running) activation.executor.drained?.(task.id);
+    this.#stopDeadline.awaited(true);
   }
 
   /** While it is idle and its state is stored, it offers its executor and its memory to others. */
@@ -321,16 +323,16 @@ export class LiveActor {
     if (isOffered === (this.#withdraw !== undefined)) return;
     this.#withdraw?.();
     this.#withdraw = undefined;
-    const executor = isOffered ? this.#instance?.executor : undefined;
+    const executor = isOffered ? this.#activation?.executor : undefined;
     if (executor === undefined) return;
-    const { executors, room } = this.#options;
+    const { executors, evictor } = this.#options;
     const give = (): void => this.#perform(this.#core.end('idle', this.#now));
     const withdraw = executors.offer?.(executor, give);
-    this.#withdraw = () => (withdraw?.(), room.withdraw(this.name));
+    this.#withdraw = () => (withdraw?.(), evictor.withdraw(this.name));
     // The end of any other would cost a snapshot, or its timers.
-    const isPassing = this.#rules.durable && !this.#isRegular && this.#instance?.usesTimers === false;
+    const isPassing = this.#rules.durable && !this.#isRegular && this.#activation?.usesTimers === false;
     if (this.#rules.isOwn !== true && this.#rules.idleMs > 0)
-      room.offer(this.name, isPassing ? 'passing' : 'regular', give);
+      evictor.offer(this.name, isPassing ? 'passing' : 'regular', give);
   }
 
   /** Links and streams may last for ever. */
@@ -349,12 +351,12 @@ export class LiveActor {
         return this.#refuse(effect.message, effect.refusal);
       case 'stop':
         this.#why = effect.why;
-        this.#instance?.setStopReason(effect.why);
+        this.#activation?.setStopReason(effect.why);
         return void this.#supervisor?.close();
       case 'prepare':
-        return this.#instance?.prepareMove();
+        return this.#activation?.prepareMove();
       case 'check':
-        return this.#instance?.check();
+        return this.#activation?.check();
       case 'forget':
         return this.#persistence.snapshots.hasFailed && !this.#isLeaving ? void this.#storeAgain() : this.#forget();
     }
@@ -377,15 +379,15 @@ export class LiveActor {
   }
 
   #start(): void {
-    const { clock, room, kind } = this.#options;
-    const { turns } = room;
+    const { clock, evictor, kind } = this.#options;
+    const { processStarts } = evictor;
     const supervisor = new Supervisor(
       new Supervision({
         id: this.name,
         kind,
         clock,
-        room,
-        start: (signal) => Instance.start(this.#instanceOptions(), signal),
+        evictor,
+        start: (signal) => Activation.start(this.#instanceOptions(), signal),
         waitedUntil: () => this.#persistence.waitedUntil,
         rules: () => this.#rules,
         nextRules: () => this.#nextRules,
@@ -396,7 +398,7 @@ export class LiveActor {
     // The next run may start at another node, so the last snapshot must be stored first.
     void supervisor.ended.then(async (end) => {
       await this.#persistence.close();
-      this.#ended(end, room.turns > turns);
+      this.#ended(end, evictor.processStarts > processStarts);
     });
   }
 
@@ -405,90 +407,90 @@ export class LiveActor {
     return this.#options.newRules() ?? this.#rules;
   }
 
-  #instanceOptions(): InstanceOptions {
-    const { kind, executors, room, nextTask, clock, note } = this.#options;
+  #instanceOptions(): ActivationOptions {
+    const { kind, executors, evictor, nextTask, clock, note } = this.#options;
     const rules = (this.#rules = this.#nextRules);
     this.#core.useRules(rules);
     const task = nextTask();
     return {
       executors,
       rules,
-      room,
+      evictor,
       kind,
       task,
       clock,
       name: this.name,
       yields: () => this.#yields(),
       args: (signal) => this.#persistence.open(rules, signal),
-      up: (instance) => this.#up(instance),
+      up: (activation) => this.#up(activation),
       down: (cause) => this.#down(task, cause),
-      hung: (instance, cause) => this.#crash(instance, cause),
-      movable: (instance) => this.#move(instance),
-      prepared: (instance, isSafe) => this.#prepared(instance, isSafe),
-      checked: (instance, cause) => this.#checked(instance, cause),
+      hung: (activation, cause) => this.#crash(activation, cause),
+      movable: (activation) => this.#move(activation),
+      prepared: (activation, isSafe) => this.#prepared(activation, isSafe),
+      checked: (activation, cause) => this.#checked(activation, cause),
       storeSnapshot: (snapshot) => (this.#core.saved(), this.#persistence.snapshots.store(snapshot)),
       operate: (operation, payload) => this.#persistence.operate(operation, payload),
       said: (event, facts) => note(event, { actor: this.name, ...facts }),
     };
   }
 
-  #up(instance: Instance): void {
-    this.#instance = instance;
-    if (instance.isAlone) this.#options.room.turns += 1;
+  #up(activation: Activation): void {
+    this.#activation = activation;
+    if (activation.isAlone) this.#options.evictor.processStarts += 1;
     this.#watchers.begin();
     this.#persistence.up();
-    this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
+    this.#options.note('actor-up', { actor: this.name, pid: activation.executor.pid });
     for (const ended of this.#pendingExits.splice(0)) this.#exit(ended);
     this.#hold();
-    this.#perform(this.#core.up(this.#now, instance.checks));
+    this.#perform(this.#core.up(this.#now, activation.checks));
   }
 
   /** It continues in another process, from its snapshot or its log, if there is room for one. */
-  #move(instance: Instance): void {
+  #move(activation: Activation): void {
     if (!this.keeps) return;
-    const withdraw = this.#options.executors.whenReplaced?.(instance.executor, () => {
-      if (instance === this.#instance) this.#perform(this.#core.move(this.#now));
+    const withdraw = this.#options.executors.whenReplaced?.(activation.executor, () => {
+      if (activation === this.#activation) this.#perform(this.#core.move(this.#now));
     });
-    void instance.ended.then(withdraw, withdraw);
+    void activation.ended.then(withdraw, withdraw);
   }
 
-  #prepared(instance: Instance, isSafe: boolean): boolean {
-    if (instance !== this.#instance) return false;
+  #prepared(activation: Activation, isSafe: boolean): boolean {
+    if (activation !== this.#activation) return false;
     this.#perform(this.#core.prepared(isSafe, this.#now));
     return this.#core.isMoving;
   }
 
-  #checked(instance: Instance, cause: string | undefined): void {
-    if (instance !== this.#instance) return;
+  #checked(activation: Activation, cause: string | undefined): void {
+    if (activation !== this.#activation) return;
     if (cause !== undefined && !this.#core.isUnsaved) this.#options.note('actor-stays', { actor: this.name, cause });
     this.#perform(this.#core.checked(cause, this.#now));
-    if (this.#core.phase !== 'passivating') this.#options.executors.keep?.(instance.executor);
+    if (this.#core.phase !== 'passivating') this.#options.executors.keep?.(activation.executor);
   }
 
   #run(message: Message): void {
-    const instance = this.#instance;
+    const activation = this.#activation;
     // A message that started at the same moment may have crashed it.
-    if (instance === undefined || instance.executor.ending)
+    if (activation === undefined || activation.executor.ending)
       return this.#refuse(message, { code: 'executor_lost', detail: 'crashed', cause: 'its executor is ending' });
-    const failed = (failure: Failure): void => this.#failed(instance, message, failure);
+    const failed = (failure: Failure): void => this.#failed(activation, message, failure);
     const handlerEnded = (): void => this.#perform(this.#core.left(message, this.#now));
-    const crash = (): void => this.#crash(instance, `"${message.job.entry.name}" went on after its caller had left`);
-    const giveUp = instance.isInExtraProcess ? crash : undefined;
-    const { executor, task: actor } = instance;
-    const halt = instance.isShared && !message.concurrent ? () => this.#halt(instance, message) : undefined;
+    const crash = (): void => this.#crash(activation, `"${message.job.entry.name}" went on after its caller had left`);
+    const giveUp = activation.isInExtraProcess ? crash : undefined;
+    const { executor, task: actor } = activation;
+    const halt = activation.isShared && !message.concurrent ? () => this.#halt(activation, message) : undefined;
     const isSuspended = (): boolean => this.#options.lacksLease?.(this.#options.kind) === true;
     this.#persistence.deliver(message, { executor, actor, failed, giveUp, halt, isSuspended }, handlerEnded);
   }
 
-  #halt(instance: Instance, { job }: Message): void {
+  #halt(activation: Activation, { job }: Message): void {
     const cause = `"${job.entry.name}" ran out of time after its caller had left`;
-    instance.halt(this.#options.nextTask(), cause);
-    this.#crash(instance, cause);
+    activation.halt(this.#options.nextTask(), cause);
+    this.#crash(activation, cause);
   }
 
   /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */
-  #failed(instance: Instance, failed: Message, { code, message }: Failure): void {
-    if (this.#rules.throws === 'crash' && code === 'job_failed') this.#crash(instance, message);
+  #failed(activation: Activation, failed: Message, { code, message }: Failure): void {
+    if (this.#rules.throws === 'crash' && code === 'job_failed') this.#crash(activation, message);
     else if (code !== 'executor_lost') this.#noteReminder(failed, message);
   }
 
@@ -499,24 +501,24 @@ export class LiveActor {
   }
 
   /** Its state may be damaged. */
-  #crash(instance: Instance, cause: string): void {
-    if (instance !== this.#instance) return;
+  #crash(activation: Activation, cause: string): void {
+    if (activation !== this.#activation) return;
     this.#crashed(cause);
-    instance.crash(cause);
+    activation.crash(cause);
   }
 
   #down(task: number, cause: string | undefined): void {
-    if (this.#instance?.task !== task) return;
+    if (this.#activation?.task !== task) return;
     if (cause !== undefined) this.#crashed(cause);
-    this.#instance = undefined;
+    this.#activation = undefined;
   }
 
   #crashed(cause: string): void {
-    const isNews = this.#core.phase !== 'restarting';
+    const isNew = this.#core.phase !== 'restarting';
     const hasCaller = this.#running().some(({ entry }) => entry.name !== remindOf(this.#options.kind));
-    if (isNews) this.#isUnheard = !hasCaller && this.#watchers.isEmpty && !cause.startsWith(ofLink);
+    if (isNew) this.#isUnheard = !hasCaller && this.#watchers.isEmpty && !cause.startsWith(ofLink);
     this.#perform(this.#core.crashed(cause));
-    if (!isNews) return;
+    if (!isNew) return;
     this.#lastCrash = cause;
     // Its next run may belong in another copy of the service.
     if (this.#options.lacksLease?.(this.#options.kind) === true) this.#options.clock.soon(() => void this.end('moved'));
@@ -529,7 +531,7 @@ export class LiveActor {
   /** `othersHaveStarted`: executors have gone to other actors since it asked for one. */
   #ended(end: SupervisorEnd, othersHaveStarted: boolean): void {
     this.#supervisor = undefined;
-    this.#instance = undefined;
+    this.#activation = undefined;
     this.#madeOverstay?.over();
     const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
     this.#fatal = error && crashBehind(error, end.why === 'start-failed');

@@ -1,7 +1,7 @@
 import type { Overflow } from '../../../contract/actor-table.ts';
 
 /** What a mailbox needs to know about a message. */
-export interface Letter {
+export interface Envelope {
   /** Whether it may run at the same time as others. */
   readonly concurrent: boolean;
   /** A concurrent stream. It may last for ever, so nothing waits for its place. */
@@ -9,7 +9,7 @@ export interface Letter {
 }
 
 /** Waiting messages in order of arrival. */
-export class Mailbox<M extends Letter> {
+export class Mailbox<M extends Envelope> {
   #size: number;
   #overflow: Overflow;
   readonly #waiting: Set<M> = new Set();

@@ -1,8 +1,8 @@
 import type { ClusterError } from '@muster/rexi';
 import type { Executor, ExecutorEvents, Failure } from '../../../contract/executor.ts';
 import type { JobView } from '../../../contract/views.ts';
-import type { HeldEvents } from '../journal/held-events.ts';
-import type { Letter } from './mailbox.ts';
+import type { OutputGate } from '../journal/held-events.ts';
+import type { Envelope } from './mailbox.ts';
 
 /** Where a message runs. */
 export interface Turn {
@@ -36,9 +36,9 @@ export interface MessageListener {
 }
 
 /** A message in the mailbox. */
-export interface Message extends Letter, MessageListener {
+export interface Message extends Envelope, MessageListener {
   readonly job: JobView;
   hasStarted?: boolean;
   /** Its delayed events after its start, for a durable actor. */
-  held?: HeldEvents;
+  outputGate?: OutputGate;
 }

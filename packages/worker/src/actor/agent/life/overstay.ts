@@ -3,7 +3,7 @@ import { ClusterError } from '@muster/rexi';
 import type { JobView } from '../../../contract/views.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 
-export interface OverstayOptions extends Pick<ActorsOptions, 'clock' | 'fail'> {
+export interface StopDeadlineOptions extends Pick<ActorsOptions, 'clock' | 'fail'> {
   readonly name: string;
   /** The messages that have started. */
   readonly running: () => readonly JobView[];
@@ -21,13 +21,13 @@ const stuckMs = 30_000;
 const killMs = 500;
 
 /** Ends the messages that keep an actor from ending. */
-export class Overstay {
-  readonly #options: OverstayOptions;
+export class StopDeadline {
+  readonly #options: StopDeadlineOptions;
   readonly #timers: Set<Timer> = new Set();
   #isAwaited = false;
   #isEvicted = false;
 
-  constructor(options: OverstayOptions) {
+  constructor(options: StopDeadlineOptions) {
     this.#options = options;
   }
 

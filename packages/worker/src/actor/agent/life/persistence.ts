@@ -4,13 +4,13 @@ import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ExecutorEvents } from '../../../contract/executor.ts';
 import type { JobView } from '../../../contract/views.ts';
 import type { ActorsOptions } from '../actors-options.ts';
-import { FormerState } from './former-state.ts';
+import { StorageChangeGuard } from './former-state.ts';
 import type { MessageLife } from '../journal/held-events.ts';
-import { HeldEvents } from '../journal/held-events.ts';
+import { OutputGate } from '../journal/held-events.ts';
 import type { Journal, JournalLoss } from '../journal/journal.ts';
 import type { ReminderRun } from '../reminders/schedule.ts';
 import { SnapshotWriter } from '../snapshots/keeping.ts';
-import type { Life, Lives } from '../journal/lives.ts';
+import type { OpenLog, DurableLifecycle } from '../journal/lives.ts';
 import type { Message, Turn } from './message.ts';
 import type { ActorDown } from '../../define/orders.ts';
 import { homeOf, remindOf } from '../../define/orders.ts';
@@ -22,7 +22,7 @@ interface PersistenceOptions extends ActorsOptions {
   readonly key: string;
   readonly name: string;
   readonly rules: ActorRules;
-  readonly lives: Lives;
+  readonly lifecycle: DurableLifecycle;
   /** The messages that wait or run. */
   readonly messages: ReadonlyMap<JobView, Message>;
   readonly end: (why: 'deleted' | 'moved') => void;
@@ -37,11 +37,11 @@ export class Persistence {
   /** Until when its start has last waited for PostgreSQL. Infinity: it does now. */
   waitedUntil: number = -Infinity;
   readonly #options: PersistenceOptions;
-  readonly #former: FormerState;
+  readonly #storageGuard: StorageChangeGuard;
   #rules: ActorRules;
   /** The log of the current run, for a durable actor. */
   #journal: Journal | undefined;
-  #life: Life | undefined;
+  #life: OpenLog | undefined;
   readonly #remindJob: string;
   /** Why the current run has lost its log. */
   #loss: JournalLoss | undefined;
@@ -51,8 +51,15 @@ export class Persistence {
     this.#rules = options.rules;
     this.#remindJob = remindOf(options.kind);
     this.snapshots = new SnapshotWriter(options);
-    const { clock, note, logs, name, lives } = options;
-    this.#former = new FormerState({ clock, note, logs, name, snapshots: this.snapshots, answers: lives.answers });
+    const { clock, note, logs, name, lifecycle } = options;
+    this.#storageGuard = new StorageChangeGuard({
+      clock,
+      note,
+      logs,
+      name,
+      snapshots: this.snapshots,
+      answers: lifecycle.answers,
+    });
   }
 
   /** Resolves with the start arguments of a run with these rules. @throws ClusterError `unavailable` */
@@ -62,18 +69,20 @@ export class Persistence {
     // The kind may have been durable in the run before.
     void this.#journal?.close().catch(() => undefined);
     this.#journal = undefined;
-    const args = (): Promise<Uint8Array> => this.snapshots.args(rules.snapshotMs > 0, () => this.#former.expectNoLog());
-    const line = rules.snapshotMs > 0 && this.#options.snapshotsInLogs === true && this.#options.logs.startLine;
-    return line ? this.#waitFor(line.pass(args, signal)) : args();
+    const args = (): Promise<Uint8Array> =>
+      this.snapshots.args(rules.snapshotMs > 0, () => this.#storageGuard.expectNoLog());
+    const limiter =
+      rules.snapshotMs > 0 && this.#options.snapshotsInLogs === true && this.#options.logs.activationLimiter;
+    return limiter ? this.#waitFor(limiter.pass(args, signal)) : args();
   }
 
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
   async #beginJournal(signal: AbortSignal): Promise<Uint8Array> {
-    const { lives, logs, kind, key } = this.#options;
+    const { lifecycle, logs, kind, key } = this.#options;
     await this.#journal?.close();
     this.#loss = undefined;
     const take = async (): Promise<void> => {
-      const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
+      const life: OpenLog = await lifecycle.open({ kind, rules: this.#rules }, key, (loss) =>
         this.#lostLog(life.journal, loss),
       );
       [this.#life, this.#journal] = [life, life.journal];
@@ -81,8 +90,8 @@ export class Persistence {
     };
     try {
       if (this.#rules.claimMs !== undefined) await this.#options.claim?.(kind, this.#rules.claimMs);
-      const line = this.#rules.isOwn === true ? undefined : logs.startLine;
-      await (line?.pass(take, signal) ?? take());
+      const limiter = this.#rules.isOwn === true ? undefined : logs.activationLimiter;
+      await (limiter?.pass(take, signal) ?? take());
     } catch (cause) {
       const text = messageOf(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
@@ -93,7 +102,7 @@ export class Persistence {
 
   #waitFor<T>(answer: Promise<T>): Promise<T> {
     const { logs, clock } = this.#options;
-    if (logs.startLine === undefined) return answer;
+    if (logs.activationLimiter === undefined) return answer;
     this.waitedUntil = Infinity;
     return answer.finally(() => (this.waitedUntil = clock.now()));
   }
@@ -102,23 +111,23 @@ export class Persistence {
   async operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
     const journal = this.#journal as Journal;
     if (operation === 'replay' && this.#rules.isOwn === true) return this.#waitFor(journal.page());
-    if (operation === 'replay') return this.#waitFor(journal.page().then((page) => this.#former.replayed(page)));
+    if (operation === 'replay') return this.#waitFor(journal.page().then((page) => this.#storageGuard.replayed(page)));
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
     const refusal = operation === 'remind' ? this.#life?.schedule?.remind(payload) : undefined;
     if (refusal !== undefined) throw refusal;
     if (operation !== 'remind') journal.record(payload, () => undefined);
-    if (journal.agenda.usedUntil === undefined) this.#life?.schedule?.use();
+    if (journal.pendingWork.usedUntil === undefined) this.#life?.schedule?.use();
     return payload;
   }
 
   /** The run has its state. */
   up(): void {
     // This life does not write when it is used, so a later one with an expiry must not count from an earlier use.
-    if (this.#rules.expireMs === undefined && this.#journal?.agenda.usedUntil !== undefined)
+    if (this.#rules.expireMs === undefined && this.#journal?.pendingWork.usedUntil !== undefined)
       this.#journal.change({ usedUntil: null });
     this.#life?.schedule?.begin();
-    const waiting = this.#journal?.agenda.outbox.size ?? 0;
+    const waiting = this.#journal?.pendingWork.outbox.size ?? 0;
     if (waiting > 0 && this.#life?.schedule === undefined)
       this.#options.note('message-waits', {
         actor: this.#options.name,
@@ -146,12 +155,20 @@ export class Persistence {
     // Muster's own actors ask their log themselves.
     const isContested = this.#options.isContested === true && this.#rules.isOwn !== true;
     const hold = (events: ExecutorEvents): ExecutorEvents =>
-      (message.held = new HeldEvents({ events, journal, life: effects, executor, failed, handlerEnded, isContested }));
+      (message.outputGate = new OutputGate({
+        events,
+        journal,
+        life: effects,
+        executor,
+        failed,
+        handlerEnded,
+        isContested,
+      }));
     message.turn({ executor, actor, failed, halt: turn.halt, hold, args: due?.args });
   }
 
   /** What one message may do to its durable actor. A reminder is used up with the first events of its handler, or when that returns. */
-  #effectsOf(job: JobView, life: Life, run: ReminderRun | undefined): MessageLife {
+  #effectsOf(job: JobView, life: OpenLog, run: ReminderRun | undefined): MessageLife {
     const { journal, schedule } = life;
     let hasFailed = false;
     const ended = (why?: string): void => {
@@ -214,10 +231,10 @@ export class Persistence {
   }
 
   /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail, and concurrent streams other than `by` at once. */
-  #erase(life: Life, by?: JobView): void {
-    const { lives, clock, fail, name } = this.#options;
+  #erase(life: OpenLog, by?: JobView): void {
+    const { lifecycle, clock, fail, name } = this.#options;
     if (life.journal.isErased) return;
-    lives.erase(name, life);
+    lifecycle.erase(name, life);
     const text = `The actor ${name} was deleted while this message was running.`;
     const error = new ClusterError('executor_lost', text, { detail: 'deleted' });
     life.journal.whenSaved(() => {
@@ -230,7 +247,7 @@ export class Persistence {
   }
 
   /** The turn of the order `delete`. */
-  #delete(message: Message, life: Life): void {
+  #delete(message: Message, life: OpenLog): void {
     const { answer, fail, name } = this.#options;
     this.#erase(life);
     life.journal.saved().then(
@@ -253,8 +270,8 @@ export class Persistence {
     const isCurrent = journal === this.#journal;
     if (isCurrent) this.#loss = loss;
     if (isCurrent) note('actor-log-lost', { actor: name, cause });
-    for (const { job, held } of [...messages.values()]) {
-      if (held?.journal === journal) fail(job, lossError(this.#options, loss, isTaken && !held.hasEffects));
+    for (const { job, outputGate } of [...messages.values()]) {
+      if (outputGate?.journal === journal) fail(job, lossError(this.#options, loss, isTaken && !outputGate.hasEffects));
     }
     if (!isCurrent) return;
     if (isTaken) this.#options.end('moved');
@@ -263,7 +280,7 @@ export class Persistence {
 
   /** The messages that have started with this log. */
   #running(journal: Journal): Message[] {
-    return [...this.#options.messages.values()].filter(({ held }) => held?.journal === journal);
+    return [...this.#options.messages.values()].filter(({ outputGate }) => outputGate?.journal === journal);
   }
 }
 

@@ -6,10 +6,10 @@ export const maxPackingMs = 60_000;
 /** How much longer a process with several actors may be silent while one is to end, in ms. Anyone may block it, and its kill would cost all their state. */
 const maxBlockedMs = 60_000;
 
-const times: WeakMap<Executor, ProcessTime> = new WeakMap();
+const times: WeakMap<Executor, HangDetector> = new WeakMap();
 
 /** What the agent knows of a process with actors, to tell one that hangs from one that takes their snapshots. All times are of the agent's clock. */
-export class ProcessTime {
+export class HangDetector {
   /** Its actors. */
   readonly residents: Set<object> = new Set();
   /** Those that end for a reload, a move or the end of the node, and have not sent their last snapshot yet. */
@@ -22,8 +22,8 @@ export class ProcessTime {
   /** The same without a packing that is under way. */
   #graceUntil = 0;
 
-  static of(executor: Executor): ProcessTime {
-    const time = times.get(executor) ?? new ProcessTime();
+  static of(executor: Executor): HangDetector {
+    const time = times.get(executor) ?? new HangDetector();
     times.set(executor, time);
     return time;
   }

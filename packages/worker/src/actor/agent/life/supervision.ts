@@ -5,14 +5,14 @@ import type { OwnChildSpec } from '../../../supervisor/child.ts';
 import { startsAfter } from '../../../supervisor/child.ts';
 import type { ChildSpec } from '../../../supervisor/spec.ts';
 import type { SupervisorOptions } from '../../../supervisor/supervisor.ts';
-import type { Room } from '../room.ts';
+import type { ActorEvictor } from '../room.ts';
 import { maxOwedMs } from './instance.ts';
 import { maxPackingMs } from './process-time.ts';
 
 interface Supervised extends Pick<ChildSpec, 'id' | 'start'> {
   readonly kind: string;
   readonly clock: Clock;
-  readonly room: Room;
+  readonly evictor: ActorEvictor;
   readonly waitedUntil: () => number;
   readonly rules: () => ActorRules;
   readonly nextRules: () => ActorRules;
@@ -36,8 +36,8 @@ export class Supervision implements SupervisorOptions {
 
   /** The time that a shared executor may need to pack the state, to abandon the actor and to end. */
   get killMs(): number {
-    const { rules, room, kind } = this.#actor;
-    const isShared = rules().isolation === 'shared' || room.extraProcesses.has(kind);
+    const { rules, evictor, kind } = this.#actor;
+    const isShared = rules().isolation === 'shared' || evictor.extraProcesses.has(kind);
     return 5_000 + 3 * rules().stopMs + maxPackingMs + (isShared ? maxOwedMs : 0);
   }
 

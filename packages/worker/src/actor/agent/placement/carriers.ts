@@ -11,7 +11,7 @@ const maxWaitMs = 8_000;
  * Who carries the logs that this process has begun to give away, until it hears that they are gone. All coordinators want the logs of
  * a draining node at once. If each took over what another has begun, a large log would never arrive.
  */
-export class Carriers {
+export class LogTransferOwners {
   readonly #clock: Clock;
   readonly #sessions: () => readonly SessionView[];
   readonly #all: Map<string, { readonly session: SessionView; readonly at: number }> = new Map();

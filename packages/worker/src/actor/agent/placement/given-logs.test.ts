@@ -2,15 +2,15 @@ import type { LogStore } from '@muster/log';
 import { memoryLogs } from '@muster/log';
 import { describe, expect, it } from 'vitest';
 import { overriding } from '../../../testing/fragile-logs.ts';
-import { GivenLogs } from './given-logs.ts';
+import { LogHandover } from './given-logs.ts';
 import { entryKinds, packEntry } from '../journal/journal-entry.ts';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
 /** Two nodes, each with logs of its own. */
-function two(): readonly [LogStore, GivenLogs, LogStore, GivenLogs] {
+function two(): readonly [LogStore, LogHandover, LogStore, LogHandover] {
   const [one, other] = [memoryLogs(), memoryLogs()];
-  return [one, new GivenLogs(one, 'a'), other, new GivenLogs(other, 'b')];
+  return [one, new LogHandover(one, 'a'), other, new LogHandover(other, 'b')];
 }
 
 async function valuesIn(store: LogStore, name: string): Promise<string[]> {
@@ -21,7 +21,7 @@ async function valuesIn(store: LogStore, name: string): Promise<string[]> {
 }
 
 /** Gives the whole log, but for the last part if it is to break off. */
-async function carry(from: GivenLogs, to: GivenLogs, journey: string, isCut = false): Promise<boolean> {
+async function carry(from: LogHandover, to: LogHandover, journey: string, isCut = false): Promise<boolean> {
   let after = 0;
   for (let part = 0; ; part += 1) {
     const { values, last, isLast } = await from.give('a/k', after);
@@ -55,7 +55,7 @@ describe('a log that only one node has', () => {
     ['for a coordinator that names no journey', [], undefined, 'given'],
   ])('stays whole if it is to arrive in the store that it leaves %s', async (_, journeys, isOwn, holding) => {
     const [store, from] = two();
-    const to = new GivenLogs(store, 'b');
+    const to = new LogHandover(store, 'b');
     for (let n = 0; n < 3; n += 1) await store.open('a/k').append([new Uint8Array(200_000)]);
     for (const journey of journeys) await from.depart('a/k', journey);
     const isTaken = await to.take('a/k', { journey: '1', part: 0, ...(await from.give('a/k', 0)) }, isOwn);
@@ -71,7 +71,7 @@ describe('a log that only one node has', () => {
       await other.remove(name);
       if (name.startsWith('/leaving/')) throw new Error('killed');
     };
-    await expect(carry(from, new GivenLogs(overriding(other, { remove }), 'b'), '2')).rejects.toThrow('killed');
+    await expect(carry(from, new LogHandover(overriding(other, { remove }), 'b'), '2')).rejects.toThrow('killed');
     expect(await to.holding('a/k')).toBe('none');
   });
 
@@ -81,7 +81,7 @@ describe('a log that only one node has', () => {
     await to.take('a/k', { ...part, part: 0, isLast: false });
     const append = (): Promise<never> => Promise.reject(new Error('killed'));
     const open = (name: string) => overriding(other.open(name), name === 'a/k' ? { append } : {});
-    const dying = new GivenLogs(overriding(other, { open }), 'b');
+    const dying = new LogHandover(overriding(other, { open }), 'b');
     await expect(dying.take('a/k', { ...part, part: 1, isLast: true })).rejects.toThrow('killed');
     expect(await to.holding('a/k')).toBe('none');
   });

@@ -43,7 +43,7 @@ export const broughtBy = 'brought-by:';
  * A node that is killed in a move keeps its copy. That is known by its departure, the first journey on which it began to leave, and
  * the log remembers the departure wherever it goes, until the copy is removed.
  */
-export class GivenLogs {
+export class LogHandover {
   readonly #store: LogStore & { names?(): string[]; has?(name: string): boolean };
   readonly #node: string;
 
@@ -200,7 +200,7 @@ export class GivenLogs {
     // The mark comes first: without any, an old copy or half a log would count as here.
     if (!(await this.#markArrival(actor, piece))) return false;
     if (part === 0) await this.drop(actor);
-    if (values.some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
+    if (values.some(([kind]) => kind === entryKinds.pendingWork)) await this.#markDue(actor);
     await this.#append(actor, values);
     if (isLast && replaces.length > 0) await this.#noteReplaced(actor, replaces);
     if (isLast && leftOn !== undefined) await this.depart(actor, leftOn || nameless);
@@ -233,7 +233,7 @@ export class GivenLogs {
    */
   async restore(actor: string, parts: readonly (readonly Uint8Array[])[]): Promise<boolean> {
     await this.#clear(actor);
-    if (parts.flat().some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
+    if (parts.flat().some(([kind]) => kind === entryKinds.pendingWork)) await this.#markDue(actor);
     // Only the embedded store of a node can have rivals.
     if (this.#store.names !== undefined) await this.#append(imported(actor), [Buffer.from(`${parts.flat().length}`)]);
     if (parts.length > 1) await this.#append(arriving(actor), [Buffer.from('import 0')]);

@@ -10,7 +10,7 @@ const announcedMs = 35_000;
  * A node cannot know that it was given up while it was away, or that other nodes hold logs. So messages to durable actors wait, once in
  * each session, until their coordinator has asked other nodes and brought the roster.
  */
-export class Introductions {
+export class RosterGate {
   readonly #clock: Clock;
   readonly #isNeeded: () => boolean;
   readonly #over: WeakSet<SessionView> = new WeakSet();

@@ -2,7 +2,7 @@ import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { Roster, RosterEntry } from '@muster/rexi';
 import { changeRoster, digestOfRoster, isRoster, mergeRosters } from '@muster/rexi';
-import { Turns } from '../turns.ts';
+import { KeyedMutex } from '../turns.ts';
 import { newestOf, withLog } from '../journal/whole-log.ts';
 
 /** The newest entry of this log is the roster. No kind has such a name. */
@@ -11,11 +11,11 @@ const rosterLog = '/roster';
 const movesLog = '/moves';
 
 /** A node's copy of the roster. It is in the node's own log store; without such a store, only in memory. */
-export class KeptRoster {
+export class StoredRoster {
   /** The identity of the node's own store. Empty: it has none. */
   id = '';
   readonly #node: string;
-  readonly #turns: Turns = new Turns();
+  readonly #locks: KeyedMutex = new KeyedMutex();
   #store: LogStore | undefined;
   #entries: Roster = [];
   #moves = 0;
@@ -66,7 +66,7 @@ export class KeptRoster {
   /** All other copies of the store are older ones from now on. The store has the count before anybody hears of it. */
   countMove(): Promise<void> {
     this.#hasMoved = false;
-    return this.#turns.take(rosterLog, async () => {
+    return this.#locks.take(rosterLog, async () => {
       if (this.#store === undefined) return;
       const moves = Math.max(await movesOf(this.#store), this.own?.moves ?? 0) + 1;
       await write(this.#store, movesLog, { moves });
@@ -101,7 +101,7 @@ export class KeptRoster {
   }
 
   #change(change: (entries: Roster) => Roster): Promise<void> {
-    return this.#turns.take(rosterLog, async () => {
+    return this.#locks.take(rosterLog, async () => {
       const entries = change(this.#entries);
       if (digestOfRoster(entries) === digestOfRoster(this.#entries)) return;
       if (this.#store !== undefined) {

@@ -6,7 +6,7 @@ import type { Session } from '../../../node/sessions.ts';
 import { NodeDisk } from '../../../testing/node-disk.ts';
 import { ActorLogs } from '../journal/actor-logs.ts';
 import type { LogOrder } from '../../../contract/actor-order.ts';
-import { LogOrders } from './log-orders.ts';
+import { LogCommands } from './log-orders.ts';
 
 const codec = new ValueCodec();
 
@@ -15,7 +15,7 @@ function processOn({ logs: store, memory }: NodeDisk) {
   const clock = virtualClock();
   const sessions = [1, 2].map(() => ({}) as Partial<Session> as Session);
   const [first, second] = sessions;
-  const orders = new LogOrders({
+  const orders = new LogCommands({
     logs: new ActorLogs('a', store, { memory }),
     clock,
     sessions: () => sessions,

@@ -5,10 +5,10 @@ import type { JobView, SessionView } from '../../../contract/views.ts';
 import type { ActorLogs } from '../journal/actor-logs.ts';
 import { restored } from '../journal/actor-logs.ts';
 import type { LogOrder } from '../../../contract/actor-order.ts';
-import { Carriers } from './carriers.ts';
-import type { GivenLogs, LogPart } from './given-logs.ts';
-import { Introductions } from './introductions.ts';
-import { Recent } from '../recent.ts';
+import { LogTransferOwners } from './carriers.ts';
+import type { LogHandover, LogPart } from './given-logs.ts';
+import { RosterGate } from './introductions.ts';
+import { BoundedMap } from '../recent.ts';
 
 // The node's side of finding and moving logs. The coordinator's `Holders` gives the orders, and contract/actor-order.ts explains them.
 //
@@ -18,7 +18,7 @@ import { Recent } from '../recent.ts';
 //   KeptRoster          lists the nodes that hold logs
 //   Introductions       holds messages back until their coordinator has brought the roster
 
-export interface LogOrdersOptions {
+export interface LogCommandsOptions {
   readonly logs: ActorLogs;
   readonly clock: Clock;
   readonly sessions: () => readonly SessionView[];
@@ -75,14 +75,14 @@ const maxBatchedBytes = 32 * 1024;
 const maxNamed = 20;
 
 /** What coordinators ask about the logs of a node, and do with them. */
-export class LogOrders {
-  readonly introductions: Introductions;
-  readonly #options: LogOrdersOptions;
+export class LogCommands {
+  readonly rosterGate: RosterGate;
+  readonly #options: LogCommandsOptions;
   /** Actors that a coordinator means to begin here. A ticket is void once anybody means to begin the actor elsewhere. */
-  readonly #tickets: Recent<number> = new Recent();
+  readonly #tickets: BoundedMap<number> = new BoundedMap();
   #lastTicket = 0;
-  readonly #goneAt: Recent<number> = new Recent();
-  readonly #carriers: Carriers;
+  readonly #goneAt: BoundedMap<number> = new BoundedMap();
+  readonly #transferOwners: LogTransferOwners;
   /** When somebody has asked for one last. */
   #askedAt = -Infinity;
   /** Orders that are finding out whether the node has no logs. It takes none meanwhile. */
@@ -90,10 +90,10 @@ export class LogOrders {
   /** Sessions whose coordinator has moved all logs that it can. */
   readonly #finished: WeakSet<SessionView> = new WeakSet();
 
-  constructor(options: LogOrdersOptions) {
+  constructor(options: LogCommandsOptions) {
     const { clock, logs, kinds, sessions } = (this.#options = options);
-    this.#carriers = new Carriers(clock, sessions);
-    this.introductions = new Introductions(clock, () => logs.lasts && !logs.isUnused && kinds().size > 0);
+    this.#transferOwners = new LogTransferOwners(clock, sessions);
+    this.rosterGate = new RosterGate(clock, () => logs.lasts && !logs.isUnused && kinds().size > 0);
   }
 
   /** A store that cannot be used tells nothing of its logs: `unknown`. */
@@ -118,14 +118,14 @@ export class LogOrders {
     if (logs.isGivenUp || logs.roster.isRestored !== (common.step === 'drop')) return { reason: 'none' };
     this.#askedAt = clock.now();
     const answers = all.map(({ actor, ...own }) =>
-      logs.turns
+      logs.locks
         .take(actor, () => this.#step(actor, given, { ...common, ...own }, session))
         .catch(() => ({ reason: 'unknown' })),
     );
     return { reason: 'batch', answers: await Promise.all(answers) };
   }
 
-  async #step(actor: string, given: GivenLogs, args: Args, session: SessionView): Promise<Answer> {
+  async #step(actor: string, given: LogHandover, args: Args, session: SessionView): Promise<Answer> {
     const { logs, end, isBusy, notice } = this.#options;
     const { step = '', journey = '', removed } = args;
     const none = { reason: 'none' };
@@ -139,7 +139,7 @@ export class LogOrders {
     await end(actor);
     const whole = await given.giveWhole(actor, journey, maxBatchedBytes);
     if (whole === undefined) return none;
-    this.#carriers.gives(actor, session);
+    this.#transferOwners.gives(actor, session);
     logs.roster.noteMove();
     return { reason: 'here', ...whole };
   }
@@ -159,7 +159,7 @@ export class LogOrders {
       return { reason: 'unknown', cause: restored(logs.node).text, ...this.#facts(args) };
     const { removed } = args;
     if (order === 'gone' && removed !== undefined)
-      return logs.turns.take(actor, () => given.forget(actor, removed)).then(() => ({ reason: 'none' }));
+      return logs.locks.take(actor, () => given.forget(actor, removed)).then(() => ({ reason: 'none' }));
     if (
       logs.isShared &&
       order !== 'take' &&
@@ -172,8 +172,8 @@ export class LogOrders {
     if (order === 'held') return { reason: 'keys', ...pageOf(logs.isGivenUp ? [] : given.actors(), args.after) };
     // A handler may take long, and questions about the log should not wait for it.
     if (order === 'give' && args.ifIdle !== true) await end(actor);
-    if (order === 'give' && !args.after) await this.#carriers.waitFor(actor, session);
-    return logs.turns.take(actor, async () => {
+    if (order === 'give' && !args.after) await this.#transferOwners.waitFor(actor, session);
+    return logs.locks.take(actor, async () => {
       if (order === 'where') return this.#where(actor, args);
       if (args.ifIdle === true && this.#options.isBusy(actor)) return { reason: 'none' };
       if (logs.isGivenUp) throw givenUp(logs.node);
@@ -209,7 +209,7 @@ export class LogOrders {
   async #part(
     order: 'give' | 'gone',
     actor: string,
-    given: GivenLogs,
+    given: LogHandover,
     { after = 0, journey, seen }: Args,
     session: SessionView,
   ): Promise<Answer> {
@@ -218,18 +218,19 @@ export class LogOrders {
       await given.gone(actor, seen);
       this.#goneAt.set(actor, clock.now());
       const reason = await given.holding(actor);
-      if (reason !== 'given') this.#carriers.end(actor);
+      if (reason !== 'given') this.#transferOwners.end(actor);
       return { reason };
     }
     await end(actor);
-    if ((await given.holding(actor)) === 'none' || this.#carriers.isTaken(actor, session)) return { reason: 'none' };
+    if ((await given.holding(actor)) === 'none' || this.#transferOwners.isTaken(actor, session))
+      return { reason: 'none' };
     const current = await given.journeyOf(actor);
     // Of two coordinators that would carry it to different nodes, only one gets it.
     if (journey !== undefined && journey !== current) {
       if (after !== 0 || seen !== current) return { reason: 'none' };
       await given.depart(actor, journey);
     }
-    this.#carriers.gives(actor, session);
+    this.#transferOwners.gives(actor, session);
     this.#options.logs.roster.noteMove();
     const part = await given.give(actor, Number(after));
     const departure = await given.departureOf(actor);
@@ -246,7 +247,7 @@ export class LogOrders {
     const isOwn = args.from && roster.id ? args.from === roster.id : undefined;
     if (order !== 'take') await logs.begin(actor);
     else if (!(await (await logs.receiving(actor)).take(actor, args as LogPart, isOwn))) return { reason: 'none' };
-    this.#carriers.end(actor);
+    this.#transferOwners.end(actor);
     if (order === 'take') roster.noteMove();
     if (order !== 'take' || args.isLast === true) this.#tickets.set(actor, undefined);
     return { reason: 'here' };
@@ -254,7 +255,7 @@ export class LogOrders {
 
   async #roster(session: SessionView, args: Args): Promise<Answer> {
     const { logs, endAll, kinds } = this.#options;
-    if (args.joins === true) this.introductions.begin(session);
+    if (args.joins === true) this.rosterGate.begin(session);
     const accepted = args.accept === true && !logs.isUnused ? await logs.accept() : undefined;
     if (accepted === 'store') endAll();
     const keeps = !logs.isUnused || (kinds().size > 0 && args.roster !== undefined);
@@ -265,12 +266,12 @@ export class LogOrders {
       if (logs.roster.isRestored) endAll();
       if (logs.isGivenUp) await (endAll(), logs.forget());
     } finally {
-      if (args.introduces === true) this.introductions.end(session);
+      if (args.introduces === true) this.rosterGate.end(session);
     }
     if (logs.isGivenUp && args.accept === true) throw givenUp(logs.node);
     if (args.leave === true) await this.#leave();
     if (args.listed !== undefined && kinds().has(args.listed)) await logs.expectAll(args.listed);
-    const waits = !this.introductions.isOver(session);
+    const waits = !this.rosterGate.isOver(session);
     const departed =
       args.joins === true && logs.roster.own?.state === 'holds' && (await (await logs.own())?.departed());
     return {
@@ -312,7 +313,7 @@ export class LogOrders {
     if (!this.#isMissed()) return;
     this.#leaving += 1;
     try {
-      await logs.turns.idle();
+      await logs.locks.idle();
       if (await (await logs.given()).isEmpty()) await logs.roster.become('drained').then(() => logs.forget());
     } finally {
       this.#leaving -= 1;

@@ -21,7 +21,8 @@ export interface Reminder {
 }
 
 /** A reminder or a failure is added or removed, or the actor may have been used until that time. Null: its uses are no longer written. */
-export type AgendaChange = Reminder | Failed | { readonly removed: string } | { readonly usedUntil: number | null };
+export type PendingWorkChange =
+  Reminder | Failed | { readonly removed: string } | { readonly usedUntil: number | null };
 
 /** A change as bytes: the length of its JSON as a `u16`, the JSON, and the message of a reminder. */
 export function packChange(change: object): Uint8Array {
@@ -37,8 +38,8 @@ export function readChange(from: Uint8Array): object & { readonly message: Uint8
   return { ...(JSON.parse(bytes.toString('utf8', 2, end)) as object), message: Uint8Array.from(bytes.subarray(end)) };
 }
 
-export function entryOf(change: AgendaChange): Uint8Array {
-  return packEntry(entryKinds.agenda, packChange(change));
+export function entryOf(change: PendingWorkChange): Uint8Array {
+  return packEntry(entryKinds.pendingWork, packChange(change));
 }
 
 /**
@@ -53,7 +54,7 @@ const maxFailed = 10_000;
 const maxFailedBytes = 16 * 1024 * 1024;
 
 /** What the log of an actor says about its future: its reminders, its messages, and its last use, from which its expiry counts. */
-export class Agenda {
+export class PendingWork {
   /** It outlives a deletion. */
   readonly outbox: Outbox = new Outbox();
   readonly reminders: Map<string, Reminder> = new Map();
@@ -65,7 +66,7 @@ export class Agenda {
   /** Of the messages of all reminders. */
   bytes = 0;
 
-  apply(change: AgendaChange): void {
+  apply(change: PendingWorkChange): void {
     if ('usedUntil' in change) return void (this.usedUntil = change.usedUntil ?? undefined);
     const name = 'removed' in change ? change.removed : change.name;
     this.bytes -= this.reminders.get(name)?.message.length ?? 0;
@@ -99,7 +100,7 @@ export class Agenda {
   }
 
   /** The changes that give this agenda. */
-  get changes(): AgendaChange[] {
+  get changes(): PendingWorkChange[] {
     const { usedUntil } = this;
     return [...this.reminders.values(), ...this.failed.values(), ...(usedUntil === undefined ? [] : [{ usedUntil }])];
   }

@@ -1,7 +1,7 @@
 import { backoffDelay } from '@muster/base';
 import type { Log } from '@muster/log';
 import { LogError } from '@muster/log';
-import { Turns } from '../turns.ts';
+import { KeyedMutex } from '../turns.ts';
 
 /** Says that an actor may have something to do from a time on. */
 interface Mark {
@@ -41,7 +41,7 @@ const marksPerAppend = 200;
 export class DueIndex {
   readonly #log: Log;
   readonly #node: string;
-  readonly #turns: Turns = new Turns();
+  readonly #locks: KeyedMutex = new KeyedMutex();
   readonly #marks: Map<string, Map<number, Mark>> = new Map();
   readonly #named: Map<string, { readonly at: number; readonly until: number; readonly times: number }> = new Map();
   /** How far it was read. Undefined: from the oldest entry on. */
@@ -73,7 +73,7 @@ export class DueIndex {
 
   /** Reads what has been appended. @throws LogError */
   refresh(): Promise<void> {
-    return this.#turns.take('read', () =>
+    return this.#locks.take('read', () =>
       this.#read().catch((error: unknown) => {
         if (!(error instanceof LogError) || (error.code !== 'trimmed' && error.code !== 'conflict')) throw error;
         this.#marks.clear();
@@ -115,9 +115,9 @@ export class DueIndex {
   /** Writes the marks again and trims the rest, if that is worth it. A mark that is dropped meanwhile comes back, which does no harm. */
   async shorten(): Promise<void> {
     const [from = 0, size] = [this.#position, this.#marks.size];
-    if (this.#turns.has('shorten') || from - this.#from <= (size === 0 ? 1 : 2 * size + spareEntries)) return;
+    if (this.#locks.has('shorten') || from - this.#from <= (size === 0 ? 1 : 2 * size + spareEntries)) return;
     const all = [...this.#marks].flatMap(([key, marks]) => Array.from(marks, ([id, mark]) => ({ key, id, ...mark })));
-    await this.#turns.take('shorten', async () => {
+    await this.#locks.take('shorten', async () => {
       for (let at = 0; at < all.length; at += marksPerAppend) await this.#append(all.slice(at, at + marksPerAppend));
       await this.#append([{ from }]);
       await this.#log.trim(from);

@@ -11,7 +11,7 @@ interface Waiter {
 const maxSenders = 10_000;
 
 /** Lets the question `actors-due` wait until an actor of this node has something to do. What is lost here is still in the index. */
-export class News {
+export class DueNotifier {
   readonly #options: { readonly clock: Clock; readonly now: () => number };
   /** By kind: the keys of actors with new messages. */
   readonly #senders: Map<string, Set<string>> = new Map();

@@ -1,13 +1,13 @@
 import { backoffDelay, systemEntropy } from '@muster/base';
 import type { Delivery, FailedOrder, Receipt, WakeArgs } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
-import type { AgendaChange, Reminder } from './agenda.ts';
+import type { PendingWorkChange, Reminder } from './agenda.ts';
 import { readChange } from './agenda.ts';
 import type { DueIndex } from './due-index.ts';
 import type { Failed } from './failed.ts';
 import { factsOf, failedName, failedOf } from './failed.ts';
 import type { Journal } from '../journal/journal.ts';
-import type { News } from './news.ts';
+import type { DueNotifier } from './news.ts';
 import type { OutboxChange, Outgoing } from './outbox.ts';
 
 // A reminder from top to bottom:
@@ -29,7 +29,7 @@ import type { OutboxChange, Outgoing } from './outbox.ts';
 export interface ScheduleOptions {
   readonly journal: Journal;
   readonly index: DueIndex;
-  readonly news: News;
+  readonly dueNotifier: DueNotifier;
   readonly kind: string;
   readonly key: string;
   /** Undefined: the actor does not expire. */
@@ -58,7 +58,7 @@ export interface WakeAnswer {
 }
 
 /** What an executor asks for: a reminder at a time or after a delay. Without either, it is cancelled. */
-interface Wish {
+interface ReminderRequest {
   readonly name: string;
   readonly at?: number;
   readonly ms?: number;
@@ -104,7 +104,7 @@ export class Schedule {
     this.#keepInterrupted();
     const resolved = failed && this.#resolve(failed);
     const deliveries = this.#handOut(takes);
-    const isDue = (journal.agenda.first?.dueAt ?? Infinity) <= now();
+    const isDue = (journal.pendingWork.first?.dueAt ?? Infinity) <= now();
     // The receipt of a delivery corrects the index. If that takes long, the mark names the actor once more.
     if (!isDue && deliveries.length === 0) await this.#settle(erase);
     else if ((receipt ?? failed) !== undefined || deliveries.length > 0) await journal.saved();
@@ -117,28 +117,28 @@ export class Schedule {
 
   get #isOver(): boolean {
     const { journal, expireMs, now } = this.#options;
-    const { agenda, wasDeleted } = journal;
-    if (agenda.reminders.size + agenda.outbox.size + agenda.failed.size > 0) return false;
-    const stayedForMessages = wasDeleted && agenda.outbox.changes.length > 0;
-    return stayedForMessages || agenda.nextAt(expireMs) <= now();
+    const { pendingWork, wasDeleted } = journal;
+    if (pendingWork.reminders.size + pendingWork.outbox.size + pendingWork.failed.size > 0) return false;
+    const stayedForMessages = wasDeleted && pendingWork.outbox.changes.length > 0;
+    return stayedForMessages || pendingWork.nextAt(expireMs) <= now();
   }
 
   /** Returns the changes to record for these messages. The index names the actor first: after a crash, nothing else might start it. */
   send(sent: readonly Outgoing[]): OutboxChange[] {
-    const { journal, news, kind, key, now } = this.#options;
-    const [{ outbox }, at] = [journal.agenda, Math.floor(now())];
+    const { journal, dueNotifier, kind, key, now } = this.#options;
+    const [{ outbox }, at] = [journal.pendingWork, Math.floor(now())];
     const refusal = outbox.refusalOf(sent);
     if (refusal !== undefined) return (journal.refuse(refusal), []);
     this.#cover(at);
     if (this.#marking !== undefined) journal.writeAfter(this.#marking);
-    news.sent(kind, key);
+    dueNotifier.sent(kind, key);
     return outbox.adding(sent, at, () => Buffer.from(systemEntropy.bytes(12)).toString('base64url'));
   }
 
   /** Like a reminder, a delivery is put off when it begins. */
   #handOut(max: number): Delivery[] {
     const { journal, now } = this.#options;
-    const { outbox } = journal.agenda;
+    const { outbox } = journal.pendingWork;
     const deliveries: Delivery[] = [];
     for (let line = outbox.first; line && line.dueAt <= now() && deliveries.length < max; line = outbox.first) {
       const { to, attempts, why } = line;
@@ -154,25 +154,25 @@ export class Schedule {
   #received(receipt: Receipt): void {
     const { journal, now } = this.#options;
     const { to, done, why } = receipt;
-    const line = journal.agenda.outbox.lineOf(receipt);
+    const line = journal.pendingWork.outbox.lineOf(receipt);
     if (line === undefined || this.#keepMessage(receipt)) return;
-    const isNews = done >= line.next;
+    const hasAdvanced = done >= line.next;
     if (why === undefined)
-      return journal.changeOutbox(isNews ? [{ to, done, attempts: 0, dueAt: Math.floor(now()) }] : []);
-    const attempts = isNews ? 1 : Math.max(1, line.attempts);
+      return journal.changeOutbox(hasAdvanced ? [{ to, done, attempts: 0, dueAt: Math.floor(now()) }] : []);
+    const attempts = hasAdvanced ? 1 : Math.max(1, line.attempts);
     journal.changeOutbox([{ to, done, why, attempts, dueAt: Math.ceil(now() + backoffDelay(backoff, attempts - 1)) }]);
     if (attempts > quietAttempts || receipt.code === 'job_failed') this.#report(to, attempts, why);
   }
 
   #report(to: string, attempts: number, cause: string): void {
     const { journal, note } = this.#options;
-    note('message-waits', { to, attempts, waiting: journal.agenda.outbox.size, cause });
+    note('message-waits', { to, attempts, waiting: journal.pendingWork.outbox.size, cause });
   }
 
   /** Takes a message that must not run again out of its line, so that later ones pass it. False: the receipt has none, or there is no room. */
   #keepMessage({ to, failed: number, why = '' }: Receipt): boolean {
     const { journal, now } = this.#options;
-    const sent = number === undefined ? undefined : journal.agenda.outbox.messageTo(to, number);
+    const sent = number === undefined ? undefined : journal.pendingWork.outbox.messageTo(to, number);
     if (number === undefined || sent === undefined || !this.#hasRoomForFailure()) return false;
     const at = Math.floor(now());
     const failed = failedOf({ number, to, handler: sent.handler, carrier: sent.carrier, why }, at, sent.message);
@@ -183,7 +183,7 @@ export class Schedule {
 
   #hasRoomForFailure(): boolean {
     const { journal, note } = this.#options;
-    const { hasRoomForFailure, failed } = journal.agenda;
+    const { hasRoomForFailure, failed } = journal.pendingWork;
     if (!hasRoomForFailure) note('too-many-failed', { failed: failed.size });
     return hasRoomForFailure;
   }
@@ -201,16 +201,16 @@ export class Schedule {
 
   /** Finds the reminders whose handlers have ended without a word, as in a crash. */
   #keepInterrupted(): void {
-    const { agenda, isErased } = this.#options.journal;
+    const { pendingWork, isErased } = this.#options.journal;
     if (isErased) return;
-    for (const kept of [...agenda.failed.values()])
+    for (const kept of [...pendingWork.failed.values()])
       if (kept.failed.why === undefined && kept !== this.#run?.kept) this.#keepReminder(kept, interrupted);
   }
 
   /** Does what an operator has decided. Returns how many failures that concerns. */
   #resolve({ do: what, number }: FailedOrder): number {
     const { journal } = this.#options;
-    const all = [...journal.agenda.failed.values()].filter(({ failed }) => failed.why !== undefined);
+    const all = [...journal.pendingWork.failed.values()].filter(({ failed }) => failed.why !== undefined);
     const chosen = all.filter(({ failed }) => failed.number === (number ?? failed.number));
     for (const kept of chosen)
       if (what === 'repeat') this.#repeat(kept);
@@ -225,7 +225,7 @@ export class Schedule {
       return journal.changeOutbox(this.send([{ to, handler, message, ...(carrier && { carrier }) }]), { removed });
     }
     const dueAt = Math.floor(now());
-    const isTaken = journal.agenda.reminders.has(failed.reminder);
+    const isTaken = journal.pendingWork.reminders.has(failed.reminder);
     const names = isTaken
       ? { name: `$repeated ${failed.number}`, formerName: failed.reminder }
       : { name: failed.reminder };
@@ -238,13 +238,13 @@ export class Schedule {
     // A life without a log has fenced nobody, so the marks may be those of a life that writes.
     if (this.#options.journal.isBlank) this.#outdated = [];
     this.#keepInterrupted();
-    this.#cover(this.#options.journal.agenda.nextAt(this.#options.expireMs));
+    this.#cover(this.#options.journal.pendingWork.nextAt(this.#options.expireMs));
   }
 
   /** A message runs. */
   use(): void {
     const { journal, expireMs, now } = this.#options;
-    if (expireMs === undefined || journal.isBlank || now() <= (journal.agenda.usedUntil ?? -Infinity)) return;
+    if (expireMs === undefined || journal.isBlank || now() <= (journal.pendingWork.usedUntil ?? -Infinity)) return;
     const usedUntil = Math.ceil(now() + expireMs * slack);
     this.#change({ usedUntil }, usedUntil + expireMs);
   }
@@ -261,15 +261,15 @@ export class Schedule {
       every,
       at = ms === undefined ? undefined : Math.ceil(now() + ms),
       message,
-    } = readChange(payload) as Wish;
-    const { reminders, bytes } = journal.agenda;
+    } = readChange(payload) as ReminderRequest;
+    const { reminders, bytes } = journal.pendingWork;
     const before = reminders.get(name);
     const isRunning = run !== undefined && run.reminder === before;
     if (at === undefined && isRunning) run.successor = 'none';
     else if (at === undefined && before !== undefined) {
       journal.change({ removed: name });
       // The expiry may come before the reminder that has held it off.
-      if (reminders.size === 0) this.#cover(journal.agenda.nextAt(this.#options.expireMs));
+      if (reminders.size === 0) this.#cover(journal.pendingWork.nextAt(this.#options.expireMs));
     }
     if (at === undefined) return undefined;
     const count = reminders.size + (before ? 0 : 1);
@@ -289,7 +289,7 @@ export class Schedule {
    */
   deliver(): { readonly run: ReminderRun; readonly args: Uint8Array } | undefined {
     const { journal, now } = this.#options;
-    const { first } = journal.agenda;
+    const { first } = journal.pendingWork;
     if (first === undefined || first.dueAt > now()) return undefined;
     const dueAt = Math.ceil(now() + backoffDelay(backoff, first.attempts));
     const reminder = { ...first, attempts: first.attempts + 1, dueAt };
@@ -303,32 +303,32 @@ export class Schedule {
   }
 
   /** The handler of the reminder saves something, or has returned. Calls `write` with the changes that belong to that. */
-  saving(run: ReminderRun, write: (changes: readonly AgendaChange[]) => void): void {
+  saving(run: ReminderRun, write: (changes: readonly PendingWorkChange[]) => void): void {
     const { journal, now } = this.#options;
     const { reminder } = run;
-    const isOpen = journal.agenda.reminders.get(reminder.name) === reminder;
+    const isOpen = journal.pendingWork.reminders.get(reminder.name) === reminder;
     const successor = isOpen && run.successor !== 'none' ? (run.successor ?? recurrenceOf(reminder, now())) : undefined;
     write([...(isOpen ? [successor ?? { removed: reminder.name }] : []), ...this.#keeping(run)]);
     if (successor !== undefined) this.#cover(successor.dueAt);
   }
 
-  #keeping(run: ReminderRun): AgendaChange[] {
+  #keeping(run: ReminderRun): PendingWorkChange[] {
     const { journal, now } = this.#options;
     const { kept, reminder } = run;
     if (run.isHandled === true)
-      return kept && journal.agenda.failed.get(kept.name) === kept ? [{ removed: kept.name }] : [];
+      return kept && journal.pendingWork.failed.get(kept.name) === kept ? [{ removed: kept.name }] : [];
     if (kept !== undefined) return [];
     let number = Math.floor(now());
-    while (journal.agenda.failed.has(failedName(number))) number += 1;
+    while (journal.pendingWork.failed.has(failedName(number))) number += 1;
     run.kept = failedOf({ number, reminder: reminder.formerName ?? reminder.name }, reminder.at, reminder.message);
     return [run.kept];
   }
 
   /** The message of the reminder is over. `why`: its error, if it has one. */
   ended(run: ReminderRun, why?: string): void {
-    const { agenda, isErased } = this.#options.journal;
+    const { pendingWork, isErased } = this.#options.journal;
     if (run === this.#run) this.#run = undefined;
-    if (why !== undefined && run.kept !== undefined && !isErased && agenda.failed.get(run.kept.name) === run.kept)
+    if (why !== undefined && run.kept !== undefined && !isErased && pendingWork.failed.get(run.kept.name) === run.kept)
       this.#keepReminder(run.kept, why);
   }
 
@@ -338,7 +338,7 @@ export class Schedule {
     await index.refresh();
     const known = index.idsOf(key);
     if (this.#isOver) erase();
-    const at = (this.#markedAt = journal.agenda.nextAt(expireMs));
+    const at = (this.#markedAt = journal.pendingWork.nextAt(expireMs));
     await journal.saved();
     if (known.length > 0 || at < Infinity) await this.#mark(at, known);
   }
@@ -346,12 +346,12 @@ export class Schedule {
   /** The actor is being deleted. A mark that stays is dropped when it is due. */
   forget(): void {
     const { journal, index, key } = this.#options;
-    if (journal.agenda.hasSent) return;
+    if (journal.pendingWork.hasSent) return;
     const known = [...new Set([...this.#outdated, ...index.idsOf(key)])];
     if (known.length > 0) journal.waitFor(journal.saved().then(() => index.mark(key, Infinity, known).catch(() => 0)));
   }
 
-  #change(change: AgendaChange, at: number): void {
+  #change(change: PendingWorkChange, at: number): void {
     this.#options.journal.change(change);
     this.#cover(at);
   }
@@ -370,9 +370,9 @@ export class Schedule {
   }
 
   async #mark(at: number, drop: readonly number[]): Promise<void> {
-    const { index, news, kind, key } = this.#options;
+    const { index, dueNotifier, kind, key } = this.#options;
     const id = await index.mark(key, at, drop);
-    news.marked(kind, at);
+    dueNotifier.marked(kind, at);
     this.#outdated = [...this.#outdated.filter((each) => !drop.includes(each)), ...(at < Infinity ? [id] : [])].slice(
       -16,
     );

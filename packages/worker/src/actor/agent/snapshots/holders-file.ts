@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ClusterError, messageOf } from '@muster/base';
 import { makeDirectory, replaceFile } from '@muster/base/files';
-import { Turns } from '../turns.ts';
+import { KeyedMutex } from '../turns.ts';
 
 interface Stored {
   readonly version: number;
@@ -15,7 +15,7 @@ interface Stored {
 export class HoldersFile {
   readonly #path: string;
   readonly #node: string;
-  readonly #turns: Turns = new Turns();
+  readonly #locks: KeyedMutex = new KeyedMutex();
   #found: Stored | undefined;
   #names: readonly string[] | undefined;
   #isBehind = false;
@@ -53,7 +53,7 @@ export class HoldersFile {
   #store(names: readonly string[]): Promise<void> {
     const isChanged = names.length !== this.names.length;
     this.#names = names;
-    return this.#turns.take('', async () => {
+    return this.#locks.take('', async () => {
       this.#isBehind ||= isChanged;
       if (!this.#isBehind) return;
       await makeDirectory(dirname(this.#path));

@@ -5,11 +5,11 @@ import { SnapshotWriter } from './keeping.ts';
 
 it('of snapshots that come faster than they can be kept the newest alone waits, and a next life begins with it', async () => {
   const written: (string | undefined)[] = [];
-  const turns: (() => void)[] = [];
+  const locks: (() => void)[] = [];
   const snapshot = {
     read: async () => Buffer.from(written.at(-1) ?? ''),
     write: async (bytes: Uint8Array | undefined) => {
-      await new Promise<void>((resolve) => turns.push(resolve));
+      await new Promise<void>((resolve) => locks.push(resolve));
       written.push(bytes && Buffer.from(bytes).toString());
     },
   };
@@ -26,8 +26,8 @@ it('of snapshots that come faster than they can be kept the newest alone waits, 
   await settle();
   for (const text of ['2', '3', '4']) keeping.store(Buffer.from(text));
   const args = keeping.args(true);
-  while (turns.length > 0) {
-    turns.shift()?.();
+  while (locks.length > 0) {
+    locks.shift()?.();
     await settle();
   }
   expect(written).toEqual(['1', '4']);

@@ -2,7 +2,7 @@ import { ClusterError, wallClock } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { SnapshotState } from '@muster/rexi';
 import { withLog } from '../journal/whole-log.ts';
-import { Turns } from '../turns.ts';
+import { KeyedMutex } from '../turns.ts';
 import type { FileCopies } from './copies.ts';
 import { pinnedName } from './pinned.ts';
 import type { Copies, Copy, Pin, Snapshot, Snapshots } from './snapshots.ts';
@@ -32,7 +32,7 @@ export class LogSnapshots implements Snapshots, Copies {
   readonly separatesPins = true;
   readonly #open: () => Promise<LogStore>;
   readonly #files: FileCopies;
-  readonly #turns: Turns = new Turns();
+  readonly #locks: KeyedMutex = new KeyedMutex();
   readonly #options: LogSnapshotsOptions;
 
   constructor(open: () => Promise<LogStore>, files: FileCopies, options: LogSnapshotsOptions = {}) {
@@ -75,7 +75,7 @@ export class LogSnapshots implements Snapshots, Copies {
   }
 
   get(id: string): Promise<Copy | undefined> {
-    return this.#turns.take(id, async () => {
+    return this.#locks.take(id, async () => {
       const [file, { copy, end }] = await Promise.all([this.#files.get(id), this.#read(id)]);
       if (file === undefined || file.state === 'given' || this.#files.isNamed(id)) return copy ?? file;
       // A file that was never in the store may have another history, so the one that loses is kept.
@@ -95,7 +95,7 @@ export class LogSnapshots implements Snapshots, Copies {
 
   /** The file comes first, so it has the snapshot while the store is away. */
   put(id: string, copy: Omit<Copy, 'state'>): Promise<void> {
-    return this.#turns.take(id, async () => {
+    return this.#locks.take(id, async () => {
       await this.#files.file(id).write(copy.bytes.length > 0 ? copy.bytes : undefined);
       await this.#append(id, copy);
       await this.#files.mark(id, 'given', copy);
@@ -104,7 +104,7 @@ export class LogSnapshots implements Snapshots, Copies {
 
   /** Nothing leaves the store. A copy that counts again comes into it with the next `get`. */
   async mark(id: string, state: SnapshotState, copy: Omit<Copy, 'state'>): Promise<void> {
-    if (state === 'own') await this.#turns.take(id, () => this.#files.mark(id, state, copy));
+    if (state === 'own') await this.#locks.take(id, () => this.#files.mark(id, state, copy));
   }
 
   async close(): Promise<void> {}
@@ -121,7 +121,7 @@ export class LogSnapshots implements Snapshots, Copies {
 
   /** Undefined: it has none under its own key, and none in this node's files. */
   #getPinned(id: string): Promise<Copy | undefined> {
-    return this.#turns.take(id, async () => {
+    return this.#locks.take(id, async () => {
       const [file, { copy, end }] = await Promise.all([this.#files.get(id), this.#read(this.#pinnedId(id))]);
       if (file?.state !== 'own' || (copy !== undefined && !(this.#files.isNamed(id) && file.at > copy.at))) return copy;
       await this.#append(this.#pinnedId(id), file, end);
@@ -132,7 +132,7 @@ export class LogSnapshots implements Snapshots, Copies {
   /** The file keeps its plain name, under which 0.6 looks for it. */
   #writePinned(name: string, bytes: Uint8Array): Promise<void> {
     const id = digestOf(name);
-    return this.#turns.take(id, async () => {
+    return this.#locks.take(id, async () => {
       await this.#files.of(name, 'named').write(bytes.length > 0 ? bytes : undefined);
       await this.#append(this.#pinnedId(id), { bytes, at: wallClock() });
     });

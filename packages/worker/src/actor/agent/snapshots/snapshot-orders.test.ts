@@ -1,7 +1,7 @@
 import { systemClock } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { expect, it } from 'vitest';
-import { SnapshotOrders } from './snapshot-orders.ts';
+import { SnapshotCommands } from './snapshot-orders.ts';
 
 it.each([
   ['says how many snapshots stay if nobody comes for them', false, [['snapshots-stay', { count: 2 }]]],
@@ -15,7 +15,7 @@ it.each([
     mayHaveLeft: () => false,
   };
   const note = (...said: unknown[]) => notes.push(said);
-  const orders = new SnapshotOrders(copies as never, { clock: systemClock, sessions: () => [], note });
+  const orders = new SnapshotCommands(copies as never, { clock: systemClock, sessions: () => [], note });
   const drained = orders.givenAway(new AbortController().signal, Promise.resolve());
   if (isAsked)
     await orders.perform('', { task: { args: new ValueCodec().pack({ do: 'next' }) }, session: {} } as never);

@@ -3,8 +3,8 @@ import type { SnapshotAnswer, SnapshotOrder, SnapshotPiece } from '@muster/rexi'
 import { ValueCodec } from '@muster/rexi';
 import type { JobView, SessionView } from '../../../contract/views.ts';
 import type { ActorsOptions } from '../actors-options.ts';
-import { Recent } from '../recent.ts';
-import { Turns } from '../turns.ts';
+import { BoundedMap } from '../recent.ts';
+import { KeyedMutex } from '../turns.ts';
 import type { Copies, Copy } from './snapshots.ts';
 import { digestOf } from './snapshots.ts';
 
@@ -14,7 +14,7 @@ const page = { count: 32, bytes: 2 ** 16, further: 2 ** 21 };
 /** How long a snapshot that has left may be on its way, in ms. */
 const travelMs = 10_000;
 /** How long a draining node waits for a coordinator's first question, in ms. */
-const patienceMs = 5_000;
+const maxWaitMs = 5_000;
 const maxReleased = 64;
 
 /**
@@ -22,14 +22,15 @@ const maxReleased = 64;
  * never leaves. So a search fences the actor on all nodes but its home, and lifts only a fence that it knew before: of two searches that
  * choose different homes, the later one ends the actor of the earlier one, or makes it begin again.
  */
-export class SnapshotOrders {
+export class SnapshotCommands {
   readonly #copies: Copies;
   readonly #options: Pick<ActorsOptions, 'clock' | 'sessions' | 'note'>;
-  readonly #turns: Turns = new Turns();
+  readonly #locks: KeyedMutex = new KeyedMutex();
   /** Ends each actor that runs here, by its id. */
   readonly #live: Map<string, () => Promise<void>> = new Map();
-  readonly #leftAt: Recent<number> = new Recent();
-  readonly #fences: Recent<{ readonly number: number; readonly home: string; readonly at: number }> = new Recent();
+  readonly #leftAt: BoundedMap<number> = new BoundedMap();
+  readonly #fences: BoundedMap<{ readonly number: number; readonly home: string; readonly at: number }> =
+    new BoundedMap();
   #fenceCount = 0;
   readonly #arriving: Set<string> = new Set();
   /** What each coordinator has still to carry away. */
@@ -49,7 +50,7 @@ export class SnapshotOrders {
   }
 
   /** The actor runs here until the returned function is called. */
-  lives(name: string, end: () => Promise<void>): () => void {
+  register(name: string, end: () => Promise<void>): () => void {
     const id = digestOf(name);
     this.#live.set(id, end);
     this.#lift(id);
@@ -78,7 +79,7 @@ export class SnapshotOrders {
     if (order.do === 'store') return { store: await this.#copies.store(), ...this.#otherNodes() };
     if (order.do === 'release' || order.do === 'await') return this.#release(order.nodes, order.do === 'release');
     if (order.do === 'where') {
-      const answer = await this.#turns.take(id, () => this.#where(id, name, order.home));
+      const answer = await this.#locks.take(id, () => this.#where(id, name, order.home));
       return { ...answer, ...this.#otherNodes() };
     }
     if (order.do === 'claim') return this.#claim(id, false, order.fence);
@@ -98,7 +99,7 @@ export class SnapshotOrders {
   async givenAway(deadline: AbortSignal, ended: Promise<void>): Promise<void> {
     const { clock, sessions } = this.#options;
     this.#isDraining = true;
-    const until = clock.now() + patienceMs;
+    const until = clock.now() + maxWaitMs;
     const isAwaited = (session: SessionView): boolean =>
       session.lostBy === undefined &&
       (this.#lists.has(session) || (!this.#finished.has(session) && clock.now() < until));
@@ -158,7 +159,7 @@ export class SnapshotOrders {
 
   /** Nothing: another coordinator was faster. */
   #give(id: string): Promise<SnapshotPiece[]> {
-    return this.#turns.take(id, async () => {
+    return this.#locks.take(id, async () => {
       if (!this.#live.has(id) && this.#copies.mayHaveLeft(id) && (await this.#copies.get(id))?.state === 'given')
         return [];
       await this.#end(id);
@@ -223,7 +224,7 @@ export class SnapshotOrders {
       }
       this.#leftAt.set(id, undefined);
     };
-    await this.#turns.take(id, store).finally(() => this.#arriving.delete(id));
+    await this.#locks.take(id, store).finally(() => this.#arriving.delete(id));
   }
 
   /** Returns whether more pieces follow. */
@@ -235,7 +236,7 @@ export class SnapshotOrders {
 
   /** Lets the actor start here. */
   #claim(id: string, evenIfGiven: boolean, fence?: number): Promise<SnapshotAnswer> {
-    return this.#turns.take(id, async () => {
+    return this.#locks.take(id, async () => {
       if (fence !== undefined && fence !== (this.#fences.get(id)?.number ?? 0)) return { isFenced: true };
       const copy = await this.#copies.get(id);
       const isGiven = copy?.state === 'given';
