@@ -17,14 +17,18 @@ interface OwnActorOptions<State, Context, Name extends string> {
   readonly [option: string]: unknown;
 }
 
-/** Declares a durable actor whose handlers check its log. It cannot call `actor`, because the worker imports the queue, which imports this. */
+/**
+ * Declares a built-in actor: a durable actor whose handlers check that it still owns its log. It cannot call `actor`,
+ * because the worker imports the queue, which imports this package.
+ */
 export function ownActor<State extends object, Context extends LifeContext, Name extends string>(
   given: OwnActorOptions<State, Context, Name>,
 ): object {
   const { init, restore, apply, handlers, logChecks, ...rest } = given;
   const checks = new WeakMap<State, LogCheck>();
   const checkOf = (state: State): LogCheck => checks.get(state) as LogCheck;
-  // The life asks, because the question of a message would get no answer after that message's end.
+  // The check uses the activation's context, because a request of a message gets no answer after that message has
+  // ended.
   const begin = (state: State, ctx: Context): State => (checks.set(state, new LogCheck(() => ctx.saved())), state);
   // Without `finishMs`, a cancelled message that waited for a slow log would be killed, and the actor with it.
   const signalOf = (ctx?: { signal: AbortSignal }) => ('finishMs' in given ? undefined : ctx?.signal);
@@ -42,7 +46,7 @@ export function ownActor<State extends object, Context extends LifeContext, Name
     // Its process does not count among the executors of its node, which the jobs need.
     [Symbol.for('muster.actor.own')]: true,
     durable: true,
-    // Each caller takes a place for as long as it waits or watches.
+    // Each caller occupies the mailbox for as long as it waits or watches.
     mailbox: { size: 100_000 },
     ...rest,
     init: (key: string, ctx: Context) => begin(init(key, ctx), ctx),

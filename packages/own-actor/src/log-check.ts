@@ -1,18 +1,18 @@
 import { systemClock, untilAborted } from '@muster/base';
 
-/** Milliseconds between two questions to the log while a stream is open. */
+/** Milliseconds between two checks of the log while a stream is open. */
 const pollMs = 1_000;
 
 /**
- * Finds out whether one life of an actor still has its log. A life that was replaced would deny what its successor has acknowledged, and
- * keep its callers waiting for ever.
+ * Checks that an activation of a built-in actor still owns its log. A replaced activation would deny what its successor
+ * has acknowledged, and keep its callers waiting for ever.
  */
 export class LogCheck {
   readonly #saved: () => Promise<void>;
   #writes = 0;
   #last: { readonly at: number; readonly done: Promise<void> } | undefined;
 
-  /** `saved` asks the log. If another life has it, that rejects, and the node ends this life. */
+  /** `saved` asks the log. If another activation owns it, that rejects, and the node ends this one. */
   constructor(saved: () => Promise<void>) {
     this.#saved = saved;
   }
@@ -21,7 +21,10 @@ export class LogCheck {
     this.#writes += 1;
   }
 
-  /** Answers only if no later life had begun when the message came. A write shows that, since the node holds answers back for it. */
+  /**
+   * Answers only if no later activation had begun when the message came. A write shows that, since the node holds
+   * answers back for it.
+   */
   async strict<T>(handle: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
     const writes = this.#writes;
     const answer = await handle();
@@ -29,13 +32,13 @@ export class LogCheck {
     return answer;
   }
 
-  /** Answers only if this life had its log half a second ago. All such messages share one question. */
+  /** Answers only if this activation owned its log half a second ago. All such messages share one check. */
   async recent<T>(handle: () => T | Promise<T>): Promise<T> {
     const [answer] = await Promise.all([handle(), this.#sharedQuestion()]);
     return answer;
   }
 
-  /** Keeps asking while the stream is open, which would otherwise never hear of what the next life records. */
+  /** Keeps checking while the stream is open. Otherwise it would never see what the next activation records. */
   async *polled(rows: AsyncIterable<unknown>): AsyncGenerator {
     let isOpen = true;
     const plan = (): unknown => isOpen && (timer = systemClock.after(pollMs, ask));

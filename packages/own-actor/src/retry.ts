@@ -5,7 +5,9 @@ export function isRetryable(error: unknown): error is ClusterError {
   return error instanceof ClusterError && error.retryable;
 }
 
-/** The same for callers that may wait for ever: not if the actor's log is missing until an operator acts. */
+/**
+ * Like `isRetryable`, for callers that may wait for ever: false if the actor's log is missing until an operator acts.
+ */
 export function isPassing(error: unknown): boolean {
   return isRetryable(error) && error.detail !== 'keeper';
 }

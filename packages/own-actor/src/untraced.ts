@@ -5,7 +5,7 @@ interface Handle {
   stream?(...message: never[]): unknown;
 }
 
-/** The handle of one of Muster's own actors, whose messages are in no trace. */
+/** Wraps the handle of a built-in actor, so that its messages appear in no trace. */
 export function untracedActor<Actor extends Handle>(actor: Actor): Pick<Actor, keyof Handle & keyof Actor> {
   return {
     call: (...message: never[]) => untraced(() => actor.call(...message)),

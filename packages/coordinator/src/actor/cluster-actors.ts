@@ -29,7 +29,7 @@ export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | '
   /** Waits for one of these nodes as a call does. Undefined: there is nothing to wait for. */
   readonly whenAnyUp?: (nodes: readonly string[]) => Promise<void> | undefined;
   readonly value: (job: string, args: unknown, options: ActorCallOptions, target: RequestTarget) => Promise<unknown>;
-  /** A text that no other coordinator gives, and this one never again. */
+  /** Returns an id for a log transfer that is unique among all coordinators. */
   readonly journey?: () => string;
   readonly stream: (
     job: string,
@@ -39,24 +39,27 @@ export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | '
   ) => RowStream<unknown>;
 }
 
-/** Milliseconds that a question about a log waits for a node that is away. If it is there by then, it gets the rest of `workMs`. */
+/**
+ * Milliseconds that a request about a log waits for an unreachable node. If the node is back by then, it gets the rest
+ * of `workMs`.
+ */
 const firstTimeoutMs = 2_000;
-/** Milliseconds that a node has to write or read a log, or to open its store for the first question. */
+/** Milliseconds that a node has to write or read a log, or to open its store for the first request. */
 const workMs = 10_000;
 
-/** The nodes of a cluster, as actors are placed on them. */
+/** The nodes of a cluster, as actor placement sees them. */
 export interface ActorHosts {
   readonly all: readonly ActorHost[];
-  /** Another number whenever one of them has changed. */
+  /** Changes whenever a node changes. */
   readonly version: number;
   /** The time by which nodes have to be old enough; Infinity: all of them are. */
   readonly now: number;
   find(name: string): ActorHost | undefined;
 }
 
-/** Actors whose home is remembered, so that not every message looks at all nodes. */
+/** The maximum number of cached homes. The cache saves ranking all nodes for each message. */
 const maxPlaced = 65_536;
-/** Milliseconds for which it is, where nodes may be too young. */
+/** Milliseconds for which a home is cached while some nodes may be too new to get actors. */
 const remembered = 1_000;
 
 /** How often a message is sent again to an actor that another service is ending, and the pause before that in ms. */
@@ -69,7 +72,10 @@ const leftMs = 30_000;
 /** States in which a node can hand over an actor. */
 const linked: ReadonlySet<string> = new Set(['up', 'suspect', 'draining']);
 
-/** Sends messages to the actors of the cluster. */
+/**
+ * The coordinator's entry point for actors: finds the node of each actor, sends it messages, and follows it when it
+ * moves.
+ */
 export class ClusterActors {
   readonly logMoves: LogMoves;
   readonly #options: ClusterActorsOptions;
@@ -80,7 +86,7 @@ export class ClusterActors {
   #leftAt = -Infinity;
   /** Actors that are moving. Messages to the new node wait until the old node has stopped the actor. */
   readonly #moves: Map<string, Promise<void>> = new Map();
-  /** The open orders to leave a node. */
+  /** The open commands to leave a node. */
   readonly #departures: Set<{ readonly actor: string; readonly node: string }> = new Set();
   readonly #locator: LogLocator;
   readonly #snapshots: SnapshotMoves;
@@ -129,7 +135,7 @@ export class ClusterActors {
     return this.#locator.rosters;
   }
 
-  /** The state of a node has changed. If it drains, logs of durable actors that only it has go to other nodes. */
+  /** Called when a node's state has changed. If the node drains, the logs that only it has move to other nodes. */
   changed(node: ActorHost): void {
     this.#snapshots.changed(node);
     if (node.state === 'draining') void this.logMoves.drain(node).catch(nothing);
@@ -176,7 +182,7 @@ export class ClusterActors {
     return handle;
   }
 
-  /** Whether a caller has left so lately that its handler may still run. */
+  /** Whether a caller has left so recently that its handler may still run. */
   get wasLeft(): boolean {
     return this.#now < this.#leftAt + leftMs;
   }
@@ -387,7 +393,7 @@ export class ClusterActors {
 
 const nothing = (): void => undefined;
 
-/** Nodes give the same detail if the actor has lost its log, which its caller should hear. */
+/** Nodes give the same detail if the actor has lost its log, and the caller should get that error. */
 function wasToldToMove({ detail, text }: ClusterError): boolean {
   return detail === 'moved' && text.endsWith(' is moving to another node.');
 }

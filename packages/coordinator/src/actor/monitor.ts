@@ -32,7 +32,7 @@ export interface ActorMonitor extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** `ask` resolves with the actor's end and is cancelled by the signal. */
+/** Creates a monitor. `ask` resolves with the actor's end, and the signal cancels it. */
 export function monitorOf(ask: (signal: AbortSignal) => Promise<unknown>): ActorMonitor {
   const over = new AbortController();
   const down = whenDown(ask(over.signal), over.signal, 'unmonitored');

@@ -9,21 +9,23 @@ interface SubscriptionHost {
   readonly actorAt: (node: string | undefined) => PlainActor;
   readonly clock: Clock;
   readonly codec: ValueCodec;
-  /** Ends it without an error, as an interruption. */
+  /** Ends the subscription without an error, as an interruption. */
   readonly leaving: AbortSignal;
 }
 
 interface SubscriptionOptions extends SubscriptionHost {
   readonly actor: PlainActor;
-  /** Ends it with `cancelled`. */
+  /** Ends the subscription with `cancelled`. */
   readonly signal: AbortSignal | undefined;
 }
 
 /** Milliseconds until a stream is opened again. */
 const backoff = { first: 10, max: 1_000 };
-/** The actor's run has ended. Only that delays a new subscription, which otherwise fails like a call. */
+/**
+ * Codes which say that the activation has ended. Only they delay a new subscription, which otherwise fails like a call.
+ */
 const ofMoves: ReadonlySet<string> = new Set(['maintenance', 'executor_lost']);
-/** Opening the stream again would not help. */
+/** Codes after which reopening the stream would not help. */
 const lasting: ReadonlySet<string> = new Set([
   'closed',
   'bad_options',
@@ -35,7 +37,10 @@ const lasting: ReadonlySet<string> = new Set([
   'version_mismatch',
 ]);
 
-/** Resolves when the actor knows the subscriber. @throws ClusterError, JobError */
+/**
+ * Subscribes to the messages that an actor publishes. Resolves when the actor has registered the subscriber. @throws
+ * ClusterError, JobError
+ */
 export async function subscribe(
   host: SubscriptionHost,
   options: { readonly node?: string; readonly signal?: AbortSignal } = {},
@@ -47,7 +52,10 @@ export async function subscribe(
   return new RowReader(subscription);
 }
 
-/** Reads the stream `$subscribe` of an actor. Whenever that ends, it opens another one behind the last message, wherever the actor is then. */
+/**
+ * Reads the stream `$subscribe` of an actor. Whenever it ends, opens another one after the last message, wherever the
+ * actor is then.
+ */
 class Subscription implements RowSource<Published<unknown>> {
   readonly job: string;
   readonly #options: SubscriptionOptions;
@@ -128,7 +136,10 @@ class Subscription implements RowSource<Published<unknown>> {
   }
 }
 
-/** A durable actor goes on counting in its next run. Any other begins a new series, and whole runs may lie between the two. */
+/**
+ * A durable actor keeps counting in its next activation. Any other begins a new series, and whole activations may lie
+ * between the two.
+ */
 function missedBetween(before: SubscriptionPlace, now: SubscriptionPlace): number {
   return now.series === before.series && now.seen >= before.seen ? now.seen - before.seen : Infinity;
 }

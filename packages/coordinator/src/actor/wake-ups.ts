@@ -18,9 +18,11 @@ interface DueActors {
   readonly due: readonly (ActorName & { readonly isLive: boolean; readonly hasSent?: boolean })[];
 }
 
-/** Milliseconds between two questions to a node, at most and at least. */
+/** The maximum and minimum ms between two polls of a node. */
 const [pollMs, minPollMs] = [500, 10];
-/** A node is not asked while so many actors that it has named get their first reminder. As many more get further ones, in turn. */
+/**
+ * A node is not polled while this many of its actors get their first reminder. As many again may get further reminders.
+ */
 const maxWaking = 48;
 /** Milliseconds for which a handle that is being closed waits for the reminders that it is delivering. */
 const closingMs = 10_000;
@@ -32,14 +34,14 @@ const carryingMs = 250;
 const [maxOffers, offerMs] = [300, 100];
 const maxErrorLength = 500;
 
-/** A node that is being asked. */
+/** The state of polling one node. */
 interface Watch {
-  /** Undefined: a question is under way. */
+  /** Undefined: a poll is under way. */
   timer: Timer | undefined;
-  /** The node does the waiting, so the next question is planned early enough. */
+  /** The node holds the poll open, so the next one is planned early enough. */
   asksAtOnce?: boolean;
   waking: number;
-  /** For further reminders of an actor, which may never end. */
+  /** Limits the deliveries of an actor's further reminders, which may never end. */
   readonly permits: Semaphore;
 }
 
@@ -140,7 +142,7 @@ export class WakeUps {
     }
   }
 
-  /** Whether a reminder is due. The actor's messages begin their way meanwhile. */
+  /** Whether a reminder is due. Also begins to deliver the messages that the actor has sent. */
   async #isDue(name: ActorName): Promise<boolean> {
     const { reason, deliveries } = await this.#sendWake(name, maxReceivers);
     if (deliveries !== undefined) {

@@ -1,10 +1,13 @@
 import type { Clock } from '@muster/base';
 import type { QueueTrouble } from '@muster/rexi';
 
-/** Between two looks at one queue. */
+/** Milliseconds between two checks of one queue. */
 const checkMs = 2_000;
 
-/** The queues that several nodes each keep in a log of their own. Services see only one of them, and the other may have no runner. */
+/**
+ * Finds the queues for which several nodes each keep their own log. Services see only one of these logs, and the other
+ * may have no runner.
+ */
 export class DuplicateQueues {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #found: Map<string, { readonly since: number; readonly nodes: readonly string[] }> = new Map();
@@ -14,7 +17,7 @@ export class DuplicateQueues {
     this.#clock = clock;
   }
 
-  /** Does nothing if the last look was a moment ago, or has not ended. */
+  /** Does nothing if the last check was a moment ago, or has not ended. */
   async check(queue: string, rivals: () => Promise<readonly string[]>): Promise<void> {
     if (this.#clock.now() < (this.#nextAt.get(queue) ?? -Infinity)) return;
     this.#nextAt.set(queue, Infinity);

@@ -1,5 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
-// The process beside an agent that works off its node's queues. It is told everything over its pipe.
+// The entry point of a runner: the process beside an agent that runs the queued jobs of its node. It gets its setup and
+// commands over its pipe.
 import { holdProcess, messageOf } from '@muster/base';
 import type { FromRunner, ToRunner } from '@muster/rexi';
 import type { ServedRunner } from './serve.ts';

@@ -20,7 +20,7 @@ import { Predecessors } from './predecessors.ts';
 
 const pollMs = 100;
 
-/** What a runner needs in the process of its node. */
+/** The extra options of a runner that runs in the same process as its node. */
 export interface Inside {
   readonly seams: NonNullable<ConnectOptions['seams']>;
   /** While that process is blocked, its jobs may go on for so many ms beyond a lease. */
@@ -31,7 +31,10 @@ export interface Inside {
   readonly map: { shards: ConnectOptions['shards']; changed?: Cluster['reshard'] };
 }
 
-/** Works off all queues of one node, as a coordinator that starts jobs only there. Without a service, it also wakes the node's actors. */
+/**
+ * Takes jobs from all queues and runs them on one node, as a coordinator that starts jobs only there. Without a
+ * service, it also wakes the node's actors.
+ */
 export class NodeRunner {
   readonly keyring: Keyring;
   /** Why a peer and this node do not accept each other. */
@@ -51,7 +54,7 @@ export class NodeRunner {
   #queues: readonly string[] = [];
   #jobs: readonly string[] = [];
   #dead: readonly string[] | undefined;
-  /** Why it has not begun. */
+  /** Why the runner has not begun. */
   #doubt: string | undefined = 'The peers are not known yet.';
   #isUp = false;
   #isClosed = false;
@@ -167,7 +170,8 @@ export class NodeRunner {
     this.#link = { cluster, directCasts };
     if (this.#inside?.map.shards) directCasts.useShards(this.#inside.map.shards);
     if (this.#inside) this.#inside.map.changed = (map) => directCasts.useShards(map);
-    // Not within an event of the coordinator. After a fence, looking at the nodes begins its next life.
+    // Deferred, so that it does not run within an event of the coordinator. After a fence, reading the nodes begins its
+    // next incarnation.
     const refresh = (): void => clock.soon(() => this.#refresh());
     cluster.on('node', refresh).on('trouble', refresh).on('fenced', refresh);
     cluster.on('fenced', () => (this.#isRedialling = true));
@@ -205,7 +209,7 @@ export class NodeRunner {
       if (await within(finished, { ms: pollMs, clock })) return;
   }
 
-  /** Looks whether a queue exists twice, and whether a renamed one has jobs. */
+  /** Checks whether a queue exists twice, and whether a renamed one has jobs. */
   watch(): void {
     if (this.#link === undefined || !this.#isUp) return;
     const rosterAdmin = new RosterAdmin(this.#link.cluster);

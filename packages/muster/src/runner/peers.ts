@@ -4,15 +4,16 @@ import type { RunnerSetup } from '@muster/rexi';
 
 const loopback: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
 
-/** The same for all spellings of an address. */
+/** Normalizes an address, so that all its spellings are equal. */
 function placeOf(address: string): string {
   const { hostname, port } = new URL(address.replace(/^(?:wss?:\/\/)?/i, 'muster://'));
   return `${loopback.has(hostname.toLowerCase()) ? 'localhost' : hostname.toLowerCase()}:${port}`;
 }
 
 /**
- * The nodes of a runner. A fixed list gets its own node, at the address where that listens, or at those that its certificate has. A node answers only to that address and to the names that it
- * advertises, so these are all under which it can be listed.
+ * The nodes to which a runner connects. Its own node is added to a fixed list, at the address where it listens, or at
+ * those in its certificate. A node answers only to that address and to the names that it advertises, so it cannot be
+ * listed under any other.
  */
 export function nodesOf(
   peers: string | readonly string[],
@@ -29,8 +30,8 @@ export function nodesOf(
 }
 
 /**
- * Why the runner may not speak to a queue yet. Undefined: it may. With a part of the cluster, it could make a second queue of the same name. A
- * source that does not list the node itself is not up to date.
+ * Why the runner may not use a queue yet. Undefined: it may. If it knew only a part of the cluster, it could create a
+ * second queue of the same name. A source that does not list the node itself is out of date.
  */
 export function doubtOf(node: string, nodes: readonly NodeInfo[]): string | undefined {
   const unheard = nodes.find(isUnheard);
@@ -42,7 +43,7 @@ export function doubtOf(node: string, nodes: readonly NodeInfo[]): string | unde
   );
 }
 
-/** It has neither answered nor failed. */
+/** Whether the node has neither answered nor failed yet. */
 export function isUnheard({ state, trouble }: NodeInfo): boolean {
   return trouble === undefined && (state === 'dialling' || state === 'opening');
 }

@@ -12,10 +12,13 @@ export interface Predecessor {
   readonly hasExited?: boolean;
 }
 
-/** The jobs of older ones return when their leases are over. */
+/** The jobs of older runners return to their queues when their leases expire. */
 const maxKept = 8;
 
-/** The runners of a node, in a file of its data directory. It only saves time, so it need not be readable or survive a power cut. */
+/**
+ * Records a node's earlier runners in its data directory, so that their jobs can be retried before their leases expire.
+ * The file only saves time, so it need not be readable or survive a power cut.
+ */
 export class Predecessors {
   readonly all: readonly Predecessor[];
   readonly #file: string;

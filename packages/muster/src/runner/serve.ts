@@ -18,7 +18,7 @@ export interface ServedRunner {
   orphaned(): void;
 }
 
-/** Makes a runner, which carries out the orders of its agent and sends it signs of life. */
+/** Creates a runner that carries out its agent's commands and sends it heartbeats. */
 export function serveRunner(setup: RunnerSetup, host: RunnerHost): ServedRunner {
   const say = (message: FromRunner): void => host.say(message);
   const runner = new NodeRunner(setup, say, host.inside);

@@ -5,7 +5,7 @@ import type { RunMessage } from '../wire/messages.ts';
 import type { HandlerContext } from './define/actor.ts';
 import type { ActorTask } from './executor/actor-task.ts';
 
-/** Adds what handlers of actors can do to the context of a job. Other jobs get an error that says so. */
+/** Adds the methods of actor handlers, such as `record`, to the context of a job. In other jobs they throw. */
 export class RecordingContext extends TaskContext implements HandlerContext<unknown> {
   readonly #task: HostedTask;
 

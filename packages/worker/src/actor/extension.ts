@@ -69,7 +69,7 @@ const logged: EventTexts = new Map([
   ['queued-job-failed', ['error', 'a background job has failed for good']],
 ]);
 
-/** Messages, and the orders that read or change state. */
+/** Messages, and the commands that read or change state. */
 const usesState: ReadonlySet<string | undefined> = new Set([undefined, 'link', 'read', 'list', 'delete', 'wake']);
 
 interface Around {
@@ -80,7 +80,7 @@ interface Around {
   readonly places?: Places;
 }
 
-/** Gives a node actors. Their code, in agent/, is loaded when the jobs module or a request needs it. */
+/** Adds actors to a node. Their code, in agent/, is loaded when the jobs module or a request needs it. */
 export class ActorExtension implements Extension, LazyActors {
   loaded: Actors | undefined;
   readonly messages: Messages;
@@ -183,7 +183,7 @@ export class ActorExtension implements Extension, LazyActors {
     return [...this.#jobs.executors.jobs.values()].some((entry) => isRefused(this.#places, entry));
   }
 
-  /** The questions of a search are answered, so that the refusal reaches the caller as it is. */
+  /** The requests of a search are answered, so that the refusal reaches the caller as it is. */
   expectLasting(entry: JobEntry): void {
     const { temporary } = this.#places;
     if (temporary === undefined) return;

@@ -13,7 +13,7 @@ import { hasSnapshots, requestsMs } from './define/actor-rules.ts';
 const codec = new ValueCodec();
 const nothing = new Uint8Array(0);
 
-// What a message that has begun gets when it is told to end:
+// The time that a running message gets when it is told to end:
 //
 //   its caller has left                   its finish time, with its requests. Then its actor is halted, or it is abandoned if concurrent
 //   its service has ended or is closing   the grace period of any job, unless its kind sets `finishMs` or the node is lenient
@@ -28,7 +28,7 @@ interface Detached {
   readonly releaseOutput: (() => void) | undefined;
 }
 
-/** How often a message without a caller looks whether its actor is suspended. */
+/** How often a message without a caller checks whether its actor is suspended. */
 const suspensionCheckMs = 1_000;
 
 /** The actors of a node, whose code may not be loaded yet. */
@@ -39,7 +39,10 @@ export interface LazyActors {
   expectLasting(entry: JobEntry): void;
 }
 
-/** Messages to actors as jobs. One waits for its turn instead of a slot and an executor, and may go on without its caller. */
+/**
+ * Runs messages to actors as jobs of the node's job table. A message waits in a mailbox instead of a lane, and may
+ * continue after its caller has left.
+ */
 export class Messages implements JobHost {
   /** The node is about to close, and to keep the state of its actors. So messages without `finishMs` get `stopMs`. */
   isLenient = false;
@@ -84,7 +87,7 @@ export class Messages implements JobHost {
     this.#jobs.run(job, turn.executor, events, changes);
   }
 
-  /** A question about an actor never runs in an executor. */
+  /** Answers a command about an actor, which never runs in an executor. */
   answer(job: Job, answer: unknown): void {
     if (job.state === 'dying' || job.isOver) return;
     const value = answer instanceof Uint8Array ? answer : codec.pack(answer);

@@ -14,7 +14,10 @@ const drainShare = 2 / 3;
 
 const isOfQueue = ({ task }: Job): boolean => task.ofQueue === true || isQueuedPart(task.shard);
 
-/** Gives a node queued jobs, and a runner. The runner's code is loaded with that of actors, since a queue is one. */
+/**
+ * Adds queued jobs and their runner to a node. The runner's code is loaded with that of actors, since a queue is an
+ * actor.
+ */
 export class QueueExtension implements Extension {
   readonly kindOf: Extension['kindOf'];
   readonly #options: RunnerOptions;

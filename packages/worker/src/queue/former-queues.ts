@@ -13,7 +13,7 @@ export class FormerQueues {
   readonly #log: Log;
   readonly #told: Set<string> = new Set();
   readonly #marked: Map<string, boolean> = new Map();
-  /** The queues that the module lacks, each with the position at which its claim was last seen. */
+  /** The queues that the module lacks, each with the position at which its lease was last seen. */
   #found: Map<string, number | undefined> = new Map();
 
   constructor(logs: ActorLogs, log: Log) {
@@ -47,7 +47,10 @@ export class FormerQueues {
     return this.#logs.isShared && this.#found.size > 0;
   }
 
-  /** Leaves out the queues whose claim is being renewed: another service on the same store runs them. @throws if the store fails */
+  /**
+   * Leaves out the queues whose lease is being renewed: another service on the same store runs them. @throws if the
+   * store fails
+   */
   async review(): Promise<void> {
     const [found, store] = [this.#found, await this.#logs.store()];
     const names: string[] = [];

@@ -55,7 +55,7 @@ interface RunnerProcess extends Spawned {
   readonly finished: Promise<unknown>;
 }
 
-/** A runner that has lived so long begins the backoff anew. */
+/** After a runner has lived this long, the restart backoff is reset. */
 const soundMs = 60_000;
 /** How long a runner has for killing its jobs and reporting that, beyond their grace. */
 const reportMs = 1_500;
@@ -89,7 +89,10 @@ const inboxEvents = {
   warning: 'A queue cannot read its inbox; see the log.',
 } as const;
 
-/** Keeps the process running that works off the queues of the jobs module and wakes its actors, from when it has any. */
+/**
+ * Supervises a node's runner: the process that runs the queued jobs of the jobs module and wakes its actors. Starts it
+ * once the module needs one.
+ */
 export class QueueRunner {
   readonly #options: RunnerOptions;
   readonly #around: Around;
@@ -101,7 +104,7 @@ export class QueueRunner {
   #table: Table = new Map();
   readonly #former: FormerQueues | undefined;
   #review: Timer | undefined;
-  /** The questions of observers that the runner has, by serial. */
+  /** The open requests of observers to the runner, by serial. */
   readonly #inspections: Map<number, (answer: Seen) => void> = new Map();
   #serial = 0;
   /** Why no runner works, and since when. */
@@ -138,7 +141,7 @@ export class QueueRunner {
     return this.#queues.map((name) => [name, (troubles.find(({ queue }) => queue === name)?.ms ?? 0) / 1_000]);
   }
 
-  /** For everybody who can reach the node's health, so it names nothing. */
+  /** Anyone who can reach the node's health endpoint sees these, so they name nothing. */
   get warnings(): string[] {
     const lasting = this.#currentTroubles().filter(({ ms }) => ms >= quietMs);
     const refused =
@@ -378,7 +381,10 @@ function send(child: RunnerChild, message: ToRunner): void {
   if (child.connected) child.send(message, () => undefined);
 }
 
-/** The runner is a coordinator, which this package may not import. Whoever assembles the packages says where its program is. */
+/**
+ * The runner is a coordinator, which this package may not import. The package that assembles both says where its
+ * program is.
+ */
 function forkRunner(): RunnerChild {
   const program = createRequire(import.meta.url).resolve('#runner');
   return fork(ownFile(pathToFileURL(program)), [], {

@@ -9,7 +9,7 @@ import type { Rosters } from './rosters.ts';
 export interface KeysOptions {
   readonly kind: string;
   readonly rosters: Rosters;
-  /** The order `list`. */
+  /** Sends the command `list`. */
   readonly ask: (node: ActorHost, cursor: unknown) => Promise<unknown>;
 }
 
@@ -18,21 +18,24 @@ interface KeyPage {
   readonly next?: unknown;
   /** All nodes have these logs. */
   readonly isShared?: boolean;
-  /** Logs have left the node lately. */
+  /** Logs have left the node recently. */
   readonly hasGiven?: boolean;
 }
 
-/** What a round has found out beside the keys. */
+/** The findings of a round, apart from the keys. */
 interface Findings {
   readonly failures: Map<ActorHost, ClusterError>;
   isShared: boolean;
   hasMoved: boolean;
 }
 
-/** No other node would do better. */
+/** Errors after which asking another node would not help. */
 const finalCodes: ReadonlySet<string> = new Set(['bad_options', 'cancelled', 'closed']);
 
-/** The keys of all durable actors of a kind, each once. One node knows those of a shared store; each other store has its own. */
+/**
+ * Lists the keys of all durable actors of a kind, each once. One node lists a shared store; every other store is listed
+ * by its own node.
+ */
 export async function* keysOf(options: KeysOptions): AsyncGenerator<string, void> {
   const { kind, rosters } = options;
   const seen = new Set<string>();
@@ -81,7 +84,7 @@ async function* keysAt(node: ActorHost, { ask }: KeysOptions, seen: Set<string>)
   }
 }
 
-/** The list is whole under the same condition under which a new actor may begin. @throws ClusterError */
+/** The list is complete under the same condition that lets a new actor begin. @throws ClusterError */
 function expectWhole({ kind, rosters }: KeysOptions, all: readonly Heard[], { failures, isShared }: Findings): void {
   const heard = all.map((each) => {
     const { node, cause } = each;

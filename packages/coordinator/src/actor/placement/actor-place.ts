@@ -23,14 +23,14 @@ export interface ActorHost {
 }
 
 /**
- * Milliseconds after its start from which a node that joins an older cluster gets actors. Coordinators hear of it at different moments, and
- * an actor that some of them look for at the new node and others at the old one would live twice.
+ * The age in ms from which a node that joins an older cluster gets actors. Coordinators learn of it at different
+ * moments, and an actor would run twice if some of them chose the new node and others the old one.
  */
 export const settling = 60_000;
 
 /** Maximum length of a key in bytes. Nodes reject longer ones. */
 const maxKeyBytes = 512;
-/** An address has room for a sender's name of so many bytes. */
+/** The maximum bytes of a sender's name in an address. */
 const maxFromBytes = 200;
 
 /** The identity of an actor. */
@@ -39,7 +39,10 @@ export interface ActorName {
   readonly key: string;
   /** The node that the actor is pinned to. Undefined: its key decides. */
   readonly node?: string | undefined;
-  /** Its messages are concurrent ones for which one that runs on `node` may wait. They go there even if the actor is to move. */
+  /**
+   * The messages are concurrent ones for which a running message on `node` may wait. They go there even if the actor is
+   * about to move.
+   */
   readonly joins?: true;
   /** The actor, as `kind/key`, whose running handler sends the messages. Copies of a service find their deadlocks by it. */
   readonly from?: string | undefined;
@@ -101,7 +104,7 @@ export function formerHomes({ kind, key }: ActorName, home: string, nodes: reado
     );
     for (const name of rendezvous([...earlier.keys()], `${kind}\0${key}`)) {
       const node = earlier.get(name) as ActorHost;
-      // One that came later than a better one has never been its home.
+      // A node that came later than a better ranked one has never been the actor's home.
       if (!isEarlier(node)) continue;
       found.push(name);
       came = node[time] ?? -Infinity;

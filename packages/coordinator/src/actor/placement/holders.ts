@@ -12,7 +12,7 @@ import { Rosters } from './rosters.ts';
 //
 //   actor-place.ts    chooses a node for its key
 //   homes.ts          remembers where it was found
-//   Holders           searches for a log that only one node has, and moves it
+//   LogLocator        searches for a log that only one node has, and moves it
 //   log-moves.ts      moves many logs: in a drain, and to spread them out
 //   rosters.ts        knows which nodes hold such logs
 //   missing-logs.ts   decides whether a log that was not found may begin anew
@@ -23,7 +23,7 @@ export interface LogLocatorOptions extends RostersOptions {
   readonly ask: AskAboutLog;
   /** The actor's log is on this node. */
   readonly found: (name: ActorName, node: string) => void;
-  /** Different for each log that is moved, also by other coordinators. */
+  /** Returns an id for a log transfer that is unique among all coordinators. */
   readonly journey: () => string;
 }
 
@@ -33,7 +33,7 @@ interface MoveTerms {
   readonly ifIdle?: boolean;
 }
 
-/** How often all nodes are asked for one log, while their answers are outdated by what others do. */
+/** The maximum number of rounds of a search, while concurrent changes keep outdating the answers. */
 const maxRounds = 8;
 
 /**
@@ -73,7 +73,10 @@ export class LogLocator {
     return search;
   }
 
-  /** Runs a move of those logs that this coordinator neither seeks nor moves yet. Searches for them wait meanwhile. */
+  /**
+   * Runs a move for those logs that this coordinator is not already searching or moving. Searches for them wait
+   * meanwhile.
+   */
   async moving<T>(actors: readonly string[], move: (free: readonly string[]) => Promise<T>): Promise<T> {
     const free = actors.filter((actor) => !this.#searches.has(actor) && !this.#moves.has(actor));
     const moved = move(free);
@@ -95,7 +98,7 @@ export class LogLocator {
     const journeys = new Set<string | undefined>([undefined]);
     for (let round = 0; round < maxRounds; round += 1) {
       const heard = await this.#askAll(name);
-      // The node where a journey leads may have answered before it began.
+      // The target of a transfer may have answered before the transfer began.
       const isOutdated =
         heard.some(({ journey }) => !journeys.has(journey)) && heard.every(({ reason }) => reason !== 'here');
       for (const { journey } of heard) journeys.add(journey);
@@ -117,7 +120,7 @@ export class LogLocator {
     const first = asked.find((node) => node.name === home && isConnected(node));
     const ofFirst = first && (await ask(first));
     const answers = asked.map((node) => ({ node, answer: node === first && ofFirst ? ofFirst : ask(node) }));
-    // A log is in one place. If that is found, nobody waits for nodes that are known to be away.
+    // A log is on one node only. If it is found, the search does not wait for nodes that are known to be down.
     const early = await Promise.all(
       answers.map(async ({ node, answer }): Promise<Heard> => (isAway(node) ? { node, reason: 'unknown' } : answer)),
     );
@@ -193,10 +196,13 @@ export class LogLocator {
     await this.rosters.ask('where', name, node, { doubtsImport: false });
   }
 
-  /** A node has brought a log to a shared store that had begun to leave it, and has arrived nowhere. It counts again where it is. */
+  /**
+   * A node has copied a log to a shared store after a transfer began, and the transfer has arrived nowhere. The log
+   * becomes valid again where it is.
+   */
   async #takeBack(name: ActorName, node: ActorHost, heard: readonly Heard[]): Promise<string | undefined> {
     const { ticket } = await this.rosters.ask('where', name, node, { isHome: true });
-    // The question voids their tickets, so that it cannot arrive late.
+    // The request voids their tickets, so that the log cannot arrive late.
     const others = answering(heard).filter((other) => other !== node);
     const answers = await Promise.all(others.map((other) => this.rosters.ask('where', name, other)));
     if (ticket === undefined || answers.some(({ reason }) => reason === 'here' || reason === 'unknown'))
@@ -204,7 +210,7 @@ export class LogLocator {
     return (await this.ask('begin', name, node.name, { ticket })).reason === 'here' ? node.name : undefined;
   }
 
-  /** What is left of a move would bring the actor back after it is deleted. */
+  /** A leftover copy from a move would bring the actor back after it is deleted. */
   async #removeCopies(name: ActorName, given: readonly Heard[], resident: Heard): Promise<void> {
     // If its answer is the older one, the log that has begun to leave may be the only one.
     if (given.length === 0 || (await this.rosters.ask('where', name, resident.node)).reason !== 'here') return;
@@ -237,7 +243,7 @@ export class LogLocator {
     }
   }
 
-  /** The log begins, or comes, where the actor is to live. */
+  /** Creates the log on the actor's home, or moves it there. */
   async #place(
     name: ActorName,
     heard: readonly Heard[],
@@ -263,8 +269,8 @@ export class LogLocator {
   }
 
   /**
-   * The others must know that a node holds logs of a kind before it does. False: they have learnt something only now. Then their answers
-   * do not count, because another search may have used what they knew before.
+   * Other nodes must know that a node holds logs of a kind before it does. False: some have only just learnt it. Their
+   * answers then do not count, because another search may have used their earlier roster.
    */
   async #enrol({ kind }: ActorName, heard: readonly Heard[], home: Heard, round: number): Promise<boolean> {
     const { rosters } = this;
@@ -325,13 +331,13 @@ export class LogLocator {
     return homeOf(name, staying.some(({ jobs }) => hasKind(jobs, name.kind)) ? staying : this.#options.nodes());
   }
 
-  /** A node that does not answer says `unknown`. */
+  /** Sends a command about a log. A node that does not answer counts as `unknown`. */
   ask(...asked: Parameters<AskAboutLog>): Promise<LogAnswer> {
     return this.#options.ask(...asked).catch(() => ({ reason: 'unknown' }));
   }
 }
 
-/** A node gives a log only when its actor has ended. */
+/** A node hands a log over only after its actor has ended. */
 function busy({ kind, key }: ActorName, node: string, cause: ClusterError): ClusterError {
   const text = `The log of actor ${kind}/${key} has not left ${node} in time, probably because a message still runs there; try again.`;
   return new ClusterError('unavailable', text, { detail: 'log', cause });

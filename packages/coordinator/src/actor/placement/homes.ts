@@ -10,7 +10,7 @@ interface Home {
   readonly version: number;
 }
 
-/** Remembers the last node of each actor. */
+/** Caches the node to which each actor's messages last went. */
 export class ActorLocationCache {
   readonly #homes: Map<string, Home> = new Map();
   /** Nodes that took over the log of a durable actor, as its previous node reported. */

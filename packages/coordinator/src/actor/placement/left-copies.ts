@@ -1,4 +1,4 @@
-/** Decides about the copies of a log that nodes have kept, because a move was cut off. */
+/** Pure functions that judge the copies of a log which nodes have kept after an interrupted move. */
 import { ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
 import type { Heard } from './log-answer.ts';
@@ -19,7 +19,10 @@ export function hasNoCopies(kind: string, heard: readonly Heard[], roster: Roste
   );
 }
 
-/** Of copies that are not known to be outdated, any may be the newest. @throws ClusterError `unavailable` */
+/**
+ * Throws if several stores have a copy that is not known to be outdated, since any may be the newest. @throws
+ * ClusterError `unavailable`
+ */
 export function expectOne(actor: string, given: readonly Heard[]): void {
   if (storesOf(given) <= 1) return;
   const text =

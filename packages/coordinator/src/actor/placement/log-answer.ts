@@ -1,7 +1,7 @@
 import type { Roster } from '@muster/rexi';
 import type { ActorHost, ActorName } from './actor-place.ts';
 
-/** What a node says of a log. The rest depends on what it was asked: see PROTOCOL.md, "Messages to actors". */
+/** A node's answer about a log. The other fields depend on the command: see PROTOCOL.md, "Messages to actors". */
 export interface LogAnswer {
   /** `here`, `given`, `none`; `unknown`: the node did not answer, or cannot use its store. */
   readonly reason: string;
@@ -18,12 +18,12 @@ export interface LogAnswer {
   /** The answers for the logs of a batch, in their order. */
   readonly answers?: readonly LogAnswer[];
   readonly roster?: Roster;
-  /** Messages to durable actors wait until the node has heard what other nodes know. */
+  /** Messages to durable actors wait until the node has got the roster of other nodes. */
   readonly waits?: boolean;
   readonly ticket?: number;
-  /** The journey on which the log has begun to leave this node. */
+  /** The id of the transfer in which the log has begun to leave this node. */
   readonly journey?: string;
-  /** The first of its journeys, by which this copy is known. Empty: it has no name. */
+  /** The id of its first transfer, which identifies this copy. Empty: that transfer had no id. */
   readonly departure?: string;
   /** The departures of copies that are outdated, and may not have been removed. */
   readonly replaces?: readonly string[];
@@ -47,10 +47,10 @@ export interface Heard extends LogAnswer {
   readonly node: ActorHost;
 }
 
-/** The address of orders that concern no single actor. */
+/** The address of commands that concern no single actor. */
 export const noActor: ActorName = { kind: '$', key: '-' };
 
-/** Whether a question would reach the node without a new connection. */
+/** Whether a request would reach the node without a new connection. */
 export function isConnected({ session }: ActorHost): boolean {
   return session?.channel !== undefined;
 }

@@ -8,7 +8,7 @@ import type { LogMoves } from './log-moves.ts';
 import type { Rosters } from './rosters.ts';
 import type { SnapshotMoves } from './snapshot-moves.ts';
 
-/** By cluster handle, so that its class needs no member for operators. */
+/** Internals by cluster handle, so that `Cluster` needs no members for operators. */
 export const rostersOf: WeakMap<object, Rosters> = new WeakMap();
 export const logMovesOf: WeakMap<object, LogMoves> = new WeakMap();
 export const snapshotMovesOf: WeakMap<object, SnapshotMoves> = new WeakMap();
@@ -19,7 +19,10 @@ interface LogHolder extends Pick<Roster[number], 'node' | 'store' | 'kinds'> {
   readonly state: 'present' | 'missing' | 'restored' | 'drained' | 'given-up';
 }
 
-/** What an operator decides about nodes and their logs. */
+/**
+ * An operator's commands about the nodes that store actors' logs: list them, rebalance, give up a lost store, accept a
+ * new one.
+ */
 export class RosterAdmin {
   readonly #rosters: Rosters;
   readonly #moves: LogMoves;
@@ -31,12 +34,15 @@ export class RosterAdmin {
     this.#snapshots = snapshotMovesOf.get(cluster) as SnapshotMoves;
   }
 
-  /** From now on, actors begin although the roster names a node beside the array: no other exists. */
+  /** Declares the array of nodes complete: actors may begin even if the roster names a node outside it. */
   expectNoOthers(): void {
     this.#rosters.isComplete = true;
   }
 
-  /** What the nodes that answer know. @throws ClusterError `unavailable` if none does */
+  /**
+   * Lists the nodes with logs, as far as the reachable nodes know them. @throws ClusterError `unavailable` if none
+   * answers
+   */
   async list(): Promise<LogHolder[]> {
     return this.#holders(await this.#askAll());
   }
@@ -48,8 +54,9 @@ export class RosterAdmin {
   }
 
   /**
-   * The nodes that each keep a log of their own for this actor, if there are several: it has begun twice, on nodes that knew nothing of each other.
-   * It asks only if the roster names several, and not during a drain, since the question would void the ticket for a move.
+   * * The nodes that each keep a log of their own for this actor, if there are several: it has begun twice, on nodes
+   * that knew nothing of each other. It asks only if the roster names several, and not during a drain, since the
+   * request would void the ticket for a move.
    */
   async rivalsFor(name: ActorName): Promise<string[]> {
     const rosters = this.#rosters;
@@ -113,7 +120,7 @@ export class RosterAdmin {
   async #askAll(): Promise<Heard[]> {
     const rosters = this.#rosters;
     const heard = await Promise.all(rosters.nodes.map((node) => rosters.ask('roster', noActor, node)));
-    // Only so does a restored node learn what it is.
+    // This is the only way in which a restored node learns that it was restored.
     await rosters.spread();
     if (heard.some(({ store, cause }) => (store ?? cause) !== undefined)) return heard;
     throw new ClusterError('unavailable', 'No node answers. Check that the nodes run, and their addresses.');

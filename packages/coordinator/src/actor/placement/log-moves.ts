@@ -10,7 +10,7 @@ import type { Rosters } from './rosters.ts';
 
 /** Logs in one batch. Messages to their actors wait for all of them. */
 const batchSize = 128;
-/** Batches, or single logs, that are on their way at a time. */
+/** The maximum numbers of batches and of single logs in transit. */
 const [maxBatches, maxSingles] = [4, 8];
 /** Milliseconds between two attempts of a drain. */
 const backoff = { first: 100, max: 2_000 };
@@ -20,7 +20,10 @@ const restartMs = 10_000;
 /** The arguments of a step for one log of a batch. */
 type Item = Partial<LogAnswer> & { readonly actor: string };
 
-/** Goes through all logs of a node. Small logs of idle actors move in batches, and `LogLocator` moves the others one by one. */
+/**
+ * Moves all logs of a node, for a drain or a rebalance. Small logs of idle actors move in batches, and `LogLocator`
+ * moves the others one by one.
+ */
 export class LogMoves {
   readonly #locator: LogLocator;
   readonly #rosters: Rosters;
@@ -165,7 +168,7 @@ export class LogMoves {
     return moved;
   }
 
-  /** The steps of a single move, each for all logs that the one before has succeeded for. */
+  /** Runs the steps of a single move for a batch. Each step covers the logs for which the previous one succeeded. */
   async #carry(actors: readonly string[], from: ActorHost, to: ActorHost): Promise<Item[]> {
     const journey = this.#journey();
     const expected = await this.#step(

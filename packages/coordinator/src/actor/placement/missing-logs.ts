@@ -1,4 +1,6 @@
-/** Decides whether "no node that answered has the log" means that there is none. */
+/**
+ * Decides whether an actor whose log no reachable node has may begin anew, or whether a missing node may have the log.
+ */
 import { ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
 import { sharedStoreOf } from '@muster/rexi';
@@ -6,7 +8,7 @@ import type { ActorHost } from './actor-place.ts';
 import { mayRun } from './actor-place.ts';
 import type { Heard } from './log-answer.ts';
 
-/** A place where a log may be, and where nobody could look. */
+/** A store that may have the log, and that could not be checked. */
 export interface Doubt {
   readonly node: string;
   /** `silent`: it did not answer. `unlisted`: this service does not know it. `replaced`: it has another store now. */
@@ -38,7 +40,7 @@ export function hasNoLogs(host: ActorHost, roster: Roster): boolean {
   return entries.length > 0 && entries.every(({ state }) => state !== 'holds');
 }
 
-/** An actor may begin anew only if there is none: each store that may have its log has answered. */
+/** The stores that may have the actor's log and did not answer. The actor may begin anew only if there are none. */
 export function doubtsOf({ kind, heard, roster: all }: Census): Doubt[] {
   const isShared = ({ store, node }: Roster[number]): boolean => store === sharedStoreOf(node);
   // One node answers for all that share its store.
@@ -80,7 +82,10 @@ interface Circumstances {
   readonly advisesGiveUp?: boolean | undefined;
 }
 
-/** The detail `keeper` says that waiting is in vain, because an operator must act. With `patience`, the service does that by itself, in time. */
+/**
+ * The error for an actor whose log may be on a missing node. The detail `keeper` says that an operator must act, so
+ * waiting does not help. With `patience`, the service gives the node up by itself after a while.
+ */
 export function inDoubt(
   actor: string,
   doubts: readonly Doubt[],

@@ -25,19 +25,22 @@ export interface RostersOptions {
 const maxWitnesses = 3;
 const none: Roster = [];
 
-/** What a coordinator knows of the roster. It learns from the answers of nodes, and tells those that know less. */
+/**
+ * A coordinator's copy of the roster: the nodes that may hold logs of actors. It merges the nodes' answers, and updates
+ * the nodes that know less.
+ */
 export class Rosters {
   readonly #options: RostersOptions;
   #roster: Roster = none;
   /** By store: since when it has been found missing. */
   readonly #missing: Map<string, number> = new Map();
-  /** The digest of what each node has said or been told in its present session. */
+  /** The digest of the roster that each node has sent or received in its current session. */
   readonly #digests: WeakMap<ActorHost, string> = new WeakMap();
   /** The number of the session in which each node was introduced. */
   readonly #sessions: WeakMap<ActorHost, number | undefined> = new WeakMap();
-  /** What each node has said of its store last. */
+  /** Each node's latest report about its store. */
   readonly #stores: WeakMap<ActorHost, Pick<Heard, 'store' | 'isShared' | 'isRestored'>> = new WeakMap();
-  /** The number of the session in which it has said that. */
+  /** The number of the session of that report. */
   readonly #heardIn: WeakMap<ActorHost, number | undefined> = new WeakMap();
   #isUsed = false;
   /** Whether the nodes are known to be all that exist, as those of a local cluster are. */
@@ -66,7 +69,7 @@ export class Rosters {
     return this.isComplete && !this.isQueue(kind);
   }
 
-  /** A message to an actor is about to leave. A service without actors asks nothing. */
+  /** Called before a message to an actor is sent. A service without actors never asks for the roster. */
   use(): void {
     if (this.#isUsed) return;
     this.#isUsed = true;
@@ -102,7 +105,10 @@ export class Rosters {
     return { ...answer, node, roster };
   }
 
-  /** Tells those nodes that know less; default: all that are up. Returns the answers of those that have not stored it. */
+  /**
+   * Sends the roster to those nodes that know less, by default to all that are up. Returns the answers of those that
+   * have not stored it.
+   */
   async spread(nodes: readonly ActorHost[] = this.#options.nodes().filter(isUp)): Promise<Heard[]> {
     const roster = this.#roster;
     const behind = nodes.filter(
@@ -118,7 +124,7 @@ export class Rosters {
     return this.#roster.some((entry) => entry.node === node.name && entry.kinds.includes(kind));
   }
 
-  /** Asks all linked nodes, and tells each what the others know. Nodes count their moves when they are asked. */
+  /** Asks all connected nodes, and sends each the merged roster. Nodes count their moves when they are asked. */
   async exchange(): Promise<void> {
     const linked = this.nodes.filter((node) => isUp(node) || node.state === 'draining');
     await Promise.all(linked.map((node) => this.ask('roster', noActor, node)));
@@ -172,7 +178,10 @@ export class Rosters {
     this.#missing.delete(store);
   }
 
-  /** Where logs may be that these answers say nothing of. Gives up what has been missing for too long, if that is wanted. */
+  /**
+   * The stores that may have logs and that these answers do not cover. With `patience`, gives up those that have been
+   * missing for too long.
+   */
   doubts(kind: string, heard: readonly Heard[]): Doubt[] {
     const { patience } = this.#options;
     const counts = ({ why }: Doubt): boolean => why !== 'unlisted' || !this.knowsAllFor(kind);

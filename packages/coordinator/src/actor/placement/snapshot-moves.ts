@@ -27,9 +27,10 @@ const redialMs = 10_000;
 const maxFailures = 5;
 
 /**
- * Brings snapshots to the nodes of their actors. Unlike a log, a snapshot does not decide where its actor lives. So nobody records where
- * they are: a draining node gives them to any other, and a search asks all nodes. While one is away with its disk, an actor whose
- * snapshot no other holds does not start. Nodes remember which of them have got any, for services whose list lacks one.
+ * Moves snapshots to the nodes of their actors. Unlike a log, a snapshot does not decide where its actor runs, so its
+ * location is not recorded: a draining node hands its snapshots to any other, and a search asks all nodes. While a node
+ * is down with its disk, an actor whose snapshot no other node holds does not start. Nodes remember which nodes have
+ * received snapshots, for services whose node list lacks one.
  */
 export class SnapshotMoves {
   readonly #options: SnapshotMovesOptions;
@@ -164,7 +165,9 @@ export class SnapshotMoves {
     await this.#record([own], [own, ...heard]);
   }
 
-  /** The `takers` are about to get snapshots. Tells that to the nodes that were heard, and to each what the others know. */
+  /**
+   * The `takers` are about to get snapshots. Records that on the nodes that answered, and sends each the merged list.
+   */
   async #record(takers: readonly Heard[], heard: readonly Heard[]): Promise<void> {
     const up = this.#options.nodes().filter(({ state }) => state === 'up');
     const isBack = (each: string): boolean => up.some(({ name, address }) => each === name || each === address);
@@ -206,7 +209,7 @@ export class SnapshotMoves {
     return copies.length === 0;
   }
 
-  /** The holders of snapshots of which this service knows nothing itself. */
+  /** The holders of snapshots that are not in this service's list of nodes. */
   #unlisted(heard: readonly Heard[]): string[] {
     const listed = new Set(this.#options.nodes().map(({ name }) => name));
     return heard.flatMap(({ holders = [] }) => holders.filter((each) => !listed.has(each) && !this.#lost.has(each)));
@@ -263,7 +266,7 @@ export class SnapshotMoves {
       from.state === 'draining' && this.#options.nodes().some(({ state }) => !reachable.has(state));
     for (let ms = 0; ms < returnMs && staying().length === 0 && mayCome(); ms += 100) await pause(100, this.#options);
     if (staying().length === 0) return;
-    // A node without snapshots does not wait for these questions.
+    // A node without snapshots does not wait for these requests.
     this.#excused.add(from);
     const [own, ...others] = await Promise.all(
       [from, ...staying()].map((node) => this.#hear(node, noActor, { do: 'store' })),

@@ -37,7 +37,7 @@ export interface ActorsOptions {
   readonly note: (event: string, facts: Record<string, unknown>) => void;
 }
 
-/** What actors get from their agent. */
+/** The options that actors get from their agent. */
 export type ActorsHost = Omit<ActorsOptions, 'snapshots' | 'logs' | 'wallClock'>;
 
 /** The state of an actor. */

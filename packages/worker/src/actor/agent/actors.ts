@@ -27,21 +27,25 @@ import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 
 // The agent's side of actors. Their code runs in ../executor/, and ../define/actor.ts defines them. ../extension.ts joins them to a node.
 //
-//   life/        has the mailbox, the runs and the links of one actor
+//   life/        has the mailbox, the activations and the links of one actor
 //   snapshots/   stores the state of actors that are not durable
 //   journal/     stores the events of durable actors, in the log store that open.ts chooses
 //   reminders/   knows when a durable actor must wake or expire
 //   placement/   answers coordinators that look for a log, or move it
+//   copies/      shares actors and queues among the copies of a service
 //   archive/     reads and copies logs for operators
 
-/** The actors of a node, as those see them who decide which copy of a service runs which. */
+/** A node's actors, as `ActorOwnership` sees them. */
 export interface Residents {
   readonly live: ReadonlyMap<string, LiveActor>;
-  /** The names of those that are live, or for which a request waits for the log or is opening it. */
+  /** The names of the actors that are live, or for which a request waits for the log or is opening it. */
   readonly inUse: () => Set<string>;
 }
 
-/** The actors of a node by kind and key. They belong to no session, but their messages do. */
+/**
+ * All actors of a node, by kind and key. Starts them on demand, and passes them messages and commands. Actors belong to
+ * no session, but their messages do.
+ */
 export class Actors implements HandOver {
   readonly name = 'actors';
   readonly #options: ActorsOptions;
@@ -103,7 +107,7 @@ export class Actors implements HandOver {
     return [...new Set(entries.flatMap(({ actor }) => (actor && hasSnapshots(actor.rules) ? actor.kind : [])))];
   }
 
-  /** What observers are told of them, those with the most waiting messages first. */
+  /** The facts for observers about each actor, those with the most waiting messages first. */
   facts(kind?: string): ActorFacts[] {
     const chosen = [...this.#live.values()].filter(({ info }) => kind === undefined || info.kind === kind);
     return chosen.map(({ facts }) => facts).sort((a, b) => b.waiting - a.waiting || b.running - a.running);
@@ -140,7 +144,7 @@ export class Actors implements HandOver {
     actor.enter(job, told);
   }
 
-  /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
+  /** A durable actor only starts where its log is. Requests keep their order while the node checks that. */
   #withLog(job: JobView, { kind, rules }: ActorRole, key: string, pending: PendingEntry): void {
     if (hasSnapshots(rules) && this.#hasLeft(`${kind}/${key}`) && pinOf(job) === undefined) {
       const text = `The snapshot of actor ${kind}/${key} has left this node.`;
@@ -177,10 +181,10 @@ export class Actors implements HandOver {
     throw new ClusterError('maintenance', `The log of actor ${name} is not on this node.`, { detail: 'elsewhere' });
   }
 
-  /** The message has ended or was cancelled. */
   /** Gives a message its turn if it may have begun in another copy of the service. */
   follow(_job: JobView): void {}
 
+  /** The message has ended or was cancelled. */
   leave(job: JobView): void {
     this.#entering.delete(job);
     this.#of.get(job)?.leave(job);
@@ -367,7 +371,7 @@ export class Actors implements HandOver {
     this.#withLog(job, role, key, { run, refuse: (error) => this.#options.fail(job, error) });
   }
 
-  /** The orders `delete` and `wake`. They start no actor. */
+  /** Handles the commands `delete` and `wake`. They start no actor. */
   #tend(job: JobView, role: ActorRole, key: string, listener: MessageListener): void {
     if (!role.rules.durable) throw notDurable(role.kind, 'deleted');
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
@@ -421,7 +425,7 @@ export class Actors implements HandOver {
     return undefined;
   }
 
-  /** `cause`: the request that needs it, or its life before a reload. */
+  /** `cause`: the request that needs the actor, or its predecessor before a reload. */
   #actor({ kind, rules }: ActorRole, key: string, cause: JobView | LiveActor): LiveActor {
     const name = `${kind}/${key}`;
     const known = this.#live.get(name);
@@ -459,7 +463,7 @@ export class Actors implements HandOver {
   }
 }
 
-/** What happens to a request that needs its actor. */
+/** The continuations of a request that needs its actor. */
 interface PendingEntry {
   /** Later requests wait for its promise. */
   readonly run: () => Promise<void> | void;

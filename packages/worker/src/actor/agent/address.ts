@@ -21,7 +21,7 @@ const maxBytes = 2_048;
 /** A key that UTF-8 would change travels as a marked map, which weighs 18 items. */
 const codec = new ValueCodec({ limits: { ...valueLimits, items: 64 } });
 
-/** @throws ClusterError `bad_options` if the cast contains no actor. */
+/** Reads from a cast which actor it is for. @throws ClusterError `bad_options` if the cast contains no actor. */
 export function readAddress(part: Uint8Array, job: string): ActorAddress {
   const { actor: key, idempotencyKey, joins, from } = fieldsOf(part);
   if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= longestActorKey)

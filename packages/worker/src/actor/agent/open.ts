@@ -44,7 +44,7 @@ export async function openActors(node: Options, host: ActorsHost, parts: NodePar
   return (await actorsOfCopy(node, options, parts)) ?? new Actors(options);
 }
 
-/** Whether a module has actors other than queues, which find their one owner through a claim on any node. */
+/** Whether a module has actors other than queues, which find their one owner through a lease on any node. */
 export function hasPlacedActors(jobs: ReadonlyMap<string, JobEntry>): boolean {
   return [...jobs.values()].some(({ actor }) => actor !== undefined && actor.rules.claimMs === undefined);
 }

@@ -1,7 +1,7 @@
-/** Names that are remembered. */
+/** The maximum number of entries. */
 const maxNames = 10_000;
 
-/** Values by name, of which the oldest are forgotten. */
+/** A map with string keys that drops its oldest entry when it is full. */
 export class BoundedMap<T> {
   readonly #values: Map<string, T> = new Map();
 

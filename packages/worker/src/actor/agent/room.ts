@@ -2,18 +2,27 @@ import { ClusterError } from '@muster/rexi';
 import type { Executor } from '../../contract/executor.ts';
 import { BoundedMap } from './recent.ts';
 
-/** Idle actors with stored state that a node keeps in memory, at about 50 KB each. Passers-by must not push out those in regular use. */
+/**
+ * The maximum idle actors with stored state in a node's memory, at about 50 KB each. Actors that are used once
+ * (`passing`) must not evict those in regular use.
+ */
 const maxIdle = { passing: 1_000, regular: 10_000 };
-/** The limit on passers-by once a node has seen very many. V8 lets their garbage grow to several times the size of those that live. */
+/**
+ * The limit on `passing` actors once a node has seen very many. V8 lets their garbage grow to several times the size of
+ * the live ones.
+ */
 const maxPassingUnderChurn = 100;
 /** Actors of a node that would lose their state if they ended. */
 const maxUnstored = 10_000;
 /** All actors of a node. Only those that cannot end, such as linked ones, get near it. */
 const maxActors = 100_000;
 
-/** Bounds the actors in the memory of a node. Those that can start again with their state make room, the longest idle first. */
+/**
+ * Bounds the number of actors in a node's memory. Evicts idle actors that can restart with their state, the longest
+ * idle first.
+ */
 export class ActorEvictor {
-  /** How often an actor has started in a new process. While that grows, those that wait for one will get their turn. */
+  /** How often an actor has started in a new process. While this grows, actors that wait for a process keep waiting. */
   processStarts = 0;
   /** By kind: the latest process for actors that the node had no executor for. */
   readonly extraProcesses: Map<string, Executor> = new Map();
@@ -43,16 +52,16 @@ export class ActorEvictor {
     if (!isStored) this.#unstored -= 1;
   }
 
-  /** Whether the actor has lately made room. If it is back already, it is in regular use. */
+  /** Whether the actor was evicted recently. If it is back already, it is in regular use. */
   hasEnded(name: string): boolean {
     return this.#ended.get(name) === true;
   }
 
-  /** An actor is idle, and ends when `give` is called. */
+  /** Registers an idle actor. `give` stops it. */
   offer(name: string, group: keyof typeof maxIdle, give: () => void): void {
     const idle = this.#idle[group].set(name, give);
     const max = group === 'passing' && this.#ended.isFull ? maxPassingUnderChurn : maxIdle[group];
-    // Two leave for one that comes, so that a lower limit is reached without a pause.
+    // Two are evicted for each new one, so that a lower limit is reached without a pause.
     for (let left = 2; left > 0 && idle.size > max; left -= 1) {
       const [[oldest, end] = [name, give]] = idle;
       idle.delete(oldest);

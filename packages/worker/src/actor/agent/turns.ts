@@ -1,4 +1,4 @@
-/** Runs work one after the other for each name, in the order of the calls. */
+/** A mutex for each name: runs the work for one name serially, in the order of the calls. */
 export class KeyedMutex {
   readonly #last: Map<string, Promise<unknown>> = new Map();
 

@@ -79,7 +79,7 @@ export interface ActorManner {
   readonly version?: number;
 }
 
-/** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
+/** Marks the options of built-in kinds. Other packages write it out, so that it is no export. */
 const ownMark = Symbol.for('muster.actor.own');
 const claimMark = Symbol.for('muster.actor.claim');
 
@@ -205,7 +205,7 @@ export function hasSnapshots({ snapshotMs, durable }: ActorRules): boolean {
   return snapshotMs > 0 && !durable;
 }
 
-/** Whether the next run of such an actor continues with the same state. */
+/** Whether the next activation of such an actor continues with the same state. */
 export function keepsState({ snapshotMs, durable }: ActorRules): boolean {
   return snapshotMs > 0 || durable;
 }

@@ -14,7 +14,7 @@ import { haltTask } from './halt.ts';
 import { KeyedTask, type MessageKey } from './keyed-task.ts';
 import { inExtraProcess } from './shared-time.ts';
 
-/** Makes the tasks of one kind of actors: an actor itself, or a message in it. */
+/** Creates an executor's tasks for one kind of actor: the actor itself, or a message to it. */
 export class ActorKind implements TaskKind {
   readonly title: string;
   readonly isOwn: boolean;

@@ -2,15 +2,15 @@ import type { FromExecutor } from '../../wire/messages.ts';
 import { described, failure } from '../../executor/tasks/failure.ts';
 import type { HostedActor } from './hosted-actor.ts';
 
-/** Output behind it waits until it is over. */
+/** A point in the output after which everything waits until it is over. */
 interface Pause {
   readonly type: 'pause';
   isOver: boolean;
 }
 
 /**
- * Everything that a durable actor and its messages say to the agent, in order. The agent holds output back behind the events that it
- * knows. So nothing may overtake events that are still in the executor.
+ * Sends all output of a durable actor and its messages to the agent, in order. The agent delays output only for the
+ * events that it knows, so nothing may overtake events that are still in the executor.
  */
 export class ActorOutput {
   readonly #actor: HostedActor;
@@ -40,7 +40,7 @@ export class ActorOutput {
     this.#waiting.push(message.type === 'rows' ? { ...message, batch: Buffer.from(message.batch) } : message);
   }
 
-  /** Calls `send` once, before the next output. Undefined: never mind. */
+  /** Calls `send` once, before the next output. Undefined: cancels that. */
   beforeNext(send: (() => void) | undefined, holder?: number): void {
     this.#catchUp = send;
     this.#holder = holder;
@@ -86,7 +86,7 @@ export class ActorOutput {
   }
 }
 
-/** Whether somebody could act on it, or the log get it. */
+/** Whether others could act on the message, or it could reach the log. */
 function showsState(message: FromExecutor): boolean {
   if (message.type === 'request') return message.operation !== 'own' && message.operation !== 'handled';
   return !['taken', 'heard', 'printed', 'stopped'].includes(message.type);

@@ -55,8 +55,8 @@ const one = Uint8Array.of(1);
 const maxPublishedBytes = 1024 * 1024;
 
 /**
- * An actor from `init` to `terminate`. It is `taken` when `init` has returned its state. It ends when it is asked to or
- * fails; before that, its messages fail.
+ * Runs an actor in its executor, from `init` to `terminate`. The task is `taken` when `init` has returned the state. It
+ * ends when it is asked to or fails; before that, its messages fail.
  */
 export class ActorTask extends RunningTask implements HostedActor {
   key = '';
@@ -211,7 +211,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       const author = authorOf(this.#mutex, by) ?? this;
       this.#durable?.published(author, published.count);
       if (this.#dirtyChecks?.capture(by) === false) return published.retract();
-      // What subscribers may have seen cannot be undone.
+      // Changes that subscribers may have seen cannot be undone.
       if (this.#durable?.keyed.mayUndo(author) === true) this.#durable.output.catchUp();
       published.release();
     });
@@ -574,9 +574,9 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#owesSnapshot = false;
     if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
     this.#durable?.stopWriting();
-    // The snapshots of neighbours that end too come first.
+    // The snapshots of other actors that are ending come first.
     if (takesOne && terminate !== undefined) await time.turn(this);
-    // It was given up, and its next life may have begun.
+    // It was given up, and its next activation may have begun.
     if (this.state === 'ended') return;
     // An actor that has no other way may save its state there.
     const divides = (snapshot ?? this.#durable) === undefined;
@@ -605,7 +605,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     this.#log('the stored state lacked a field', { lacked });
   }
 
-  /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
+  /** Writes a line to the node's log, because the caller that ended the actor gets no errors. */
   #log(message: string, fields: Readonly<Record<string, unknown>>): void {
     if (this.state === 'ended') return;
     const line = packLine(this.host.plainCodec, message, fields);
@@ -614,7 +614,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   #actorContext(key: string): InitContext {
     const { host, context } = this;
-    // Queues and runs write no files there.
+    // Queues and workflows write no files there.
     const { isOwn, durable } = this.job.actor?.rules ?? {};
     return {
       key,

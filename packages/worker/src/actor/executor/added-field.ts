@@ -9,8 +9,8 @@ import { isObject } from './state-picture.ts';
 const packedNaNs = ['cb7ff8', 'cbfff8'].map((hex) => Buffer.from(hex, 'hex'));
 
 /**
- * The path of a field that is NaN in the packed state `after`, and that `before` lacks. That happens when a release adds a field to `init`
- * alone. A state without NaN is not unpacked.
+ * Detects a field that a release has added to `init` but that stored states lack. Returns the path of a field that is
+ * NaN in the packed state `after`, and missing in `before`. A state without NaN is not unpacked.
  */
 export function addedNaN(codec: ValueCodec, before: Uint8Array, after: Uint8Array): string | undefined {
   return withoutAddedNaN(codec, before, after)?.path;
@@ -49,6 +49,7 @@ function fieldsOf(value: unknown): ReadonlyMap<unknown, unknown> {
   return new Map(typeof value === 'object' && !ArrayBuffer.isView(value) ? Object.entries(value ?? {}) : []);
 }
 
+/** The error for a field that became NaN because the stored state lacked it. */
 export function lackedField(path: string): ClusterError {
   const text = `${path} cannot be saved: it is NaN, and the stored state lacked that field, since init is only for new actors. Give it a default where it is read, as in (state.points ?? 0) + 1, or raise "version" and use "migrate".`;
   return new ClusterError('not_serializable', text, { detail: path });
@@ -64,7 +65,10 @@ export function fieldWithoutFirstValue(path: string): ClusterError {
 const maxRecords = 16;
 const maxFields = 64;
 
-/** The same check for a plain kind or one with events, whose snapshot may lack a field. It looks only at the small records nearest to the root. */
+/**
+ * Detects such NaN fields in a state that was restored from a snapshot, for a plain kind or one with events. It checks
+ * only the small records nearest to the root.
+ */
 export class RestoredFields {
   readonly #known: Map<object, { readonly path: string; readonly names: ReadonlySet<string> }> = new Map();
 

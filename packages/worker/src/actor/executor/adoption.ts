@@ -9,14 +9,14 @@ export interface AdoptionOptions {
   readonly isOwn: (made: object) => boolean;
   /** Whether a saved record gets a field that it lacks. */
   readonly adds: (field: NewField) => boolean;
-  /** Whether the saved value gives way where `init` makes another type now. */
+  /** Whether the saved value is dropped where `init` now makes another type. */
   readonly givesWay: (path: string, saved: unknown, made: unknown) => boolean;
   /** An instance of that class, if `init` has made one. */
   readonly modelOf: (name: string, path: string) => object | undefined;
 }
 
 export interface NewField {
-  /** That of its record. */
+  /** The path of the field's record. */
   readonly path: string;
   readonly key: unknown;
   readonly value: unknown;
@@ -24,7 +24,10 @@ export interface NewField {
   readonly keysVary: boolean;
 }
 
-/** Puts a saved first state into the one that `init` has just made, whose timers and getters may hold any part. Saved values win. */
+/**
+ * Merges a saved first state into the one that `init` has just made. It merges in place, because timers and getters may
+ * hold any part. Saved values win.
+ */
 export class Adoption {
   readonly #options: AdoptionOptions;
   /** By saved object, since several paths may lead to one. */
@@ -35,7 +38,7 @@ export class Adoption {
     this.#options = options;
   }
 
-  /** Returns what belongs in the place of `made`. The root is always changed in place. */
+  /** Returns the value that replaces `made`. The root is always changed in place. */
   adopt(made: unknown, saved: unknown, path: string = 'state'): unknown {
     if (isObject(saved) && this.#results.has(saved)) return this.#results.get(saved);
     const isRoot = path === 'state' && hasFields(made) && hasFields(saved);
@@ -99,7 +102,7 @@ export class Adoption {
 
 const containers = new Set(['record', 'list', 'map', 'set']);
 
-/** Whether both have one type. Nothing fits all. */
+/** Whether both have the same type. An absent value fits any type. */
 export function fits(made: unknown, saved: unknown): boolean {
   return made === undefined || made === null || saved === null || saved === undefined || typeOf(made) === typeOf(saved);
 }

@@ -6,9 +6,12 @@ import { readApply } from './apply-text.ts';
 import { isNextState, mayBeNextState, replacesState } from './next-state.ts';
 import { isObject, StateFingerprint } from './state-picture.ts';
 
-/** Maximum number of values in a picture of the state. */
+/** Maximum number of values in a fingerprint of the state. */
 const maxValues = 50_000;
-/** A picture costs as much as the state is large. Each call of `record` pays for so many values, so larger states get fewer pictures. */
+/**
+ * The cost of a fingerprint grows with the state. Each call of `record` pays for this many values, so larger states get
+ * fewer fingerprints.
+ */
 const valuesPerRecord = 64;
 /** How long an async `apply` that has changed nothing may go on, in ms. */
 const maxAwaitMs = 2_000;
@@ -24,7 +27,7 @@ interface Outcome {
   readonly state: unknown;
   readonly event: unknown;
   readonly result: unknown;
-  /** A picture in which the call has changed nothing. */
+  /** A fingerprint of the state, in which the call has changed nothing. */
   readonly before?: StateFingerprint | undefined;
   readonly hasChanged?: boolean;
 }
@@ -39,8 +42,9 @@ export class NextStateError extends ClusterError {
 }
 
 /**
- * Calls `apply` for new events, and finds the mistakes that would lose them without a word. It objects only if the call has not changed the
- * state. Events of the log are never checked: what was acknowledged must not keep an actor from starting.
+ * Calls `apply` for new events, and detects the mistakes that would silently lose them, such as returning a new state.
+ * It objects only if the call has not changed the state. Replayed events are never checked: acknowledged events must
+ * not keep an actor from starting.
  */
 export class ApplyCheck {
   readonly #options: ApplyCheckOptions;
@@ -48,7 +52,7 @@ export class ApplyCheck {
   readonly #warnings: Set<string> = new Set();
   /** Results that were looked at. A large part of the state may be returned for each event. */
   readonly #harmless: WeakSet<object> = new WeakSet();
-  /** Values that pictures may still cost. */
+  /** Values that fingerprints may still cost. */
   #credit = maxValues;
   /** Number of calls that may have changed the state at once. */
   #changes = 0;
@@ -120,7 +124,7 @@ export class ApplyCheck {
     this.#warnings.add(text);
   }
 
-  /** It has done its work, so only an error of this turn counts. A later one is uncaught. */
+  /** It has done its work, so only an error of this tick counts. A later one is uncaught. */
   #briefly(result: Promise<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {
       let state: 'pending' | 'settled' | 'passed' = 'pending';

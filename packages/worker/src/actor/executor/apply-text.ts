@@ -1,4 +1,4 @@
-/** What the text of `apply` shows. It is not parsed, so strings and comments count as code. */
+/** Hints from the source text of an `apply` function. It is not parsed, so strings and comments count as code. */
 export interface ApplyText {
   /** It may return a value. */
   readonly returns: boolean;
@@ -31,6 +31,7 @@ const reading = [
 const readingCall = new RegExp(reading.map(({ source }) => source).join('|'), 'g');
 const call = /[\w$)\].\u0080-\uffff]\s*[(`]|\bnew\b|\[native code]/;
 
+/** Guesses from the source text of `apply` whether it changes the state or returns a new one. */
 export function readApply(source: string): ApplyText {
   const code = source.replace(head, '(');
   const [, name] = /^\(?\s*([\w$]+)/.exec(code) ?? [];

@@ -17,11 +17,12 @@ interface DirtyCheckOptions {
 }
 
 /**
- * Decides what becomes of the changes in a user's durable actor. A state that is stored itself is looked at when a handler or a timer ends,
- * and before either lets others see it. So what a handler does up to then is saved together.
+ * Decides when the state of a user's durable actor is checked for changes, and whether they are saved or undone. A
+ * state without events is checked when a handler or a timer ends, and before either lets others see it. So all changes
+ * up to then are saved together.
  *
- * Changes are undone if they cannot be saved, or if a message fails that will come again. That happens in place only while no other
- * handler runs, whose changes would go with them.
+ * Changes are undone if they cannot be saved, or if a message fails that will be retried. That happens in place only
+ * while no other handler runs, whose changes would be lost with them.
  */
 export class DirtyCheckScheduler {
   readonly #options: DirtyCheckOptions;
@@ -35,7 +36,7 @@ export class DirtyCheckScheduler {
     if (options.durable.stored === undefined) return;
     options.durable.output.beforeShowing = (id) => {
       const by = options.messages.get(id);
-      // What was published has been captured, and there may be a thousand subscribers.
+      // Published changes are captured already, and there may be a thousand subscribers.
       return (by !== undefined && isSubscription(by.job)) || this.mayShow(by);
     };
   }
@@ -88,7 +89,10 @@ export class DirtyCheckScheduler {
     else erase();
   }
 
-  /** Records what has changed. False: that is impossible, so its message fails, or else the actor continues with its saved state after a crash. */
+  /**
+   * Records the changes. False: that is impossible, so the message fails, or else the actor crashes and continues with
+   * its saved state.
+   */
   capture(by: HostedTask | undefined): boolean {
     const { actor, durable, mutex } = this.#options;
     if (actor.state === 'ended') return true;
@@ -98,7 +102,7 @@ export class DirtyCheckScheduler {
       durable.capture(author);
       return true;
     } catch (error) {
-      // What it has sent or published must not be saved without the state.
+      // Messages that it has sent or published must not be saved without the state.
       durable.keyed.discard();
       this.#refusal ??= { of: author, error };
       if (this.#refusal.of !== author || !this.#isAlone(author)) this.#crashIfRefused();
@@ -173,7 +177,10 @@ export class DirtyCheckScheduler {
   }
 }
 
-/** Changes belong to the message that occupies the actor, whoever shows them, since they must be saved with its idempotency key. */
+/**
+ * The message that owns the changes: the one that occupies the actor, whichever task exposes them. They must be saved
+ * with its idempotency key.
+ */
 export function authorOf({ owner }: Mutex, by: HostedTask | undefined): RunningTask | undefined {
   return [owner, by].find((task): task is RunningTask => task instanceof RunningTask && task.state !== 'ended');
 }

@@ -1,7 +1,10 @@
 import { bytesOf, childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
-/** Shallow copies of the objects in a state. It undoes later changes in place, so timers and handlers that hold a part keep the right one. */
+/**
+ * Shallow copies of the objects in a state, for undoing later changes. It restores in place, so timers and handlers
+ * that hold a part keep the right object.
+ */
 export class Checkpoint {
   /** False: the state has parts that it cannot restore. */
   isWhole = true;

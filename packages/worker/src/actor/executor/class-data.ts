@@ -1,4 +1,7 @@
-/** In a saved first state, an instance is a record of its public fields with the name of its class. */
+/**
+ * Converts class instances to plain data and back. In a saved first state, an instance is a record of its public fields
+ * with the name of its class.
+ */
 import { emptyLike, entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 

@@ -64,7 +64,7 @@ export function unpackState(
   return isList ? (value as unknown[]).map(migrated) : migrated(value);
 }
 
-/** It never falls back to `init`, which would lose the state without a word. */
+/** It never falls back to `init`, which would silently lose the state. */
 function unpack(codec: ValueCodec, bytes: Uint8Array, what: Part): unknown {
   try {
     return codec.unpack(bytes);
@@ -83,7 +83,10 @@ function refuse(): never {
   throw new ClusterError('closed', 'This state is only made for a comparison.');
 }
 
-/** A run that finds so many entries behind the newest snapshot takes one at once, because runs may all end before `snapshotMs`. */
+/**
+ * An activation that finds this many entries after the newest snapshot takes one at once, because all activations may
+ * end before `snapshotMs`.
+ */
 const overdueEntries = 32;
 /** Events are undone in place in a state of up to so many values. To copy a larger one would slow each reminder and sent message down. */
 const maxUndoneValues = 10_000;
@@ -113,7 +116,7 @@ export class DurableState {
   readonly #actor: HostedActor;
   readonly #options: ActorOptions<unknown, unknown>;
   #state: unknown;
-  /** What `init` has made in a kind with events, if the log must get it. */
+  /** The result of `init` in a kind with events, if it must be logged. */
   #firstState: { readonly stored: Uint8Array; readonly waitsForEvent: boolean } | undefined;
   /** During the replay of a user's kind with events that began with `init`. */
   #savedFirst: SavedFirstState | undefined;
@@ -128,7 +131,7 @@ export class DurableState {
   #recorded = 0;
   /** The same for replies and sent messages. They make the log longer, but do not change the state. */
   #replies = 0;
-  /** Whether the log was too long at the start of this run, and no snapshot was taken since. */
+  /** Whether the log was too long at the start of this activation, and no snapshot was taken since. */
   isOverdue = false;
   #writing: 'no' | 'yes' | 'never again' = 'no';
   #isDeleted = false;
@@ -176,7 +179,7 @@ export class DurableState {
     return this.#state;
   }
 
-  /** Queues, runs and catalogs keep the rules by themselves, and do not pay for checks. */
+  /** Queues, workflows and catalogs keep the rules by themselves, and do not pay for checks. */
   get #isOwn(): boolean {
     return this.#actor.job.actor?.rules.isOwn === true;
   }
@@ -307,7 +310,7 @@ export class DurableState {
     this.#beforeEvents = { of: by, checkpoint: this.#canBeCopied ? checkpoint : undefined };
   }
 
-  /** The actor has published so many messages in all its runs. */
+  /** The actor has published so many messages in all its activations. */
   published(by: HostedTask, count: number): void {
     if (this.#isDeleted) return;
     this.#replies += 1;
@@ -433,7 +436,10 @@ export class DurableState {
     return () => this.#write(bytes);
   }
 
-  /** `snapshot` may return undefined to skip its turn, or by mistake. That replaces the log only if it is sure to give the same state. */
+  /**
+   * `snapshot` may return undefined to skip this snapshot, or by mistake. That replaces the log only if it is sure to
+   * give the same state.
+   */
   async #needsNothing(): Promise<boolean> {
     const { host } = this.#actor;
     const { snapshotCodec } = host;

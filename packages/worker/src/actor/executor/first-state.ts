@@ -76,7 +76,10 @@ export class FirstState {
     return !isSame;
   }
 
-  /** What a second call gives, whose timers and reminders have no effect. Undefined: there is no such call, or it has failed. */
+  /**
+   * The result of a second call, whose timers and reminders have no effect. Undefined: there is no such call, or it has
+   * failed.
+   */
   again(): unknown {
     if (this.#isAsync || this.#tookMs > maxRepeatedMs) return undefined;
     const { kind, key, ctx } = this.#options;
@@ -92,7 +95,7 @@ export class FirstState {
   }
 }
 
-/** Most first states have only zeros, empty collections and the key, which chance is unlikely to have made. */
+/** Most first states have only zeros, empty collections and the key, which are unlikely to be random. */
 function isBlank(value: unknown, key: string): boolean {
   if (!isObject(value)) return !value || value === key;
   if (sortOf(value) === 'record')

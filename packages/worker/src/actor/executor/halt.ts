@@ -12,7 +12,7 @@ import { FunctionTask } from '../../executor/tasks/function-task.ts';
 //   its promise was collected, which proves that nothing can resume it
 //   its process has ended; the other actors move out if they can, and the agent kills the process behind the last one
 
-/** The pauses between two looks at the handler, in ms. Each look collects all garbage. */
+/** The pauses between two checks of the handler, in ms. Each check runs a full garbage collection. */
 const pollMs = { first: 100, max: 10_000 };
 
 /** Cuts off the handler `occupant`, and returns the task that replies when that can have no further effect. */

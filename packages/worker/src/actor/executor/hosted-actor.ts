@@ -1,6 +1,6 @@
 import type { Resident } from '../../executor/host.ts';
 
-/** An actor, as its parts see it. */
+/** The interface through which an actor's helper classes use its task. */
 export interface HostedActor extends Resident {
   readonly key: string;
 }

@@ -18,7 +18,7 @@ type KeyedEntry = {
   readonly unfinished?: readonly Serial[];
 } & ({ readonly lists: readonly Uint8Array[]; readonly reply?: Reply } | { readonly kept: readonly Reply[] });
 
-/** What one message has done, and the agent does not know yet. */
+/** The effects of one message that the agent has not got yet. */
 interface Unsent {
   readonly by: HostedTask;
   readonly lists: Uint8Array[];
@@ -40,7 +40,7 @@ interface Running {
   refusal?: Promise<ClusterError | undefined>;
 }
 
-/** What a handler has done since its last `await`, and before. */
+/** The kinds of effect that a handler has had since its last `await`, and before. */
 interface Effects {
   readonly first: Unsent;
   readonly now: Set<'record' | 'send'>;
@@ -54,11 +54,12 @@ const serialsPerEntry = 5_000;
 const publisher = '$published';
 
 /**
- * The messages with idempotency keys of one durable actor. The events of such a message stay here until its handler ends, and go to the log in one
- * entry with its key and its reply. If the actor says anything before, they go first, with the key alone: no event is ever saved without its key.
+ * Makes the effects of a message to a durable actor atomic with its idempotency key. Its events stay here until its
+ * handler ends, and go to the log in one entry with the key and the reply. If the actor has any output before that,
+ * they go first, with the key alone: no event is ever saved without its key.
  *
- * A kind with `sends` keeps the events of all its messages back like that, so that they are saved with what the handler sends.
- * So does every kind for reminders and messages of `ctx.send`, which are undone if they fail.
+ * A kind with `sends` holds back the events of all its messages like that, so that they are saved with the messages
+ * that the handler sends. So does every kind for reminders and messages of `ctx.send`, which are undone if they fail.
  */
 export class KeyedMessages {
   /** Whether all its entries are of the kind `step`. */
@@ -196,7 +197,7 @@ export class KeyedMessages {
     return true;
   }
 
-  /** Saves what `init` has made, in a kind with events. */
+  /** Saves the result of `init`, in a kind with events. */
   recordFirst(stored: Uint8Array): void {
     this.#hold(this.#actor).lists.push(stored);
     this.#output.catchUp();
@@ -262,7 +263,7 @@ export class KeyedMessages {
   }
 
   #remind(by: HostedTask, payload: Uint8Array): void {
-    // No message would fail if there is no room.
+    // No message would fail if the reminder does not fit.
     if (by === this.#actor)
       return void by.host.ask(by, 'remind', payload).catch((error: unknown) => this.#actor.blame(error));
     const running = this.#running.get(by);
@@ -274,7 +275,9 @@ export class KeyedMessages {
     running.refusal = running.refusal?.then((earlier) => earlier ?? refusal) ?? refusal;
   }
 
-  /** Resolves with the error if the agent had no room for a reminder of the message. Undefined: it has changed none. */
+  /**
+   * Resolves with the error if the agent had no capacity for a reminder of the message. Undefined: it has changed none.
+   */
   refusalOf(by: HostedTask): Promise<ClusterError | undefined> | undefined {
     if (this.holdsReminders(by)) this.#output.catchUp();
     return this.#running.get(by)?.refusal;

@@ -65,7 +65,7 @@ export class KeyedTask extends FunctionTask {
     if (this.#phase === 'waiting') this.skip();
   }
 
-  /** The agent fails a message whose reminder has no room, so the value is its reply only after that is known. */
+  /** The agent fails a message whose reminder does not fit, so the value is its reply only after that is known. */
   protected override conclude(type: 'reply' | 'last', returned: unknown): void {
     const value = this.#serial === undefined ? returned : undefined;
     const refusal = this.#durable.keyed.refusalOf(this);

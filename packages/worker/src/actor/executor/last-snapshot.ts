@@ -43,7 +43,9 @@ function packed(actor: HostedTask, value: unknown): Uint8Array {
   throw new ClusterError('not_serializable', text);
 }
 
-/** Undefined: the time is over. What neighbours take of it does not count. */
+/**
+ * Waits for work up to a time limit. Undefined: it timed out. Time that other actors of the process use does not count.
+ */
 export function atMost<T>(
   actor: HostedTask,
   limit: Omit<StepLimit, 'late'>,
@@ -59,8 +61,9 @@ export function atMost<T>(
 }
 
 /**
- * Tries a snapshot whenever the agent wants to end an idle actor. The last one comes when the actor's signal is aborted, which is too late
- * to stay. One that is taken between the actor's steps is stored, in case the last one fails.
+ * Tries a snapshot before the agent stops an idle actor, so that an actor whose snapshot fails can stay. The last
+ * snapshot comes after the actor's signal is aborted, which is too late for that. A probe that is taken between the
+ * actor's steps is stored, in case the last snapshot fails.
  */
 export class SnapshotProbe {
   readonly #actor: HostedTask;

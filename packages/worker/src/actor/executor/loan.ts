@@ -9,7 +9,7 @@ const maxBytes = 64 * 1024;
 const computed = Symbol('computed');
 const cacheName = /cache|memoi/i;
 
-/** Keys and values by turns for records, instances and Maps. Otherwise only values. */
+/** Alternating keys and values for records, instances and Maps. Otherwise only values. */
 type Content = readonly unknown[];
 
 export interface Change {
@@ -17,23 +17,32 @@ export interface Change {
   readonly key?: unknown;
 }
 
-/** The real objects of a state that handlers hold, and what each contained when they got it. */
+/**
+ * Tracks the objects of a state that handlers hold directly, with a copy of their contents, so that `StateGuard` can
+ * detect and undo changes.
+ */
 export class Loan {
   /** The number of values in it. */
   size = 0;
   readonly #contents: Map<object, Content> = new Map();
-  /** What `add` has put there, in that order. */
+  /** The objects from `add`, in that order. */
   readonly #objects: object[] = [];
   /** Listeners and caches that handlers have put into the state. They outlast a loan. */
   readonly #unchecked: WeakSet<object>;
-  /** What handlers have made themselves and put into a large object. To read it there does not make it a part of the state. */
+  /**
+   * Objects that handlers have made themselves and put into a large object. Reading one there does not make it a part
+   * of the state.
+   */
   #foreign: Set<object> | undefined;
 
   constructor(unchecked: WeakSet<object>) {
     this.#unchecked = unchecked;
   }
 
-  /** Adds the part with all that it leads to. False: that is more than `room` values, or includes a large object. Nothing is added then. */
+  /**
+   * Adds the part with all that it leads to. False: that is more than `capacity` values, or includes a large object.
+   * Nothing is added then.
+   */
   add(part: object, capacity: number, isLarge: (object: object) => boolean): boolean {
     const count = this.#objects.length;
     const size = this.#addTree(part, capacity, isLarge);
@@ -128,7 +137,7 @@ export class Loan {
   }
 }
 
-/** Undefined: it has more than `room` values. */
+/** Undefined: it has more than `capacity` values. */
 function contentOf(object: object, sort: Sort, capacity: number): Content | undefined {
   switch (sort) {
     case 'record':

@@ -3,7 +3,7 @@ import type { ApplyText } from './apply-text.ts';
 import type { StateFingerprint } from './state-picture.ts';
 import { isObject } from './state-picture.ts';
 
-/** A call of `apply` that has changed nothing in the picture. */
+/** A call of `apply` that has changed nothing in the state's fingerprint. */
 export interface IdleApply {
   readonly before: StateFingerprint;
   readonly event: unknown;
@@ -14,8 +14,9 @@ export interface IdleApply {
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Whether the result is the next state, as a reducer returns it. A correct `apply` may have nothing to change either, and
- * may return anything: a part, a default, a summary, a copy, or the event. So the result must be new, be made from the state, and differ from it.
+ * * Whether `apply` has mistakenly returned the next state, like a reducer, instead of changing it in place. A correct
+ * `apply` may have nothing to change either, and may return anything: a part, a default, a summary, a copy, or the
+ * event. So the result must be new, be made from the state, and differ from it.
  */
 export function isNextState(call: IdleApply): boolean {
   const { before, event, result, text } = call;
@@ -93,7 +94,7 @@ function isNextRecord(state: Fields, result: Fields, { before, event, text }: Id
   ];
   const added = next.filter((key) => !Object.hasOwn(state, key));
   if (next.length === 0 || !removed.every((key) => names.has(key))) return false;
-  // A change may hide in what the picture lacks, so only a shared part proves that this is a copy.
+  // A change may hide in what the fingerprint lacks, so only a shared part proves that this is a copy.
   if (!before.isWhole && !kept.some((key) => isObject(state[key]) && state[key] === result[key])) return false;
   if (kept.some((key) => isNextValue(state[key], result[key]))) return true;
   if (kept.length > 0 && removed.length > 0) return true;

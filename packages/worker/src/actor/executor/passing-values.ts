@@ -1,4 +1,7 @@
-/** What a handler may change in a state without an event, since a restart need not keep it. */
+/**
+ * Recognizes transient values in a state, which a handler may change without an event because a restart need not keep
+ * them.
+ */
 import { childrenOf, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 

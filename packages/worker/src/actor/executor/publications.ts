@@ -1,14 +1,14 @@
 import type { Clock, Timer } from '@muster/base';
 import type { SubscriptionPlace, SubscriptionRow } from '@muster/rexi';
 
-/** The most that an actor keeps for subscribers that are behind. */
+/** The maximum that an actor keeps for subscribers that are behind. */
 const [maxMessages, maxBytes] = [10_000, 8 * 1024 * 1024];
-/** How long a message is kept at least for subscribers that are on their way from the actor's last run, in ms. */
+/** The minimum ms for which a message is kept for subscribers that are reconnecting from the previous activation. */
 const keepMs = 30_000;
 
 /**
- * What one run of an actor has published. Messages are numbered from 1, and all subscribers read the same list at their own pace. So a
- * slow one costs nothing, and finds that the list has gone on without it.
+ * A bounded buffer of the messages that one activation has published. They are numbered from 1, and all subscribers
+ * read the same list at their own pace. So a slow subscriber costs nothing, and learns how many messages it has missed.
  */
 export class Publications {
   readonly #clock: Clock;
@@ -24,7 +24,7 @@ export class Publications {
   #sweep: Timer | undefined;
   #isOver = false;
 
-  /** `before`: where the earlier runs have ended, as far as that is known. */
+  /** `before`: where the earlier activations have ended, as far as that is known. */
   constructor(clock: Clock, before: SubscriptionPlace) {
     this.#clock = clock;
     this.#series = before.series;

@@ -8,7 +8,7 @@ const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
 /** The distance from the epoch that a Date can have. */
 const maxMs = 8.64e15;
 
-/** What the agent gets for `ctx.remind`. @throws ClusterError `bad_options`, `not_serializable` */
+/** Validates and packs a call of `ctx.remind` for the agent. @throws ClusterError `bad_options`, `not_serializable` */
 export function packReminder(codec: Packer, name: string, when: unknown, value: unknown): Uint8Array {
   checkName(name);
   const times = isObject(when) && !isDate(when) ? recurrenceOf(when) : timeOf(when);
@@ -45,13 +45,13 @@ export function sooner(payload: Uint8Array, keptMs: number): Uint8Array {
   return request.ms === undefined ? payload : packChange({ ...request, ms: request.ms - keptMs });
 }
 
-/** What the agent gets for `ctx.cancelReminder`. @throws ClusterError `bad_options` */
+/** Validates and packs a call of `ctx.cancelReminder` for the agent. @throws ClusterError `bad_options` */
 export function packCancellation(name: string): Uint8Array {
   checkName(name);
   return packChange({ name });
 }
 
-/** What the agent gets for `ctx.send`. @throws ClusterError `bad_options`, `not_serializable` */
+/** Validates and packs a call of `ctx.send` for the agent. @throws ClusterError `bad_options`, `not_serializable` */
 export function packOutgoing(
   codec: Packer,
   to: unknown,

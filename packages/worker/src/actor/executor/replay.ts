@@ -113,7 +113,7 @@ export class Replay {
   }
 }
 
-/** A log has these entries for every run, and for the messages that a deleted actor has sent. */
+/** A log has these entries for every activation, and for the messages that a deleted actor has sent. */
 function outlivesActor({ kind, bytes }: JournalEntry): boolean {
   if (kind !== entryKinds.pendingWork) return kind === entryKinds.life || kind === entryKinds.outbox;
   const { name, removed = name } = readChange(bytes) as { readonly name?: string; readonly removed?: string };

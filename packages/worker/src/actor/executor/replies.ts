@@ -17,7 +17,7 @@ export interface Reply {
   readonly bytes?: Uint8Array | undefined;
 }
 
-/** The replies of one actor to messages with idempotency keys. */
+/** Stores one actor's replies by idempotency key, bounded in age, count and bytes. */
 export class IdempotencyCache {
   /** The oldest come first. */
   readonly #all: Map<string, Reply> = new Map();

@@ -11,8 +11,8 @@ import { isObject } from './state-picture.ts';
 import { storingCodec } from './storing-codec.ts';
 
 /**
- * What `init` has made in a kind with events, during one replay. A log begins with that state if it may vary. Fields that a later release
- * adds to `init` follow in further entries.
+ * Saves and restores the result of `init` for a kind with events, during one replay. A log begins with that state if it
+ * may vary. Fields that a later release adds to `init` follow in further entries.
  */
 export class SavedFirstState {
   readonly #first: FirstState;
@@ -67,7 +67,7 @@ export class SavedFirstState {
       // Without a second call it is a guess: constants are mostly records, and code mostly holds collections.
       return this.#hasCode && !hasFields(made);
     };
-    // What an async `init` has loaded may have other keys, types and classes at each start.
+    // The data that an async `init` has loaded may have other keys, types and classes at each start.
     const mayBeRelease = isOlder || !first.isAsync;
     const givesWay = (path: string, old: unknown, made: unknown): boolean => {
       if (first.isBlank(old) && (mayBeRelease || first.isBlank(this.#dataOf(made, new Map(), false)))) return true;
@@ -85,7 +85,7 @@ export class SavedFirstState {
     new Adoption({ isPartial, isOwn, adds, givesWay, modelOf }).adopt(this.#state, saved);
   }
 
-  /** What a release has added must not be missing. What was loaded must be, since it may have the saved events in it. */
+  /** A field that a release has added is kept. A loaded one is not, since it may already contain the saved events. */
   #adds({ path, key, value, keysVary }: NewField, isOlder: boolean): boolean {
     const data = this.#dataOf(value, new Map(), false);
     if (data === undefined) return true;
@@ -97,7 +97,10 @@ export class SavedFirstState {
     return false;
   }
 
-  /** What the log must get after the replay. @throws ClusterError `not_serializable` if a part of a new actor varies, and cannot be saved */
+  /**
+   * The record that the log must get after the replay. @throws ClusterError `not_serializable` if a part of a new actor
+   * varies, and cannot be saved
+   */
   async unsaved(isNew: boolean): Promise<{ readonly value: unknown; readonly waitsForEvent: boolean } | undefined> {
     if (isNew && this.#rest.size > 0) await this.#expectConstantRest();
     if (this.#packed === undefined) return undefined;

@@ -1,10 +1,12 @@
 import { childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-picture.ts';
 
-// A packed value is a tree, so an object that two paths lead to is in it twice. Links say which of its objects are one.
+// Preserves object identity in a stored state. A packed value is a tree, so an object that two paths lead to is in it
+// twice. Links say which of its objects are the same.
 //
-// Objects are numbered depth first, and the inside of a repeated one is skipped. A link is a pair of numbers: the repetition and the
-// first occurrence. Each is stored as the difference to the link before, so that a new object changes few bytes.
+// Objects are numbered depth first, and the inside of a repeated one is skipped. A link is a pair of numbers: the
+// repetition and the first occurrence. Each is stored as the difference to the link before, so that a new object
+// changes few bytes.
 
 /** The links of a serializable value, and each of its objects that can change. Dates and frozen objects get no links. */
 export function survey(value: unknown): { readonly links: readonly number[]; readonly objects: Iterable<object> } {

@@ -25,8 +25,9 @@ interface Step extends StepLimit {
 const times: WeakMap<Host, SharedDeadlines> = new WeakMap();
 
 /**
- * The time limits of the snapshots and ends of actors that share a process. Their agent cannot tell an actor that hangs from one that waits for
- * its neighbours. So the limits are kept here, and the agent steps in only if the process is silent for longer than it has announced.
+ * Enforces the deadlines of snapshots and stops for actors that share a process. The agent cannot tell an actor that
+ * hangs from one that waits for the others. So the executor keeps the deadlines, and the agent steps in only if the
+ * process is silent for longer than it has announced.
  */
 export class SharedDeadlines {
   readonly #clock: Clock;
@@ -45,7 +46,7 @@ export class SharedDeadlines {
     this.#clock = clock;
   }
 
-  /** Actors that end together begin their steps in one turn of the event loop each, so that others get on meanwhile. */
+  /** Actors that end together begin their steps in separate ticks, so that other actors make progress meanwhile. */
   async turn(actor: HostedTask): Promise<void> {
     await (this.#lastTurn = this.#lastTurn.then(() => new Promise((resolve) => this.#clock.soon(resolve))));
     this.#announce(actor);

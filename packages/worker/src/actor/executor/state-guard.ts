@@ -20,14 +20,14 @@ const recentParts = 8;
 
 const targets: WeakMap<object, object> = new WeakMap();
 
-/** Finds and undoes what the handlers of one actor change without an event. */
+/** Detects and undoes changes that an actor's handlers make to its state without an event. */
 export class StateGuard {
   readonly #state: unknown;
-  /** What was large once keeps its view, so that it is measured only once. */
+  /** An object that was large once keeps its view, so that it is measured only once. */
   readonly #views: WeakMap<object, object> = new WeakMap();
   readonly #unchecked: WeakSet<object> = new WeakSet();
   #loan: Loan = new Loan(this.#unchecked);
-  /** What was read from views, in that order. */
+  /** The parts that were read from views, in that order. */
   #parts: object[] = [];
   #credit = firstCredit;
   #handlers = 0;

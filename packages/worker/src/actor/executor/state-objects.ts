@@ -1,4 +1,4 @@
-/** What the objects in the state of an actor are, and what they contain. */
+/** Classifies the objects in an actor's state, and reads and replaces their contents. */
 import { EventEmitter } from 'node:events';
 import { isObjectRef } from '@muster/store';
 import { isObject } from './state-picture.ts';

@@ -3,7 +3,7 @@ import { types } from 'node:util';
 /** Stands for what a getter would return. To call it could change something. */
 const computed = Symbol('computed');
 
-/** What the objects of a state contain at one moment, to see later whether any has changed. It copies no object. */
+/** Records the contents of a state's objects, to detect later whether any has changed. It copies no object. */
 export class StateFingerprint {
   readonly state: unknown;
   /** Number of values in it. */
@@ -32,7 +32,7 @@ export class StateFingerprint {
     return this.#contents.has(object);
   }
 
-  /** Whether nothing in the picture has changed. */
+  /** Whether nothing that it recorded has changed. */
   get isCurrent(): boolean {
     for (const [object, before] of this.#contents) {
       const now = contentOf(object, before.length);

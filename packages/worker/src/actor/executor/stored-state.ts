@@ -17,7 +17,7 @@ const valuesPerByte = 4;
 
 /** The state at one moment. */
 interface Stage {
-  /** What the log gives. Empty: nothing was saved yet. */
+  /** The state that a replay of the log gives. Empty: nothing was saved yet. */
   readonly bytes: Buffer;
   /** The packed state. A start alone changes nothing in the log, even if it migrates the state. */
   readonly seen: Buffer;
@@ -26,7 +26,7 @@ interface Stage {
 
 interface Packed {
   readonly bytes: Buffer;
-  /** What was packed: the state, or its snapshot. */
+  /** The value that was packed: the state, or its snapshot. */
   readonly value: unknown;
   readonly objects: Iterable<object>;
   readonly passing: readonly string[];
@@ -34,12 +34,12 @@ interface Packed {
 
 /** The packed state of a durable actor without `apply`. It finds what handlers have changed by packing the state again. */
 export class StoredState {
-  /** When it was last looked at. */
+  /** The state at the last check. */
   #now: Stage = { bytes: nothing, seen: nothing };
-  /** When a change last left for the log. */
+  /** The state when a change was last sent to the log. */
   #saved: Stage = this.#now;
   #keepsFirst = false;
-  /** Whether this run has begun with `init`. */
+  /** Whether this activation has begun with `init`. */
   #isNew = false;
   /** Earlier releases have stored references that a restart ends. Those must not fail later messages. */
   #oldRefs: ReadonlySet<string> | undefined;
@@ -51,7 +51,7 @@ export class StoredState {
     this.#options = options;
   }
 
-  /** What the log gives. Empty: nothing was saved yet. */
+  /** The state that a replay of the log gives. Empty: nothing was saved yet. */
   get bytes(): Buffer {
     return this.#now.bytes;
   }
@@ -80,12 +80,14 @@ export class StoredState {
     return packed;
   }
 
-  /** What `init` has returned counts as a change, since it may differ next time. */
+  /** The result of `init` counts as a change, since it may differ next time. */
   keepFirst(): void {
     this.#keepsFirst = true;
   }
 
-  /** What the log must get now. Undefined: the state is as it was. @throws ClusterError `not_serializable` */
+  /**
+   * The change that the log must get now. Undefined: the state is as it was. @throws ClusterError `not_serializable`
+   */
   changeOf(state: unknown): Uint8Array | undefined {
     const { bytes, seen } = this.#now;
     const packed = this.pack(state);

@@ -17,7 +17,9 @@ export function packWithRefs(
   return { packed: codec.packSnapshot(snapshot), passing: snapshot.refs.filter(looksLikeObjectKey) };
 }
 
-/** Packs what a durable actor stores. It refuses the references that a restart would end. */
+/**
+ * A packer for the data that a durable actor stores. It refuses references to objects that would not survive a restart.
+ */
 export function storingCodec(codec: ValueCodec): Packer {
   return {
     pack(value, root = 'value') {

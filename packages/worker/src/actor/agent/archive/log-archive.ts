@@ -1,4 +1,4 @@
-/** The logs of durable actors outside their lives: what `muster actors` shows, exports and imports. */
+/** Offline access to the logs of durable actors, for `muster actors` to show, export and import them. */
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { ValueCodec, valueLimits } from '@muster/rexi';
@@ -15,7 +15,7 @@ import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
 import { isSnapshot, readSnapshot, snapshotsIn, writeSnapshot } from './stored-snapshots.ts';
 
-// What operators do with logs:
+// The operators' tools for logs:
 //
 //   StoredActors   reads and writes whole logs in a store
 //   entriesOf      reads a log while its actor may run
@@ -24,7 +24,7 @@ import { isSnapshot, readSnapshot, snapshotsIn, writeSnapshot } from './stored-s
 
 type ReadPart = (after: number) => ReturnType<LogHandover['part']>;
 
-/** How often a log is read again that was trimmed or removed meanwhile. */
+/** How often a log is read again if it was trimmed or removed meanwhile. */
 const maxAttempts = 5;
 /** Entries in one append. */
 const maxEntries = 10_000;
@@ -48,7 +48,7 @@ export async function entriesOf(read: ReadPart): Promise<Uint8Array[]> {
   }
 }
 
-/** The actors in a log store, for an operator. */
+/** Lists, reads and writes the actors in a log store, for an operator. */
 export class StoredActors {
   readonly #store: LogStore;
   readonly #logs: LogHandover;
@@ -141,7 +141,7 @@ const codec = new ValueCodec({
 
 type Line = { readonly is: string; readonly value: unknown };
 
-/** What the entries of a log say. Pieces are joined. */
+/** Decodes the entries of a log for display. Pieces are joined. */
 export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly is: string; readonly value?: unknown }> {
   const outbox = new Outbox();
   let [events, snapshot]: [Uint8Array[], Uint8Array[]] = [[], []];

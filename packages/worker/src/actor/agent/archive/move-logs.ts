@@ -12,7 +12,7 @@ import { expectFinished, fill } from '../journal/unfinished-store.ts';
 import { withLog } from '../journal/whole-log.ts';
 import { readSnapshot, snapshotsIn, writeSnapshot } from './stored-snapshots.ts';
 
-/** A log store, and what people call it. */
+/** A log store with its display name. */
 interface Place {
   readonly store: LogStore;
   readonly label: string;

@@ -1,4 +1,7 @@
-/** The snapshots of plain actors in a shared log store. A backup has them as actors of a kind that no module can have. */
+/**
+ * Reads and writes the snapshots of plain actors in a shared log store, for backups. A backup has them as actors of a
+ * kind that no module can have.
+ */
 import type { LogStore } from '@muster/log';
 import { withLog } from '../journal/whole-log.ts';
 import { FileCopies } from '../snapshots/copies.ts';
@@ -27,7 +30,7 @@ export function readSnapshot(store: LogStore, name: string): Promise<Uint8Array[
   return read().catch(read);
 }
 
-/** One that the store has stays as it is. */
+/** Writes a snapshot, unless the store has one already. */
 export async function writeSnapshot(store: LogStore, name: string, entries: readonly Uint8Array[]): Promise<void> {
   if ((await readSnapshot(store, name)).length > 0) return;
   await withLog(store, logOf(name), async (log) => {

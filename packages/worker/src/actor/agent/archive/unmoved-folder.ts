@@ -8,8 +8,8 @@ import { snapshotLog } from '../snapshots/log-snapshots.ts';
 const timeoutMs = 5_000;
 
 /**
- * Refuses to begin in a database while the folder of a service holds state.
- * @throws ClusterError `bad_options`
+ * Refuses to start on a database while the service's local folder still holds state that was not moved there. @throws
+ * ClusterError `bad_options`
  */
 export async function expectMoved(folder: string, logs: LogStoreConfig): Promise<void> {
   if (!holdsState(folder)) return;

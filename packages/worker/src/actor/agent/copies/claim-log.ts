@@ -11,23 +11,23 @@ interface LeaseLogOptions<Entry> {
   readonly saw: (entry: Entry, position: number) => void;
   /** Entries were trimmed before this node has read them. It reads the others from the oldest on. */
   readonly missed?: () => void;
-  /** Called in each turn, after the log was read if it had to be. */
+  /** Called in each step, after the log was read if necessary. */
   readonly tend: () => Promise<void>;
 }
 
-/** Milliseconds between two turns. A turn asks the store nothing unless a renewal is due or late. */
+/** Milliseconds between two steps. A step sends no request to the store unless a renewal is due or late. */
 const stepMs = 200;
 const entriesPerTrim = 32;
 export const renewalsPerLease = 5;
 
 /**
- * A log in which nodes renew claims, as JSON. Each entry names the one before it, so its writer has read all others. It also tells for how
- * long a claim was not renewed while it could have been.
+ * A log in which nodes renew leases, as JSON entries. Each append names the previous entry, so its writer has read all
+ * earlier ones. The class also measures for how long a lease was not renewed while the store was available.
  */
 export class LeaseLog<Entry> {
   /** The position of the newest entry that this node knows. */
   end = 0;
-  /** Milliseconds that an append takes. A single slow one raises it little. */
+  /** Estimated duration of an append in ms. A single slow append raises it only a little. */
   tripMs: number = Infinity;
   readonly #options: LeaseLogOptions<Entry>;
   readonly #mutex: KeyedMutex = new KeyedMutex();
@@ -37,7 +37,7 @@ export class LeaseLog<Entry> {
   #steppedAt: number;
   /** Milliseconds in which this node was running, and did not wait for the store. */
   #awakeMs = 0;
-  /** When the store has failed last, on that scale. */
+  /** The value of `#awakeMs` at the store's last failure. */
   #failedAt = 0;
 
   constructor(options: LeaseLogOptions<Entry>) {
@@ -45,17 +45,17 @@ export class LeaseLog<Entry> {
     this.#steppedAt = options.clock.now();
   }
 
-  /** The moment to remember for `silence`. */
+  /** The current time on the scale that `silence` uses. */
   get now(): number {
     return this.#awakeMs;
   }
 
-  /** In an outage of the store nobody could renew, so the time begins again after it. */
+  /** Milliseconds since `since`. Nobody can renew during an outage of the store, so the count restarts after one. */
   silence(since: number): number {
     return this.#awakeMs - Math.max(since, this.#failedAt);
   }
 
-  /** Takes turns until `close`. Resolves when the first has succeeded or failed. */
+  /** Runs steps until `close`. Resolves when the first step has succeeded or failed. */
   async keep(): Promise<void> {
     const [{ clock }, { signal }] = [this.#options, this.#ending];
     // The store reports its own outages.
@@ -66,12 +66,12 @@ export class LeaseLog<Entry> {
     })();
   }
 
-  /** Does the work, by default `tend`, when no other is under way. @throws LogError, ClusterError */
+  /** Runs `work`, by default `tend`, after earlier steps have ended. @throws LogError, ClusterError */
   async step(work: () => Promise<void> = this.#options.tend): Promise<void> {
     if (this.#ending.signal.aborted) return;
     await this.#mutex.take('', async () => {
       const now = this.#options.clock.now();
-      // A long gap says that the store or this node stood still, and nothing about the others.
+      // A long gap means that the store or this node stalled. It says nothing about the other nodes.
       this.#awakeMs += Math.min(now - this.#steppedAt, 2 * stepMs);
       this.#steppedAt = now;
       try {
@@ -85,7 +85,7 @@ export class LeaseLog<Entry> {
     });
   }
 
-  /** Within a turn: reads what is new. */
+  /** Reads the new entries. Call it within a step. */
   async catchUp(): Promise<void> {
     try {
       for await (const entry of (this.#log as Log).read(this.#behind)) this.#read(entry);
@@ -97,7 +97,10 @@ export class LeaseLog<Entry> {
     }
   }
 
-  /** Within a turn. False: another node was faster, and its entry has been read. Entries before `needed` may be trimmed. */
+  /**
+   * Appends an entry; call it within a step. False: another node was faster, and its entry has been read. Entries
+   * before `needed` may be trimmed.
+   */
   async write(entry: Entry, needed: () => number): Promise<boolean> {
     const [log, value] = [this.#log as Log, Buffer.from(JSON.stringify(entry))];
     const after = this.end;
@@ -108,7 +111,7 @@ export class LeaseLog<Entry> {
     try {
       const position = await log.append([value], { after }).finally(measure);
       this.#read({ position, value });
-      // Those who are reading the last entries still find them.
+      // The margin keeps the last entries for nodes that are still reading them.
       if (position % entriesPerTrim === 0) await log.trim(Math.max(0, needed() - renewalsPerLease));
       return true;
     } catch (error) {
@@ -118,7 +121,7 @@ export class LeaseLog<Entry> {
     }
   }
 
-  /** If the store fails in the last turn, the others wait until the claim has run out. */
+  /** Runs a last step. If the store fails in it, the other nodes wait until the lease expires. */
   async close(last: () => Promise<void>): Promise<void> {
     const done = this.step(last);
     this.#ending.abort();
@@ -129,7 +132,7 @@ export class LeaseLog<Entry> {
     return this.end === 0 ? {} : { after: this.end };
   }
 
-  /** After a failure, the next turn looks, and meets the cause. */
+  /** After a failure, the next step reads the log and gets the error. */
   async #follow(): Promise<void> {
     this.#isFollowed = true;
     try {
@@ -147,7 +150,9 @@ export class LeaseLog<Entry> {
   }
 }
 
-/** Whether a claim of so many milliseconds has missed a renewal. Only a question to the store tells whose fault that is. */
+/**
+ * Whether a lease of `ms` has missed a renewal. Only a read of the log tells whether its owner or this node is behind.
+ */
 export function isLate(silentMs: number, ms: number): boolean {
   return silentMs > (1.5 * ms) / renewalsPerLease;
 }

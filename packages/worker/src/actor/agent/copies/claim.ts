@@ -2,23 +2,26 @@ import type { Clock } from '@muster/base';
 import type { Log } from '@muster/log';
 import { LeaseLog, isLate, renewalsPerLease } from './claim-log.ts';
 
-/** Who owns a queue. Each entry of a claim's log is one of these as JSON, or `null` after a release. Fields are never reused. */
+/**
+ * The owner of a queue. Each entry of a lease's log is one of these as JSON, or `null` after a release. Fields are
+ * never reused.
+ */
 export interface QueueOwner {
-  /** Of the letters that it reads. */
+  /** The version of the relay messages that the node reads. */
   readonly version: number;
   /** The same for all nodes of one copy. */
   readonly copy: string;
-  /** Names one life of one node. */
+  /** Identifies one incarnation of a node. */
   readonly address: string;
-  /** The position at which it took the claim. */
+  /** The log position at which the node took the lease. */
   readonly term: number;
-  /** Others may take the claim when it was not renewed for so many milliseconds. */
+  /** Other nodes may take the lease if it was not renewed for this many milliseconds. */
   readonly ms: number;
   /** Absent in 0.4. */
   readonly side?: Side;
 }
 
-/** Nodes that share no secret have no coordinator in common, which could choose between them. */
+/** A group of nodes that share a secret. Two such groups have no common coordinator that could choose between them. */
 interface Side {
   /** The fingerprints of a node's secrets. */
   readonly secrets: readonly string[];
@@ -36,18 +39,18 @@ interface QueueLeaseOptions {
 }
 
 /**
- * Decides which copy of a service runs a queue. It only keeps the copies from taking the queue's log from each other: that log fences an
- * earlier owner, so a claim that is taken too early costs time and loses nothing.
+ * Elects the copy of a service that runs a queue. The lease only keeps the copies from taking the queue's log from each
+ * other. That log fences an earlier owner, so a lease that is taken too early costs time but loses nothing.
  */
 export class QueueLease {
   /** Undefined: there is none, or the store has not answered yet. */
   owner: QueueOwner | undefined;
-  /** Resolves when the first look has succeeded or failed. */
+  /** Resolves when the first read of the log has succeeded or failed. */
   readonly firstRead: Promise<void>;
   readonly #options: QueueLeaseOptions;
   readonly #log: LeaseLog<QueueOwner | null>;
   #renewedAt = 0;
-  /** Those of this node at the last renewal, so that both sides are counted at one time. */
+  /** This node's coordinators at the last renewal, so that both sides are counted at the same time. */
   #coordinators = 0;
 
   constructor(options: QueueLeaseOptions) {
@@ -61,8 +64,8 @@ export class QueueLease {
   }
 
   /**
-   * The holder, if this node must leave the queue to it: it is of another copy, or of another side that is no smaller. So a node with a wrong
-   * secret neither takes a queue from the rest of its cluster, nor keeps one from it.
+   * The owner, if this node must leave the queue to it: it belongs to another copy, or to another side that is at least
+   * as large. So a node with a wrong secret neither takes a queue from the rest of its cluster, nor withholds one.
    */
   get foreignOwner(): QueueOwner | undefined {
     const { owner } = this;
@@ -73,7 +76,10 @@ export class QueueLease {
     return isSameSide || this.#coordinators > owner.side.coordinators ? undefined : owner;
   }
 
-  /** Takes the claim unless a stranger has it. Among the others, coordinators decide where the queue runs. @throws LogError */
+  /**
+   * Takes the lease unless it has a foreign owner. Among the other nodes, coordinators decide where the queue runs.
+   * @throws LogError
+   */
   take(): Promise<void> {
     return this.#log.step(async () => {
       await this.#log.catchUp();
@@ -92,7 +98,7 @@ export class QueueLease {
     if (silentMs() >= (this.isMine ? ms() / renewalsPerLease : ms())) await this.#write();
   }
 
-  /** Takes or renews the claim, unless another node is faster. */
+  /** Takes or renews the lease, unless another node is faster. */
   async #write(): Promise<void> {
     const term = this.owner && this.isMine ? this.owner.term : this.#log.end + 1;
     await this.#log.write({ ...this.#options.self, term, side: this.#options.side() }, () => this.#log.end);

@@ -23,26 +23,29 @@ import { sharingOf } from './sharing.ts';
 import type { CallEvent, Refused } from './visit.ts';
 import { InboundCall } from './visit.ts';
 
-// Copies of a service embed their nodes, and share only a log store. One of them owns each queue, and each actor.
+// Copies of a service embed their nodes, and share only a log store. One copy owns each queue, and each actor.
 //
-//   Claim            says which one has a queue, in a `ClaimLog` of that store
-//   Membership       has a claim for each node in another; from that `Roll`, `ActorOwnership` knows where each actor runs
-//   Relay            carries the packed messages of the others to the owner, and the answers back
-//   Numbering        notices when it has lost some
-//   Visit            is such a message at the owner
-//   Router           sends the messages of actors; `RemoteExecutor` is one that has begun, at its caller
+//   QueueLease       elects the owner of a queue, in a `LeaseLog` of that store
+//   Membership       renews each node's lease in another log, which gives the `ActorDirectory`
+//   ActorOwnership   decides from that directory where each actor runs
+//   Router           sends a message there; once it has begun, a `RemoteExecutor` represents it at the caller
+//   InboundCall      represents it at the owner
+//   RelayChannel     batches the method calls between the two
+//   PeerSequence     numbers relay messages, to detect losses
+//   Relay            carries them through a PostgreSQL table
 //
-// None of them knows what a message means. Every message to a queue may be repeated, so one that is in doubt fails, and its caller sends it again.
+// None of them interprets a message. Every message to a queue may be repeated, so one whose outcome is unknown fails,
+// and its caller retries.
 
 export interface CopyOptions extends Pick<QueueOwner, 'copy' | 'address'> {
   readonly keyring: Keyring;
   /** Undefined: the log store cannot carry messages. */
   readonly database: PostgresOptions | undefined;
-  /** Undefined: coordinators alone decide where actors run, and their logs fence the others. */
+  /** Undefined: only coordinators decide where actors run, and an actor's log fences any second activation. */
   readonly choices: CopyChoices | undefined;
 }
 
-/** A message of this node that waits for the claim, or for the answer of the owner `at`. */
+/** A message of this node that waits for the queue's lease to be read, or for the answer of the owner `at`. */
 interface Waiting {
   readonly job: JobView;
   readonly told: MessageListener;
@@ -52,13 +55,16 @@ interface Waiting {
 const queueKey = 'queue';
 const codec = new ValueCodec();
 const queuePart = codec.pack({ actor: queueKey });
-/** The orders that need the node of their actor. */
+/** The commands that must reach the node of their actor. */
 const routedCommands: ReadonlySet<string | undefined> = new Set([undefined, 'down', 'link', 'exit', 'delete', 'wake']);
 const releaseMs = 1_000;
 /** How long the first messages to another copy wait for a runner of this one. */
 const runnerMs = 5_000;
 
-/** The actors of a node whose service may run several times. */
+/**
+ * The actors of a node whose service may run as several copies. Forwards each message to the copy that owns its actor
+ * or queue.
+ */
 export class CopyActors extends Actors {
   readonly #options: ActorsOptions & CopyOptions;
   readonly #leases: Map<string, QueueLease> = new Map();
@@ -69,7 +75,9 @@ export class CopyActors extends Actors {
   readonly #runners: Map<string, { readonly heard: AbortController; readonly over: Promise<void> }> = new Map();
   readonly #sequence: PeerSequence;
   #relay: Relay | undefined;
-  /** Visits pass for messages of this session, since a node starts no durable actor before a coordinator has introduced it. */
+  /**
+   * Inbound calls use this session, because a node starts no durable actor before a coordinator has brought the roster.
+   */
   #session: SessionView | undefined;
   #shared: { readonly ownership: ActorOwnership; readonly channel: RelayChannel; readonly router: Router } | undefined;
   #isClosing = false;
@@ -103,7 +111,7 @@ export class CopyActors extends Actors {
     this.#share();
   }
 
-  /** A node joins the roll once its jobs module has actors other than queues. */
+  /** A node joins the directory once its jobs module has actors other than queues. */
   #share(): void {
     const { choices, executors, clock, copy, address, logs } = this.#options;
     if (choices === undefined || this.#shared !== undefined) return this.#shared?.ownership.renew();
@@ -216,7 +224,7 @@ export class CopyActors extends Actors {
     await Promise.all([(this.#left ??= closed.then(() => this.#leaveDirectory())), ...released]);
   }
 
-  /** The last answers come first, or the others would take their messages for lost. */
+  /** The last answers are sent first, or the other nodes would consider their messages lost. */
   async #leaveDirectory(): Promise<void> {
     const limits = { ms: releaseMs, clock: this.#options.clock, holdsProcess: true };
     await this.#shared?.router.close();
@@ -246,7 +254,7 @@ export class CopyActors extends Actors {
     this.#giveUpQueueMessages(why);
   }
 
-  /** Those with one node, or with all. Their callers repeat them. */
+  /** Fails the queue messages exchanged with one node, or with all. Their callers retry. */
   #giveUpQueueMessages(why: string, address?: string): void {
     const text = `The copy of the service that owns the queue cannot be reached: ${why}`;
     this.#failWaiting(text, ({ at }) => address === undefined || at?.address === address);
@@ -282,7 +290,7 @@ export class CopyActors extends Actors {
     if (lease?.isMine !== true) throw new ClusterError('unavailable', 'another copy of the service owns the queue');
   }
 
-  /** Parked messages of other copies would delay the end. Their senders see the claim change, and repeat them. */
+  /** Parked messages of other copies would delay the stop. Their senders see the lease change, and retry. */
   #stop(queue: string, why: 'moved' | 'closing' = 'moved'): Promise<void> {
     for (const inbound of this.#inboundCalls.values()) if (queueOf(inbound) === queue) inbound.cancel();
     return this.end(`${queue}/${queueKey}`, why);
@@ -367,7 +375,7 @@ export class CopyActors extends Actors {
   }
 }
 
-/** A runner asks for work all the time, and repeats a question that gets no answer. */
+/** A runner polls for work continuously, and repeats a poll that gets no answer. */
 function isPoll(job: string): boolean {
   return job.endsWith(`.${workHandler}`);
 }

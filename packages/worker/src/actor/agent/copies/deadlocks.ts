@@ -11,18 +11,19 @@ interface DeadlockDetectorOptions {
 interface Step extends Wait {
   /** Unique among all nodes. */
   readonly name: string;
-  /** Of the entry that lists it. */
+  /** The log position of the entry that lists the call. */
   readonly position: number;
 }
 
 /** Milliseconds after which a call is listed. A coordinator has ended the cycles among its own calls by then. */
 const listedAfterMs = 500;
-/** So many calls fit into an entry. The oldest come first, and those of a cycle only grow older. */
+/** The maximum number of calls in an entry. The oldest come first, and the calls of a deadlock only grow older. */
 const maxListed = 200;
 
 /**
- * Ends cycles of calls that no coordinator sees whole, because they have entered through different copies. Each node lists in its renewals
- * which actors wait for which. Those are from different moments, so a cycle counts only when all its calls were listed once more.
+ * Breaks call cycles between actors that no single coordinator sees, because the calls entered through different copies
+ * of the service. Each node lists in its renewals which actors wait for which. The lists are from different moments, so
+ * a cycle counts only after all its calls were listed again.
  */
 export class DeadlockDetector {
   readonly #options: DeadlockDetectorOptions;
@@ -33,7 +34,7 @@ export class DeadlockDetector {
     this.#options = options;
   }
 
-  /** What this node lists now. */
+  /** The calls for this node's next entry. */
   get waits(): Wait[] {
     const until = this.#options.wallClock() - listedAfterMs;
     const open = [...this.#calls.values()].filter(({ job, wait }) => wait.at <= until && isAwaited(job));
@@ -72,7 +73,7 @@ const isAwaited = (job: JobView): boolean => job.state !== 'dying' && job.isOver
 const stepsOf = ({ address, position, waits }: ListedMember): Step[] =>
   waits.map((wait) => ({ ...wait, name: `${address}/${wait.id}`, position }));
 
-/** The shortest way back to the sender of `first`. */
+/** The shortest path back to the sender of `first`. */
 function cycleOf(first: Step, bySender: ReadonlyMap<string, readonly Step[]>): Step[] | undefined {
   const paths = new Map([[first.to, [first]]]);
   for (const [actor, path] of paths) {

@@ -13,18 +13,19 @@ interface FirstUseOptions {
 
 /** Milliseconds for which an actor stays listed after a message has asked for it. */
 const recentMs = 1_000;
-/** Each entry lists them all. Beyond this number, those that were idle for longest end. */
+/** Each entry lists all these actors. Beyond this number, the longest idle ones are stopped. */
 const maxListed = 200;
 
 /**
- * Places the actors that have no home: the owners of runs, and catalogs. One belongs to the node that first lists it among those that it
- * keeps. The writer of an entry has read all earlier ones, so no two nodes list the same.
+ * Places the actors that have no home node: workflow owners and pipeline catalogs. Such an actor belongs to the node
+ * that first lists it in the `keeps` of a directory entry. The writer of an entry has read all earlier ones, so no two
+ * nodes list the same actor.
  */
 export class FirstUsePlacement {
   readonly #options: FirstUseOptions;
-  /** When a message has last asked for each, the earliest first. */
+  /** When each actor last got a message, oldest first. */
   readonly #usedAt: Map<string, number> = new Map();
-  /** Those in the entry that was made last, which may not be written yet. */
+  /** The actors in the latest entry, which may not be written yet. */
   #listed: ReadonlySet<string> = new Set();
   #isAnnouncing = false;
 
@@ -32,7 +33,7 @@ export class FirstUsePlacement {
     this.#options = options;
   }
 
-  /** A message asks for an actor that no other node keeps. Returns whether it may enter already. */
+  /** Requests an actor that no other node lists. Returns whether the message may enter it already. */
   take(name: string): boolean {
     const { address, clock, membership, residents } = this.#options;
     this.#usedAt.delete(name);
@@ -55,7 +56,7 @@ export class FirstUsePlacement {
       const isWanted = clock.now() - usedAt < recentMs;
       if (!isWanted && !inUse.has(name)) this.#usedAt.delete(name);
       else if (isFree && (inUse.has(name) || membership.mayStart(kindOf(name)))) listed.add(name);
-      // A run that is executed has a running stream.
+      // A workflow that is being executed has a running stream.
       const isSurplus =
         surplus > 0 && !isWanted && (actor === undefined || actor.info.running + actor.info.waiting === 0);
       if (isSurplus) surplus -= 1;
@@ -65,7 +66,9 @@ export class FirstUsePlacement {
     return Array.from(listed, markOf);
   }
 
-  /** An entry makes those of others fail that are on their way. So the pause after it leaves them time to renew their leases. */
+  /**
+   * An append makes concurrent appends of other nodes fail. The pause after it gives them time to renew their leases.
+   */
   async #announce(): Promise<void> {
     const { clock, membership } = this.#options;
     const began = clock.now();

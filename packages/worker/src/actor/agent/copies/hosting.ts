@@ -17,33 +17,33 @@ export interface OwnershipOptions
   readonly residents: Residents;
   /** Whether this copy starts users' actors at all. */
   readonly works: boolean;
-  /** Undefined: each copy has its own, which nobody has chosen. */
+  /** Undefined: the user has not chosen, and each copy has its own plain actors. */
   readonly plainActors: 'shared' | 'separate' | undefined;
-  /** A node has left the roll, or was struck off. */
+  /** Called when a node has left the directory, or was removed from it. */
   readonly left: (() => void) | undefined;
   /** Lets plain actors run for so many more ms, after which they are suspended. Undefined: the node cannot suspend them. */
   readonly renewed: MembershipOptions['renewed'];
-  /** A message may have another place now. */
+  /** Called when the destination of a message may have changed. */
   readonly changed: () => void;
-  /** The others have given up all messages from and to this node. */
+  /** Called when other nodes have removed this one from the directory. They have failed all messages from and to it. */
   readonly struckOff: () => void;
 }
 
-/** Where a message goes: into the actor here, to the node with an address, or nowhere yet. */
+/** The destination of a message: an actor on this node, another node, or none yet. */
 export type Destination =
   'here' | { readonly at: string } | { readonly waitsFor: 'database' | 'host' | 'move' | 'upgrade' };
 
-/** So many names fit into an entry. If more actors would rather stay, they move all the same. */
+/** The maximum number of actors in the `keeps` of an entry. Further actors move even if they should stay. */
 const maxKept = 2_000;
-/** Milliseconds between two looks at actors that are leaving. */
+/** Milliseconds between two polls of actors that are leaving. */
 const leavingMs = 20;
 
-/** Whether actors with these rules belong to the copy that first uses them. Queues have claims of their own. */
+/** Whether actors with these rules belong to the copy that first uses them. Queues have leases of their own. */
 export function goesToFirstUser({ durable, isOwn, claimMs }: ActorRules): boolean {
   return isOwn === true && durable && claimMs === undefined;
 }
 
-/** Decides which actors this node may run, and ends the others. */
+/** Decides which actors this node may run among the copies of a service, and stops the others. */
 export class ActorOwnership {
   readonly membership: Membership;
   readonly #options: OwnershipOptions;
@@ -69,7 +69,7 @@ export class ActorOwnership {
     this.#firstUse = new FirstUsePlacement({ ...options, address: options.self.address, membership: this.membership });
   }
 
-  /** Whether the copies have one actor for each name of a kind with these rules. */
+  /** Whether all copies share one actor per key for a kind with these rules. */
   shares(rules: ActorRules): boolean {
     return rules.isOwn === true ? goesToFirstUser(rules) : rules.durable || this.#options.plainActors === 'shared';
   }
@@ -79,13 +79,16 @@ export class ActorOwnership {
     return this.membership.isAlone && this.#options.works && !this.#isClosing;
   }
 
-  /** Whether plain actors of this kind must stand still. Unlike a log, nothing else would show that a new copy has taken them. */
+  /**
+   * Whether plain actors of this kind must be suspended. They have no log that would show that a new copy has taken
+   * them.
+   */
   lacksLease(kind: string): boolean {
     const rules = this.#kinds.get(kind);
     return rules?.durable === false && !this.membership.isHeld && this.shares(rules);
   }
 
-  /** Whether there are other nodes, so that a pin says something. */
+  /** Whether there are other nodes. Only then does a pin matter. */
   get hasSiblings(): boolean {
     return this.membership.directory.members.size > 1;
   }
@@ -98,7 +101,7 @@ export class ActorOwnership {
       : [...directory.members.keys()].filter((each) => each !== this.#options.self.address);
   }
 
-  /** `joins`: the message is for the run that there is, even if that is to end. */
+  /** `joins`: the message is for the current activation, even if that is about to stop. */
   destinationOf(actor: ActorIdentity, joins: boolean = false): Destination {
     const [{ membership }, { self, residents }] = [this, this.#options];
     if (this.isAlone) return this.lacksLease(actor.kind) ? { waitsFor: 'database' } : 'here';
@@ -122,7 +125,7 @@ export class ActorOwnership {
     return this.#firstUse.take(name) ? 'here' : { waitsFor: 'move' };
   }
 
-  /** A message to a node that turns out to be dead would be in doubt. */
+  /** A message to a node that turns out to be dead would be in doubt, so none goes to a silent node. */
   #destinationAt(owner: ListedMember): Destination {
     if (this.membership.isSilent(owner)) return { waitsFor: 'move' };
     return owner.versions === undefined ? { waitsFor: 'upgrade' } : { at: owner.address };
@@ -133,7 +136,7 @@ export class ActorOwnership {
     if (!this.#options.residents.live.has(name)) this.#pinned.add(name);
   }
 
-  /** A node that was struck off must not replace the snapshot of the actor's next run. */
+  /** A node that was removed from the directory must not overwrite the snapshot of the actor's next activation. */
   guarded(name: string, snapshot: Snapshot): Snapshot {
     if (!this.#isShared(name)) return snapshot;
     const { membership } = this;
@@ -155,7 +158,7 @@ export class ActorOwnership {
     this.#announce();
   }
 
-  /** Gives up its share. Each actor can start elsewhere as soon as it has ended here. */
+  /** Gives up this node's actors. Each can start elsewhere as soon as it has stopped here. */
   close(): void {
     this.#isClosing = true;
     if (this.membership.isAlone) return;
@@ -193,7 +196,10 @@ export class ActorOwnership {
     return { kinds, handlers, versions, keeps, waits };
   }
 
-  /** A node that joins waits for the next entry, so one that is alone need not list any. One that closes has only strays. */
+  /**
+   * A joining node waits for the next entry, so a node that is alone need not list any. A closing node has only
+   * misplaced actors.
+   */
   #firstUsed(): string[] {
     if (this.isAlone || this.#isClosing) return [];
     if (![...this.#kinds.values()].some(goesToFirstUser)) return [];
@@ -236,7 +242,10 @@ export class ActorOwnership {
     this.#shed();
   }
 
-  /** An actor stays while a move would cost it its state, a link or a stream other than a subscription. */
+  /**
+   * Stops misplaced actors. One stays while a move would cost it its state, a link, or a stream other than a
+   * subscription.
+   */
   #shed(): void {
     const { residents, clock } = this.#options;
     this.#pollTimer?.cancel();
@@ -258,9 +267,9 @@ export class ActorOwnership {
   }
 
   /**
-   * A plain actor has only its memory, and the others may be cut off too. So it stays until they have struck this node off, if it is
-   * suspended or idle.
-   * A copy that is alone leaves its durable actors to their logs.
+   * Stops actors after the lease has expired. A plain actor has only its memory, and the other nodes may be cut off
+   * too. So a suspended or idle one stays until they have removed this node from the directory. A copy that is alone
+   * relies on the logs to fence its durable actors.
    */
   #lapsed(isStruckOff: boolean): void {
     const { residents, note, renewed } = this.#options;

@@ -1,17 +1,22 @@
 import { BoundedMap } from '../recent.ts';
 
-/** Milliseconds between two polls: a share of the time since the last letter, within these bounds. */
+/** Milliseconds between two polls: a share of the time since the last message, within these bounds. */
 const polls = { share: 1 / 3, min: 2, max: 50, alone: 250 };
 /** The runners of other copies write more often than this. */
 const aloneAfterMs = 10_000;
-/** Milliseconds between two looks while all letters are announced. They find the first letter of a copy that notifies nobody. */
+/**
+ * Milliseconds between two polls while all senders notify. These polls find the first message of a copy that does not.
+ */
 const notifiedMs = 1_000;
 
-/** Decides when the relay looks for letters. It polls while it cannot hear notifications, or talks to a copy that may send none. */
+/**
+ * Decides when the relay polls its table. It polls often while it cannot receive notifications, or talks to a copy that
+ * may send none.
+ */
 export class RelayPoller {
-  /** The addresses whose letters have said that they notify. */
+  /** The addresses of the nodes that are known to notify. */
   readonly #notifiers: BoundedMap<true> = new BoundedMap();
-  /** When the others were last written to. The empty address stands for those that have written. */
+  /** When each other node was last written to. The empty address stands for senders that do not notify. */
   readonly #others: Map<string, number> = new Map();
   #busyAt = -Infinity;
 
@@ -20,7 +25,7 @@ export class RelayPoller {
     if (this.#notifiers.get(to) === undefined) this.#others.set(to, now);
   }
 
-  /** Letters of release 0.4 name no `notifier`. */
+  /** Messages of release 0.4 name no `notifier`. */
   received(notifier: string | undefined, now: number): void {
     this.#busyAt = now;
     if (notifier === undefined) return void this.#others.set('', now);
@@ -28,7 +33,7 @@ export class RelayPoller {
     this.#others.delete(notifier);
   }
 
-  /** Milliseconds until the next look, unless a notification comes first. */
+  /** Milliseconds until the next poll, unless a notification comes first. */
   nextIn(now: number, isHeard: boolean): number {
     for (const [address, at] of this.#others) if (now - at > aloneAfterMs) this.#others.delete(address);
     if (isHeard && this.#others.size === 0) return notifiedMs;

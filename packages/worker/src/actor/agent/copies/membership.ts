@@ -13,50 +13,55 @@ export interface MembershipOptions {
   readonly leaseMs: number;
   /** Whether a process of this machine has certainly ended. */
   readonly hasEnded: (pid: number) => boolean;
-  /** What it claims now. */
+  /** The changing part of this node's next entry. */
   readonly claims: () => Claims;
   readonly waits: () => Claims['waits'];
   /** Called after each entry. `hasMoved`: actors may have other homes. */
   readonly changed: (hasMoved: boolean) => void;
   /** The lease holds for so many more ms. Called before `changed`. */
   readonly renewed?: ((ms: number) => void) | undefined;
-  /** The lease is over, or with `isStruckOff`, others may have run its actors since. */
+  /**
+   * Called when the lease has expired. `isStruckOff`: the node was removed from the directory, so others may have run
+   * its actors.
+   */
   readonly lapsed: (isStruckOff: boolean) => void;
 }
 
-/** Clocks of machines differ by less. */
+/** An upper bound on the clock skew between machines. */
 const skewMs = 60_000;
-/** Milliseconds between renewals while actors wait for each other, at most. So a long lease does not prolong a deadlock. */
+/**
+ * The maximum ms between renewals while actors wait for each other, so that a long lease does not prolong a deadlock.
+ */
 const waitingMs = 1_000;
 /** The round trips from one entry until the next one is known: a notice, a read, an append, and the same again. */
 const tripsPerEntry = 3;
-/** The share of its lease after which a node lets no other go first. */
+/** After this share of its lease, a node renews without waiting for others. */
 const urgentLeaseShare = 0.85;
 
-/** Keeps this node on the roll, and strikes off those that have stopped renewing. */
+/** Renews this node's lease in the actor directory, and removes the nodes that have stopped renewing. */
 export class Membership {
   directory: ActorDirectory = new ActorDirectory();
-  /** Of the newest entry in `directory`. */
+  /** The log position of the newest entry in `directory`. */
   position = 0;
-  /** Grows each time that this node was struck off. */
+  /** Incremented whenever other nodes remove this one from the directory. */
   term = 0;
-  /** Whether it has ever been on the roll. */
+  /** Whether this node has ever been in the directory. */
   hasJoined = false;
   /** Whether it has joined, and knows of no other copy. */
   isAlone = false;
   readonly #options: MembershipOptions;
   readonly #log: LeaseLog<DirectoryEntry>;
-  /** By address, on the log's scale. */
+  /** When each node last renewed, by address, on the scale of `LeaseLog.now`. */
   readonly #heardAt: Map<string, number> = new Map();
-  /** The position from which it claims its present kinds. */
+  /** The log position from which this node lists its current kinds. */
   #since = Infinity;
-  /** The position at which it has last come on the roll. */
+  /** The log position at which this node last joined. */
   #joinedAt = Infinity;
   #renewedAt = -Infinity;
-  /** When it has read the newest entry. */
+  /** When this node read the newest entry. */
   #sawAt = -Infinity;
   #lapse: Timer | undefined;
-  /** The others wait for its next entry. */
+  /** Whether other nodes wait for this node's next entry. */
   #isAwaited = false;
   #isLeaving = false;
 
@@ -72,23 +77,23 @@ export class Membership {
     void this.#log.keep();
   }
 
-  /** Whether nobody else can have taken its actors. */
+  /** Whether the lease is valid, so that no other node can have taken this node's actors. */
   get isHeld(): boolean {
     const { clock, leaseMs } = this.#options;
     return this.#own !== undefined && clock.now() < this.#renewedAt + leaseMs;
   }
 
-  /** Whether it may start the actors of this kind whose home it is. */
+  /** Whether this node may start the actors of the kind whose home it is. */
   mayStart(kind: string): boolean {
     return this.directory.hasHeardAll(this.#options.self.address, kind, this.#since);
   }
 
-  /** Whether that node has missed a renewal, or has not answered the joining of this one. */
+  /** Whether that node has missed a renewal, or has written nothing since this node joined. */
   isSilent({ address, ms, position }: ListedMember): boolean {
     return position < this.#joinedAt || isLate(this.#log.silence(this.#heardAt.get(address) ?? Infinity), ms);
   }
 
-  /** Writes what it claims at once. @throws LogError, ClusterError */
+  /** Writes this node's entry at once. @throws LogError, ClusterError */
   announce(): Promise<void> {
     this.#isAwaited = true;
     return this.#log.step();
@@ -111,7 +116,8 @@ export class Membership {
   }
 
   async #tend(): Promise<void> {
-    // A look would only hold up the next renewal while entries arrive, or if that is due: it fails unless this node has read all.
+    // A read would only delay the next renewal while entries arrive, or if the renewal is due: it fails unless this
+    // node has read everything.
     const isQuiet = this.#options.clock.now() - this.#sawAt > tripsPerEntry * this.#log.tripMs;
     if (isQuiet && !this.#isDue && this.#others.some((member) => this.isSilent(member))) await this.#log.catchUp();
     while (!this.#isLeaving) {
@@ -123,8 +129,9 @@ export class Membership {
   }
 
   /**
-   * Of renewals that are on their way together, only one succeeds, and with a distant database the same node can lose until its lease is over.
-   * So those that have renewed earlier go first. Each of them gets the time for one entry, since it may be dead.
+   * Only one of several concurrent renewals succeeds, and with a distant database the same node can keep losing until
+   * its lease expires. So the nodes with older renewals go first. Each gets only the time for one entry, since it may
+   * be dead.
    */
   get #isDue(): boolean {
     const { clock, leaseMs, waits } = this.#options;
@@ -136,7 +143,7 @@ export class Membership {
     return clock.now() - this.#sawAt >= earlier * tripsPerEntry * this.#log.tripMs;
   }
 
-  /** A service that starts again after a crash should not wait for its own earlier run. */
+  /** A service that restarts after a crash should not wait for its own earlier incarnation. */
   #isDead({ address, machine, pid, at, ms }: ListedMember): boolean {
     const { self, wallClock, hasEnded } = this.#options;
     const age = wallClock() - at;

@@ -1,12 +1,15 @@
-// The relay can lose letters without an error, as in a switchover behind a pooler. So each pair of nodes numbers its letters.
+// The relay can lose messages without an error, as in a switchover behind a pooler. So each pair of nodes numbers its
+// relay messages.
 //
-// Numbers count within an epoch. A node that finds a gap, or whose relay fails, gives up all messages between the two and begins the
-// next epoch. The other does the same when it sees that epoch, unless it is there already. Letters of earlier epochs are dropped. So
-// both ends give up the same messages, and an outage that both have noticed ends none that was sent after it.
+// Numbers count within an epoch. A node that finds a gap, or whose relay fails, fails all open calls between the two
+// and begins the next epoch. The peer does the same when it sees that epoch, unless it is there already. Messages of
+// earlier epochs are dropped. So both ends fail the same calls, and an outage that both have noticed fails no call that
+// was sent after it.
 //
-// A lost last letter leaves no gap. So a node whose letters are not acknowledged sends a `probe` with their count.
+// A lost last message leaves no gap. So a node whose messages are not acknowledged sends a `probe` with their count.
 //
-// Letters of releases 0.4 and 0.5 have no numbers, and pass as they come. Those releases ignore numbers and probes.
+// Messages of releases 0.4 and 0.5 have no numbers, and are delivered as they come. Those releases ignore numbers and
+// probes.
 import type { Clock, Timer } from '@muster/base';
 import { BoundedMap } from '../recent.ts';
 import type { Head, RelayMessage, Numbers } from './relay.ts';
@@ -15,20 +18,25 @@ interface PeerSequenceOptions {
   readonly clock: Clock;
   readonly send: (message: RelayMessage) => void;
   readonly deliver: (head: Head, body: Uint8Array) => void;
-  /** All messages between this node and that one are over. `read`: it has read the letters up to this number, and will read no others. */
+  /**
+   * Called when all open calls with that node are lost. `read`: it has read the messages up to this number, and will
+   * read no others.
+   */
   readonly broke: (address: string, why: string, read?: number) => void;
 }
 
-/** What a node knows of another in their present epoch. */
+/** The sequence state with one peer in the current epoch. */
 interface Pair {
   readonly epoch: number;
   sent: number;
   received: number;
-  /** The last letter whose loss must be noticed. */
+  /** The last message whose loss must be noticed. */
   awaited: number;
-  /** How many letters the other has read. Undefined: it was not heard in this epoch, which this node has begun. */
+  /**
+   * How many messages the peer has read. Undefined: this node began the epoch, and has not heard from the peer in it.
+   */
   acked: number | undefined;
-  /** How many letters this node had read when it began the epoch. */
+  /** How many messages this node had read when it began the epoch. */
   readonly read?: number | undefined;
   probe?: Timer | undefined;
 }
@@ -36,27 +44,28 @@ interface Pair {
 /** Milliseconds until the first probe. Each further one waits twice as long. A node that answers none has ended, or has no numbers. */
 const probeMs = 2_000;
 const lastProbeMs = 32_000;
-/** No message has it. */
+/** An id that no call has. */
 const noId = -1;
 
+/** Adds sequence numbers and epochs to relay messages, so that both nodes notice a loss. */
 export class PeerSequence {
   readonly #options: PeerSequenceOptions;
   readonly #pairs: BoundedMap<Pair> = new BoundedMap();
-  /** By address: whether its letters have numbers. */
+  /** By address: whether its messages have numbers. */
   readonly #isNumbered: BoundedMap<boolean> = new BoundedMap();
 
   constructor(options: PeerSequenceOptions) {
     this.#options = options;
   }
 
-  /** Whether letters of that node have had numbers. */
+  /** Whether messages of that node have had numbers. */
   hasNumbers(address: string): boolean {
     return this.#isNumbered.get(address) === true;
   }
 
   /**
-   * Returns the number of the letter. A `break` has none, since an epoch says the same to those who read it.
-   * `isRepeated`: another one follows soon in any case, so no probe has to.
+   * Returns the sequence number of the message. A `break` has none, since the new epoch tells the same to nodes that
+   * read epochs. `isRepeated`: another message follows soon in any case, so no probe is needed.
    */
   send(message: RelayMessage, isRepeated: boolean = false): number {
     const pair = this.#pairOf(message.to);
@@ -85,7 +94,7 @@ export class PeerSequence {
     else if (head.is === 'probe') this.#tell(from, 'ack');
   }
 
-  /** This node gives up all its messages. An epoch that has had none can stay. */
+  /** Begins a new epoch with every peer, except where the current one has had no messages. */
   reset(): void {
     for (const [address, pair] of [...this.#pairs]) if (pair.sent + pair.received > 0) this.#nextEpoch(address, pair);
   }
@@ -102,7 +111,7 @@ export class PeerSequence {
   }
 
   #nextEpoch(address: string, { epoch, received }: Pair): void {
-    // A pair that was forgotten has read more than it knows.
+    // A pair that was evicted from the map has read more than it knows.
     const read = received > 0 ? received : undefined;
     this.#begin(address, { epoch: epoch + 1, sent: 0, received: 0, awaited: 0, acked: undefined, read });
   }
@@ -128,7 +137,7 @@ export class PeerSequence {
     });
   }
 
-  /** That node is still in an earlier epoch. All its letters of one turn share the probe. */
+  /** The peer is still in an earlier epoch. All its messages of one tick share the probe. */
   #probeNow(address: string): void {
     const pair = this.#pairOf(address);
     pair.probe?.cancel();

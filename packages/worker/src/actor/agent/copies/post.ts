@@ -4,7 +4,10 @@ import type { PeerSequence } from './numbering.ts';
 import type { Head } from './relay.ts';
 import { SentBatchCache } from './repeats.ts';
 
-/** One call of a method, on its way between the two ends of a message. `id` is the number of that message at its caller's node. */
+/**
+ * A method call between the two ends of an actor message. `id` is that message's task number at the caller's node, and
+ * `say` is the method.
+ */
 export interface RelayCall {
   readonly id: number;
   readonly say: string;
@@ -12,7 +15,7 @@ export interface RelayCall {
   readonly args: readonly unknown[];
 }
 
-/** The number of the letter that has carried a word, once there is one. */
+/** The sequence number of the relay message that carried a call, once it is sent. */
 export interface Receipt {
   sequenceNumber?: number;
 }
@@ -26,20 +29,22 @@ interface RelayChannelOptions {
   /** The addresses of all others. */
   readonly others: () => Iterable<string>;
   readonly heard: (from: string, call: RelayCall) => void;
-  /** Words from and to this node, or to any, may have been lost. Later ones arrive. `isUnsent`: none has ever left. */
+  /**
+   * Calls from and to that node, or any node, may have been lost. Later ones arrive. `isUnsent`: none was ever sent.
+   */
   readonly broke: (address: string | undefined, why: string, isUnsent?: boolean) => void;
 }
 
-/** A word whose bytes were taken out. They follow each other in the body of its letter. */
+/** A call without its byte arrays, which follow each other in the body of the relay message. */
 type PackedCall = readonly [id: number, say: string, json: string];
 
-/** What stands for bytes in the JSON of a word: their length, or the slot of `SentBatchCache` that has them, or both. */
+/** The placeholder for bytes in the JSON of a call: their length, their slot in the `SentBatchCache`, or both. */
 interface BytesMark {
   readonly $bytes?: number;
   readonly $slot?: number | undefined;
 }
 
-/** The words for one node that travel together. */
+/** The calls for one node that share a relay message. */
 interface Bundle {
   readonly calls: PackedCall[];
   readonly parts: Uint8Array[];
@@ -49,7 +54,7 @@ interface Bundle {
 
 /** The state of the exchange with one node, which a break ends. */
 class Peer {
-  /** The beginning of its next body. */
+  /** The pieces of the next body that have arrived so far. */
   readonly pieces: Uint8Array[] = [];
   readonly sent: SentBatchCache = new SentBatchCache();
   readonly received: SentBatchCache = new SentBatchCache();
@@ -61,13 +66,14 @@ const pieceBytes = 2 ** 20;
 const noticeMs = 500;
 
 /**
- * Carries words of any size over the relay, and tells both ends when some may be missing. A node that numbers its letters gets all words
- * that wait in one, and equal rows once. So a publication travels once, however many subscribers that node has.
+ * Sends method calls of any size to other nodes over the relay, and tells both ends when some may be lost. A peer with
+ * sequence numbers gets all waiting calls in one message, and equal row batches once. So a publication travels once,
+ * however many subscribers that node has.
  */
 export class RelayChannel {
   readonly #options: RelayChannelOptions;
   readonly #peers: Map<string, Peer> = new Map();
-  /** Those who have not been told of a failure. */
+  /** The nodes that have not been told of a failure yet. */
   readonly #owed: Set<string> = new Set();
   #notice: Timer | undefined;
 
@@ -75,7 +81,7 @@ export class RelayChannel {
     this.#options = options;
   }
 
-  /** It copies the bytes. */
+  /** Copies the bytes in `args`. */
   send(to: string, { id, say, args }: RelayCall): Receipt {
     const { sequence, beforeSending } = this.#options;
     this.#tellFailure(to);
@@ -124,18 +130,18 @@ export class RelayChannel {
     };
     for (const [id, say, json] of calls) {
       const args = JSON.parse(json, revive) as unknown[];
-      // Otherwise it is for a message that this node has given up, since it took the sender for ended.
+      // Otherwise the call belongs to a message that this node has failed, because it considered the sender dead.
       if (isComplete) this.#options.heard(from, { id, say, args });
       isComplete = true;
     }
   }
 
-  /** All messages with that node are over. */
+  /** Drops the state for that node, after all messages with it have ended. */
   forget(address: string): void {
     this.#peers.delete(address);
   }
 
-  /** The relay may have lost letters. */
+  /** The relay may have lost messages. */
   failed(why: string, isUnsent: boolean = false): void {
     const { others, clock, broke } = this.#options;
     this.#peers.clear();

@@ -10,28 +10,31 @@ export const relayVersion = 1;
 /** See numbering.ts. */
 export interface Numbers {
   readonly epoch: number;
-  /** The letters that the sender has sent to this recipient in the epoch, and has read from it. */
+  /** The messages that the sender has sent to this recipient in the epoch, and has read from it. */
   readonly sent: number;
   readonly received: number;
-  /** Those that it had read in the epoch before. */
+  /** The messages that the sender had read in the previous epoch. */
   readonly read?: number | undefined;
 }
 
-/** `id` is the number of the message at the node that has sent it. The relay adds `notifier`, the address of the sender. */
+/**
+ * The header of a relay message. `id` is the task number at the calling node. The relay adds `notifier`, the sender's
+ * address.
+ */
 export type Head = { readonly id: number; readonly notifier?: string; readonly numbers?: Numbers } & (
   | { readonly is: 'probe' | 'ack' }
   | { readonly is: 'call'; readonly from: string; readonly queue: string; readonly term: number; readonly job: string }
   | { readonly is: 'cancel'; readonly from: string }
   | { readonly is: 'reply' }
   | { readonly is: 'error'; readonly code: ErrorCode; readonly text: string }
-  // These go only to nodes on the roll; see post.ts.
+  // These go only to nodes in the directory; see post.ts.
   | {
       readonly is: 'word';
       readonly from: string;
       readonly say: string;
       readonly json: string;
       readonly bytes: number;
-      /** The body begins with a deflated list of words, which stand for `id`, `say` and `json`. */
+      /** The body begins with a deflated list of calls, which replaces `id`, `say` and `json`. */
       readonly listBytes?: number | undefined;
     }
   | { readonly is: 'piece'; readonly from: string }
@@ -50,9 +53,12 @@ interface RelayOptions {
   readonly address: string;
   readonly clock: Clock;
   readonly received: (head: Head, body: Uint8Array) => void;
-  /** Letters in either direction may have been lost. `isUnsent`: it has never had the use of its table, so none has left. */
+  /**
+   * Messages in either direction may have been lost. `isUnsent`: the relay has never reached its table, so none was
+   * sent.
+   */
   readonly failed: (error: unknown, isUnsent: boolean) => void;
-  /** It fails for a reason of its own, or for long. Called once until it works again. */
+  /** The relay has an error of its own, or has failed for a long time. Called once until it works again. */
   readonly stuck: (error: unknown) => void;
 }
 
@@ -66,11 +72,11 @@ const table: Table = {
   beside: (schema) => [`alter table ${schema}.relay set unlogged`, `create index on ${schema}.relay (recipient, at)`],
 };
 
-/** Nobody waits for older letters. The bound also keeps a look short while somebody's long transaction holds deleted rows. */
+/** Nobody waits for older messages. The bound also keeps a poll fast while a long transaction retains deleted rows. */
 const oldest = `now() - interval '30 s'`;
 const sweepMs = 60_000;
 const maxPerExchange = { messages: 1_000, bytes: 4 * 2 ** 20 };
-/** Milliseconds until the next look after an error. */
+/** Milliseconds until the next poll after an error. */
 const backoffMs = { failed: 500, denied: 60_000 };
 /** The log store reports a server that is away. After so many failures in a row, the relay does so too. */
 const maxQuietFailures = 20;
@@ -99,8 +105,9 @@ export async function expectRelay(database: PostgresOptions, clock: Clock): Prom
 }
 
 /**
- * Carries letters between nodes through a table of PostgreSQL, at most once, and those of one sender in order. One transaction sends and receives. It also
- * notifies the recipients. Nothing but their delay depends on that, so the relay works behind a pooler too.
+ * Carries messages between nodes through a PostgreSQL table: at most once, and in order for each sender. One
+ * transaction sends, receives, and notifies the recipients. Only latency depends on notifications, so the relay also
+ * works behind a pooler.
  */
 export class Relay {
   readonly #options: RelayOptions;
@@ -110,10 +117,13 @@ export class Relay {
   #connection: PostgresConnection | undefined;
   readonly #poller: RelayPoller = new RelayPoller();
   #listener: { readonly isHeard: boolean } | undefined;
-  /** Ends the pause behind the present exchange. */
+  /** Ends the pause after the current exchange. */
   #hurry: AbortController | undefined;
   #sweptAt = -Infinity;
-  /** Orders its letters. The table's own sequence is unlogged, and can be broken on a standby that was promoted. */
+  /**
+   * Orders this node's messages. The table's own sequence is unlogged, and can be broken on a standby that was
+   * promoted.
+   */
   #count = 0;
   #failures = 0;
   #hasWorked = false;
@@ -129,7 +139,7 @@ export class Relay {
     this.#unsent.push(message);
   }
 
-  /** Lets the function send its letters at the last moment, so that all which comes until then can share one. */
+  /** Calls `collect` just before the next exchange, so that everything queued until then can share one message. */
   beforeSending(collect: () => void): void {
     this.#wake();
     this.#collectors.push(collect);
@@ -139,12 +149,12 @@ export class Relay {
     return this.#unsent.length + this.#collectors.length > 0;
   }
 
-  /** Letters of one turn share a transaction. */
+  /** Messages of one tick share a transaction. */
   #wake(): void {
     if (!this.#hasWork) this.#options.clock.soon(() => this.#hasWork && this.#hurry?.abort(null));
   }
 
-  /** Resolves when the letters that wait now were sent or lost. */
+  /** Resolves when the messages that wait now were sent or lost. */
   async flush(): Promise<void> {
     if (this.#hasWork) await new Promise<void>((done) => this.#flushing.push(done));
   }
@@ -166,7 +176,7 @@ export class Relay {
     this.#connection?.close();
   }
 
-  /** Returns the milliseconds until the next look. */
+  /** Returns the milliseconds until the next poll. */
   #failed(error: unknown): number {
     const code = error instanceof BackendError ? error.code : undefined;
     const wasQuiet = this.#failures < maxQuietFailures;
@@ -178,7 +188,7 @@ export class Relay {
     return code === 'denied' ? backoffMs.denied : backoffMs.failed;
   }
 
-  /** Returns the milliseconds until the next look. */
+  /** Returns the milliseconds until the next poll. */
   async #exchange(): Promise<number> {
     const { database, address, clock, received } = this.#options;
     this.#connection ??= await connect(database, clock);

@@ -4,8 +4,9 @@ import type { Executor, ExecutorEvents, Task, Totals } from '../../../contract/e
 const ends: ReadonlySet<string> = new Set(['reply', 'last', 'failed', 'stopped', 'exited']);
 
 /**
- * Stands for the executor of another copy, for one message. So this node treats that message like its own: it has the windows and limits,
- * serves the objects of the caller, and passes on the requests of the handler. The `Visit` at the other end decides when to kill.
+ * A proxy for the executor of another copy, for one message. So this node treats the message like a local one: it
+ * applies the windows and limits, serves the caller's objects, and forwards the handler's requests. The `InboundCall`
+ * at the other end decides when to kill.
  */
 export class RemoteExecutor implements Executor {
   readonly id: number = -1;
@@ -74,7 +75,7 @@ export class RemoteExecutor implements Executor {
     this.#clock.soon(() => this.heard('stopped', []));
   }
 
-  /** Windows bound what can come. */
+  /** Does nothing, since the windows bound what can arrive. */
   pause(): void {}
 
   resume(): void {}

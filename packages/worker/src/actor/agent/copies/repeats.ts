@@ -1,9 +1,14 @@
-/** The subscribers of an actor get a publication one after the other, but those of several actors take turns. */
+/**
+ * The subscribers of an actor get a publication one after the other, but the publications of several actors interleave.
+ */
 const slots = 8;
 /** A publication has at most 1 MiB. */
 const maxBytes = 2 ** 21;
 
-/** The last batches of rows that one node has sent to another. Both keep them, so that an equal one can travel as the number of its slot. */
+/**
+ * The latest row batches that one node has sent to another. Both nodes keep them, so that an equal batch can be sent as
+ * its slot number.
+ */
 export class SentBatchCache {
   readonly #kept: Buffer[] = [];
   #count = 0;
@@ -13,7 +18,7 @@ export class SentBatchCache {
     return slot < 0 ? undefined : slot;
   }
 
-  /** Returns the slot, by default the oldest one. Undefined: they are too many bytes. */
+  /** Stores the bytes and returns their slot, by default the oldest one. Undefined: they are too large. */
   keep(bytes: Uint8Array, slot: number = this.#count % slots): number | undefined {
     if (bytes.length > maxBytes) return undefined;
     this.#count += 1;

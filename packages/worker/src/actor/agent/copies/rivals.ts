@@ -1,5 +1,6 @@
-// The copies of a service agree on the place of each actor through their roll, and other nodes through their coordinators. Neither side
-// leaves an actor to the other, so the one that comes second to a database does not start.
+// Keeps the copies of a service and ordinary nodes from using the same database. Copies place actors through their
+// directory, and other nodes through their coordinators. Neither side knows the other's actors, so the side that comes
+// second does not start.
 import type { Clock } from '@muster/base';
 import { ClusterError, pause, wallClock, within } from '@muster/base';
 import { livenessOf, machineMark } from '@muster/base/os';
@@ -8,25 +9,25 @@ import { newestOf, withLog } from '../journal/whole-log.ts';
 import type { DirectoryEntry } from './roll.ts';
 import { ActorDirectory, directoryLog } from './roll.ts';
 
-/** Its newest entry has the time at which any node that is no copy last showed that it runs. */
+/** The newest entry of this log is the time of the last heartbeat of any node that is not a copy. */
 const nodesLog = '/nodes';
 
 /** Milliseconds between two such entries. */
 export const heartbeatMs = 2_000;
-/** Clocks of machines differ by less. */
+/** An upper bound on the clock skew between machines. */
 export const skewMs = 60_000;
-/** The longest wait for a sign of life, whatever the lease is. */
+/** The longest wait for a heartbeat, whatever the lease is. */
 const maxWaitMs = 30_000;
 const pollMs = 200;
 
-/** A database that is away does not stop a start. */
+/** Resolves with undefined if the database is unreachable, which must not prevent a start. */
 export function unlessAway<T>(answer: Promise<T>, clock: Clock): Promise<T | undefined> {
   return within(answer, { ms: heartbeatMs, clock, holdsProcess: true }).catch(() => undefined);
 }
 
 export const parse = (value: Uint8Array): unknown => JSON.parse(Buffer.from(value).toString());
 
-/** `seen`: what the last call has returned. One node's entry stands for all. */
+/** Writes the heartbeat of ordinary nodes; one node's entry serves for all. `seen`: the result of the last call. */
 export function showNodes(store: LogStore, seen: number | undefined): Promise<number> {
   return withLog(store, nodesLog, async (log) => {
     const end = await log.end();
@@ -75,6 +76,7 @@ async function directoryOf(log: Log): Promise<ActorDirectory> {
   return directory;
 }
 
+/** Polls `check` for up to `ms`. Returns whether it became true. */
 export async function pollUntil(check: () => Promise<boolean>, ms: number, clock: Clock): Promise<boolean> {
   const until = clock.now() + Math.min(ms, maxWaitMs);
   while (clock.now() < until) {

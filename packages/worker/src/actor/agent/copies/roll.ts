@@ -1,7 +1,7 @@
 import { rendezvous } from '@muster/rexi';
 import { digestOf } from '../snapshots/snapshots.ts';
 
-/** An open call of the handler that occupies the actor `from`. It needs a turn of the actor `to`. */
+/** An open call from the handler that occupies the actor `from`. It waits until the actor `to` is free. */
 export interface Wait {
   /** The number of its task. */
   readonly id: number;
@@ -11,11 +11,11 @@ export interface Wait {
   readonly at: number;
 }
 
-/** The claim of one node to its share of the actors. Fields are never reused. */
+/** One node's entry in the directory, which is also its lease. Fields are never reused. */
 export interface Member {
-  /** Of the letters that it reads. */
+  /** The version of the relay messages that the node reads. */
   readonly version: number;
-  /** Names one life of one node. */
+  /** Identifies one incarnation of a node. */
   readonly address: string;
   /** The same for all nodes of one copy. */
   readonly copy: string;
@@ -29,7 +29,7 @@ export interface Member {
   /** The marks of the actors that still run there, although they have another home, or none. `many`: too many to list. */
   readonly keeps: readonly string[] | 'many';
   readonly waits: readonly Wait[];
-  /** Others may strike it off when it has not renewed for so many milliseconds. */
+  /** Other nodes may remove it if it has not renewed for this many milliseconds. */
   readonly ms: number;
   /** When it has written this, in ms since the epoch. */
   readonly at: number;
@@ -43,16 +43,16 @@ export type Claims = Pick<Member, 'kinds' | 'handlers' | 'versions' | 'keeps' | 
 
 export const directoryLog = '/copies';
 
-/** An entry of that log: a node joins or renews, or it has left or was struck off. */
+/** An entry of that log: a node joins or renews, or it has left or was removed. */
 export type DirectoryEntry = Member | { readonly gone: string };
 
 export interface ListedMember extends Omit<Member, 'keeps'> {
   readonly keeps: ReadonlySet<string> | 'many';
-  /** Of its newest entry. */
+  /** The log position of the node's newest entry. */
   readonly position: number;
 }
 
-/** An actor, as far as it decides where it runs. */
+/** The fields of an actor that decide where it runs. */
 export interface ActorIdentity {
   readonly kind: string;
   readonly key: string;
@@ -64,13 +64,15 @@ export function kindOf(actor: string): string {
   return actor.slice(0, actor.indexOf('/'));
 }
 
+/** The short digest by which directory entries list an actor. */
 export function markOf(actor: string): string {
   return digestOf(actor).slice(0, 12);
 }
 
 /**
- * The nodes of all copies, and which of them runs which actor. Each actor has a home, which follows from the list alone. It starts there
- * once no other node can run it: each has written an entry since the home has joined, and so knows of it, and does not keep that actor.
+ * The live nodes of all copies of a service, and which of them runs each actor. An actor's home follows from the member
+ * list alone. The actor starts there once no other node can run it: each has written an entry since the home joined,
+ * and so knows of it, and none lists the actor in `keeps`.
  */
 export class ActorDirectory {
   readonly members: Map<string, ListedMember> = new Map();
@@ -110,7 +112,7 @@ export class ActorDirectory {
     return this.listedOwnerOf(`${actor.kind}/${actor.key}`, actor.pin) ?? this.homeOf(actor);
   }
 
-  /** The address of the node that lists the actor with this name among those that it keeps. */
+  /** The address of the node that lists this actor in its `keeps`. */
   listedOwnerOf(name: string, pin?: string): string | undefined {
     let mark: string | undefined;
     for (const { address, node, keeps } of this.members.values()) {
@@ -121,8 +123,8 @@ export class ActorDirectory {
   }
 
   /**
-   * What a node lists among its handlers, so that the actors of a kind go to the highest version, which can read all stored states: a mark
-   * of its version, and the handlers of lower ones. The nodes compare only handlers.
+   * Extra names for a node's `handlers`: a mark of its version, and the handlers of lower versions. Nodes compare only
+   * handlers, so this sends the actors of a kind to the highest version, which can read all stored states.
    */
   precedenceOf(kind: string, version: number, own: readonly string[]): string[] {
     const listed = new Set([`${kind}.version ${version}`]);

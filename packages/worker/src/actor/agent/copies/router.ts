@@ -18,41 +18,41 @@ interface RouterOptions extends Pick<ActorsOptions, 'clock' | 'fail' | 'answer' 
   readonly ownership: ActorOwnership;
   readonly channel: RelayChannel;
   readonly deadlocks: DeadlockDetector;
-  /** The actors of this node. */
+  /** Delivers a message to the actors of this node. */
   readonly enter: (job: JobView, told: MessageListener) => void;
   readonly leave: (job: JobView) => void;
   readonly entryOf: (job: string) => JobEntry | undefined;
 }
 
-/** A message of this node, or a visit, from when it arrives until it has entered an actor here or has ended. */
+/** A local or inbound message, from its arrival until it has entered an actor here or has ended. */
 interface RoutedCall extends ActorIdentity {
   readonly job: JobView;
   readonly told: MessageListener;
   readonly name: string;
   readonly joins: boolean;
-  /** Of a visit: how far its sender had read the roll. */
+  /** For an inbound call: how far its sender had read the directory. */
   readonly seen?: number | undefined;
-  /** How often it may still be repeated although it is in doubt. */
+  /** How often it may still be retried while its outcome is unknown. */
   repeats: number;
   /** The address of the node that has it. */
   at?: string | undefined;
-  /** Of the letter that has brought it there. */
+  /** Identifies the relay message that carried it there. */
   receipt?: Receipt;
-  /** It has begun there. */
+  /** Set once it has begun there. */
   executor?: RemoteExecutor;
-  /** Since when nothing but the database or a host is missing. */
+  /** Since when it has waited for the database or for a host. */
   stuckAt?: number | undefined;
 }
 
-/** Milliseconds until a refused message is tried again, if the roll does not change before. */
+/** Milliseconds until a refused message is tried again, if the directory does not change before. */
 const retryMs = 25;
-/** A try looks at all messages that wait, so it comes later for each so many. */
+/** A retry scans all waiting messages, so it is delayed by another `retryMs` for each this many. */
 const callsPerRetry = 500;
 /** Milliseconds for which a message waits for the database, or for any copy that hosts its kind. */
 const maxWaitMs = 10_000;
 /** Milliseconds for which the relay counts as failing. */
 const relayFailureMs = 2_500;
-/** Milliseconds for which the last letters of a node that has left the roll may still arrive. */
+/** Milliseconds for which the last messages of a node that has left the directory may still arrive. */
 const lateMessagesMs = 1_000;
 const inboundMethods: ReadonlySet<string> = new Set(['start', 'credit', 'noted', 'answer', 'abort', 'cancel']);
 const tooOld: Refused = {
@@ -63,21 +63,22 @@ const tooOld: Refused = {
 const elsewhere: Refused = { code: 'maintenance', text: 'The actor is in another copy.', detail: 'moved' };
 
 /**
- * Brings each message to the one node that may run its actor, in order. A message that has not begun follows the actor without a word to
- * its caller. One that may have begun is never repeated, unless that is harmless, as with an idempotency key.
+ * Routes each message, in order, to the one node among a service's copies that may run its actor. A message that has
+ * not begun follows a moving actor, unnoticed by its caller. One that may have begun is retried only if that is
+ * harmless, as with an idempotency key.
  */
 export class Router {
   readonly #options: RouterOptions;
   /** By the number of their task. */
   readonly #calls: Map<number, RoutedCall> = new Map();
-  /** By actor, oldest first: those that have not begun. */
+  /** The messages that have not begun, by actor, oldest first. */
   readonly #queues: Map<string, RoutedCall[]> = new Map();
-  /** The actors with messages that no node has. */
+  /** The actors with messages that wait to be routed. */
   readonly #held: Set<string> = new Set();
-  /** By the address of their node. */
+  /** Inbound calls, by the address of the caller's node. */
   readonly #guests: Map<string, { readonly session: SessionView; readonly inboundCalls: Map<number, InboundCall> }> =
     new Map();
-  /** Nodes on the roll, and whether they have said that they read no more letters. */
+  /** The nodes in the directory, and whether each has said `bye`. */
   readonly #known: Map<string, boolean> = new Map();
   #retry: Timer | undefined;
   #relayFailsUntil = -Infinity;
@@ -96,7 +97,10 @@ export class Router {
     if (!this.#options.ownership.membership.hasJoined && !this.#isJoining) this.#join();
   }
 
-  /** For a message that does not need the router. It still keeps its place if a new copy takes the actor before its turn. */
+  /**
+   * For a message that needs no routing. It keeps its position in the queue if a new copy takes the actor before it
+   * starts.
+   */
   enterAlone(job: JobView, told: MessageListener): void {
     const { enter, ownership } = this.#options;
     const callOf = (): RoutedCall | undefined =>
@@ -115,7 +119,8 @@ export class Router {
     const pin = this.#options.ownership.hasSiblings && isPinned(job.task.shard) ? this.#options.logs.node : undefined;
     if (from !== undefined && concurrent === false && !(job instanceof InboundCall))
       this.#options.deadlocks.add(job, from, `${kind}/${key}`);
-    // Messages to a run may arrive twice. Nobody else would repeat those to the list of runs, or keep their order.
+    // Messages to a workflow may arrive twice. Nothing else would retry those to the list of workflows, or keep their
+    // order.
     const repeats = isKeyed || (rules?.isOwn === true && concurrent === false) ? 3 : 0;
     return { job, told, kind, key, pin, joins, name: `${kind}/${key}`, repeats, seen };
   }
@@ -126,7 +131,10 @@ export class Router {
     return !ownership.isAlone || ownership.hasSiblings || this.#queues.size > 0;
   }
 
-  /** The caller leaves. Another node may have begun its message without a word, and needs this one for the handler's requests. */
+  /**
+   * The caller leaves. Another node may have silently begun its message, and needs this node for the handler's
+   * requests.
+   */
   follow(job: JobView): void {
     const call = this.#calls.get(job.task.id);
     if (call?.at !== undefined) this.#event(call, 'taken', []);
@@ -142,7 +150,7 @@ export class Router {
     else if (call.at === undefined) call.told.refuse(new ClusterError('cancelled', 'The message was cancelled.'));
   }
 
-  /** The roll has another entry. */
+  /** Called after each new entry of the directory. */
   changed(): void {
     const { ownership, clock } = this.#options;
     const { members } = ownership.membership.directory;
@@ -170,8 +178,8 @@ export class Router {
   }
 
   /**
-   * Words between this node and that one, or all others, may have been lost. `isUnsent`: none has ever left.
-   * `read`: that node has read no letter with a higher number.
+   * Calls between this node and that one, or all others, may have been lost. `isUnsent`: none was ever sent. `read`:
+   * that node has read no relay message with a higher number.
    */
   broke(address: string | undefined, why: string, isUnsent: boolean = false, read: number = Infinity): void {
     if (address === undefined && !isUnsent) this.#relayFailsUntil = this.#options.clock.now() + relayFailureMs;
@@ -193,7 +201,7 @@ export class Router {
     }
   }
 
-  /** This node closes. Runs and catalogs would wait for messages that are parked there, whose callers repeat them anyway. */
+  /** This node closes. Workflows and catalogs would wait for their parked messages, whose callers retry anyway. */
   endParked(): void {
     const text = 'The copy of the service that ran the actor is closing.';
     for (const inbound of [...this.#guests.values()].flatMap(({ inboundCalls }) => [...inboundCalls.values()])) {
@@ -204,8 +212,8 @@ export class Router {
   }
 
   /**
-   * The actors of this node have ended. After `bye`, the others repeat whatever it has not answered. So that waits for answers that are
-   * still held back, as for the index of reminders.
+   * Call it after the actors of this node have ended. After `bye`, other nodes retry whatever is unanswered. So `bye`
+   * waits for answers that are still held back, for example until the index of reminders is written.
    */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -224,7 +232,7 @@ export class Router {
     return this.#options.channel.send(to, { id, say, args });
   }
 
-  /** The first messages hear why the database cannot be used. */
+  /** Joins the directory. If that fails, the waiting messages get the error. */
   #join(): void {
     const failed = (cause: unknown): void => {
       for (const call of [...this.#calls.values()]) {
@@ -284,7 +292,7 @@ export class Router {
     for (const name of [...this.#held]) if (this.#held.delete(name)) this.#route(name);
   }
 
-  /** No message passes an earlier one that waits, or that another node may still send back. */
+  /** No message overtakes an earlier one that waits, or that another node may still send back. */
   #route(name: string): void {
     const earlierAt = new Set<string>();
     let blocked: { readonly call: RoutedCall; readonly destination: Destination } | undefined;
@@ -293,7 +301,7 @@ export class Router {
         if (call.at !== undefined) earlierAt.add(call.at);
         continue;
       }
-      // Finding a place takes digests, and a burst must leave time for the renewal that it waits for.
+      // Finding a destination computes digests, and a burst must leave time for the renewal that it waits for.
       const isAlike = blocked?.call.joins === call.joins && blocked.call.pin === call.pin;
       const destination = isAlike && blocked ? blocked.destination : this.#destinationOf(call);
       const to = destination === 'here' ? destination : 'at' in destination ? destination.at : undefined;
@@ -319,7 +327,7 @@ export class Router {
     const { ownership, clock } = this.#options;
     const destination = ownership.destinationOf(call, call.joins);
     if (destination === 'here' || !('at' in destination)) return destination;
-    // With an older roll than its sender's, this node would send a visit back, and then take later ones.
+    // With an older directory than the sender's, this node would send an inbound call back, and then accept later ones.
     const isBehind = (call.seen ?? 0) > ownership.membership.position;
     return isBehind || clock.now() < this.#relayFailsUntil ? { waitsFor: 'database' } : destination;
   }
@@ -352,7 +360,7 @@ export class Router {
     }
   }
 
-  /** Puts a message back in line if its actor leaves. Without a trip, its caller hears of that. */
+  /** Requeues a message if its actor moves. If `callOf` returns nothing, the caller gets the error. */
   #following(told: MessageListener, callOf: () => RoutedCall | undefined): MessageListener {
     let isOver = false;
     const refuse = (error: ClusterError): void => {
@@ -375,7 +383,7 @@ export class Router {
     else this.#fail(call, refusal);
   }
 
-  /** A message gets its turn here with the first news of it. */
+  /** A remote message counts as started here when its first event arrives. */
   #event(call: RoutedCall, event: keyof ExecutorEvents, args: readonly unknown[]): void {
     const { job, told, at = '' } = call;
     if (call.executor === undefined) {
@@ -413,7 +421,7 @@ export class Router {
     if (this.#isClosed) return;
     const entry = entryOf(task.job);
     const tell = (say: string, ...args: unknown[]): void => void this.#send(from, id, say, args);
-    // Only a copy of 0.5 does not say how far it has read the roll.
+    // Only a copy of 0.5 does not say how far it has read the directory.
     if (seen === undefined) return tell('refused', tooOld);
     if (entry?.actor === undefined || !ownership.shares(entry.actor.rules)) return tell('refused', this.#lacks(task));
     const guest = this.#guests.get(from) ?? {

@@ -4,7 +4,7 @@ import { constants as tableOf } from '@muster/rexi';
 import { renewalsPerLease } from './claim-log.ts';
 import type { OwnershipOptions } from './hosting.ts';
 
-/** What a service has chosen for its copies. */
+/** The options of a service that concern its copies. */
 export interface CopyChoices extends Partial<Pick<OwnershipOptions, 'plainActors' | 'left' | 'renewed'>> {
   readonly work?: boolean | undefined;
   readonly constants: Partial<Constants> | undefined;
@@ -17,7 +17,7 @@ interface Sharing extends Pick<
   readonly self: Pick<OwnershipOptions['self'], 'ms' | 'machine' | 'pid'>;
 }
 
-/** How this node shares actors with other copies. */
+/** Derives the lease times and this node's identity in the directory from the service's options. */
 export function sharingOf({ work = true, plainActors, left, renewed, constants }: CopyChoices): Sharing {
   const { lease, kill } = tableOf(constants);
   // A node may block just before a renewal. The reaper then needs a lease and a kill.

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell says which processes run the copy */
-// Only PostgreSQL carries messages between the copies of a service. On another shared store, each copy would run its own actor of one name,
-// so the one that comes second does not start.
+// Only PostgreSQL carries messages between the copies of a service. On any other shared store, each copy would run its
+// own actor of the same name. So a heartbeat in the store keeps a second copy from starting.
 import type { Clock } from '@muster/base';
 import { ClusterError, pause, wallClock } from '@muster/base';
 import { livenessOf, machineMark } from '@muster/base/os';
@@ -8,7 +8,7 @@ import type { Log, LogStore } from '@muster/log';
 import { newestOf, withLog } from '../journal/whole-log.ts';
 import { pollUntil, parse, heartbeatMs, skewMs, unlessAway } from './rivals.ts';
 
-/** Its newest entry is the last sign of life of any node of the copy. */
+/** The newest entry of this log is the last heartbeat of any node of the copy. */
 const heartbeatLog = '/sole-copy';
 
 interface Heartbeat {
@@ -32,7 +32,7 @@ export async function expectSoleCopy(open: Promise<LogStore>, copy: string, cloc
     const isRunning =
       newest !== undefined && mayBeRival(newest.value, copy) && (await pollUntil(isRenewed, 3 * heartbeatMs, clock));
     const signed = isRunning ? undefined : await unlessAway(writeHeartbeat(log, copy, newest?.position ?? 0), clock);
-    // If the sign has failed, another copy may have been quicker.
+    // If the append has failed, another copy may have been faster.
     if (signed !== undefined || !(isRunning || (await unlessAway(isRenewed(), clock)))) return;
     const text =
       'Another copy of this service runs actors on this log store, and each would run its own actor of one name. Stop it first, or give all copies a PostgreSQL database as logs. Another service needs its own store or prefix.';
@@ -40,7 +40,7 @@ export async function expectSoleCopy(open: Promise<LogStore>, copy: string, cloc
   });
 }
 
-/** Shows that this copy runs, until the signal ends it. */
+/** Writes this copy's heartbeats until the signal aborts. */
 export async function showSoleCopy(
   open: () => Promise<LogStore>,
   copy: string,

@@ -5,7 +5,9 @@ import { jobOver } from '../../../wire/refusal.ts';
 import { requestsMs } from '../../define/actor-rules.ts';
 import type { MessageListener, Turn } from '../life/message.ts';
 
-/** What the caller's node is told: an event of the executor without its task, the `done` of an order, or `refused`. */
+/**
+ * An event for the caller's node: one of the executor without its task number, the `done` of a command, or `refused`.
+ */
 export type CallEvent = keyof ExecutorEvents | 'done' | 'refused';
 
 export type Refused = Pick<ClusterError, 'code' | 'text' | 'detail'>;
@@ -14,7 +16,7 @@ interface InboundCallOptions extends Pick<JobView, 'session' | 'entry' | 'task'>
   readonly clock: Clock;
   /** Bytes must be copied at once. */
   readonly tell: (event: CallEvent, ...args: unknown[]) => void;
-  /** Called once, when nothing of it runs any more. */
+  /** Called once, when the call has completely ended. */
   readonly over: () => void;
 }
 
@@ -22,11 +24,14 @@ interface InboundCallOptions extends Pick<JobView, 'session' | 'entry' | 'task'>
 const abortGraceMs = 5_000;
 /** The caller's node fails the requests of a handler that is out of time. They need so many ms to get here. */
 const lastAnswersMs = 1_000;
-/** The reasons of an abort for which a handler has its finish time. */
+/** The abort reasons after which a handler gets its `finishMs`. */
 const callerReasons: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);
 const empty = new Uint8Array(0);
 
-/** A message from another copy, at the node of its actor. Like any other, it passes the mailbox, and its answer waits for the log. */
+/**
+ * An actor call from another copy of the service, at the actor's node. Like a local message, it passes through the
+ * mailbox, and its answer waits for the log.
+ */
 export class InboundCall implements JobView, MessageListener {
   readonly session: SessionView;
   readonly entry: JobEntry;
@@ -66,16 +71,16 @@ export class InboundCall implements JobView, MessageListener {
     this.#abort('cancelled', false);
   };
 
-  /** An order has its answer. */
+  /** Sends the answer to a command. */
   done(answer: Uint8Array): void {
     this.#end('done', answer);
   }
 
-  /** The caller hears no more. `lost`: why, unless it has asked for that. */
+  /** Stops sending to the caller. `lost`: the reason, unless the caller has cancelled. */
   cancel(lost?: string): void {
     this.lost ??= lost;
     this.#stopListening();
-    // The owner of a run must know that the jobs of such a caller may go on.
+    // The owner of a workflow must know that the jobs of such a caller may go on.
     this.#abort(
       lost !== undefined && this.entry.actor?.rules.isOwn === true ? 'down' : 'cancelled',
       lost === undefined,
@@ -91,7 +96,10 @@ export class InboundCall implements JobView, MessageListener {
     this.#dropRequests();
   }
 
-  /** The handler keeps its turn until it has ended, so that the next one does not run beside it. `hasLeft`: only its caller has. */
+  /**
+   * The handler occupies the actor until it has ended, so that the next one does not run beside it. `hasLeft`: the only
+   * reason is that its caller has left.
+   */
   #abort(reason: string, hasLeft: boolean): void {
     const { clock } = this.#options;
     const executor = this.#executor;
@@ -151,10 +159,10 @@ export class InboundCall implements JobView, MessageListener {
 
   #eventsOf(executor: Executor, failed: Turn['failed'] | undefined): ExecutorEvents {
     const { stream, limits, actor } = this.entry;
-    // The letters of queues carry only the end of a message.
+    // For queues, the relay carries only the end of a message.
     const isFollowed = actor?.rules.claimMs === undefined;
     return {
-      // Other calls cost one letter each way, since their caller's node has no time to keep for them.
+      // Other calls cost one relay message each way, since the caller's node has no time limit to enforce for them.
       taken: () => void ((stream || (limits?.wall ?? actor?.rules.finishMs) !== undefined) && this.#tell('taken')),
       rows: (_task, count, batch) => this.#tell('rows', count, batch),
       parked: (_task, seen) => this.#tell('parked', seen),

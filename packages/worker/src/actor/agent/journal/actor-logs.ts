@@ -35,13 +35,14 @@ interface Checked {
 }
 
 /**
- * The logs of a node's durable actors. The store is opened on first use, and again after an error. The node uses no other store
- * than the one that has its actors, since they would begin anew there. Logs on its own disk it brings along to a new store.
+ * Gives a node access to the logs of its durable actors. The store is opened on first use, and again after an error.
+ * The node refuses any store other than the one with its actors, since they would begin anew there. It copies logs on
+ * its own disk to a new store.
  */
 export class ActorLogs {
   /** The node's ID. */
   readonly node: string;
-  /** By actor: whatever makes, moves or removes a log, or asks whether it exists, takes a turn. */
+  /** By actor. Anything that creates, moves or removes a log, or checks that it exists, holds the lock. */
   readonly locks: KeyedMutex = new KeyedMutex();
   /** With a store of the node's own, it is complete once that is open. */
   readonly roster: StoredRoster;
@@ -63,7 +64,7 @@ export class ActorLogs {
   #store: Promise<LogStore> | undefined;
   #checked: Promise<Checked> | undefined;
   #bringing: Promise<unknown> | undefined;
-  /** What the memory says, once it has been read. */
+  /** The store identity in `memory`, once it has been read. */
   #remembered: string | undefined;
 
   constructor(
@@ -93,7 +94,7 @@ export class ActorLogs {
     return this.roster.own?.state === 'given-up';
   }
 
-  /** The log for a new life of the actor. @throws ClusterError `bad_options`, `unavailable`; LogError */
+  /** The log for a new activation of the actor. @throws ClusterError `bad_options`, `unavailable`; LogError */
   async of(actor: string): Promise<Log> {
     const [{ store, id }, isHalf] = await Promise.all([
       this.#checkAgain(),
@@ -129,7 +130,9 @@ export class ActorLogs {
     return this.isShared ? undefined : this.given();
   }
 
-  /** Begins at once to bring the logs of an earlier store. After a failure, the next use tries again, and reports it. */
+  /**
+   * Begins at once to copy the logs of an earlier store. After a failure, the next use retries and reports the error.
+   */
   bringAlong(): void {
     const bring = async (): Promise<unknown> => (await this.#memory?.earlier?.()) && this.#check();
     if (this.lasts) this.#bringing = bring().catch(() => undefined);
@@ -181,7 +184,7 @@ export class ActorLogs {
     return this.store().then((store) => allowDeletions(store, actor));
   }
 
-  /** Stores what other nodes know, and adds what only this one does. `kinds`: the durable kinds among its jobs. */
+  /** Merges the roster of other nodes, and adds this node's own entry. `kinds`: the durable kinds among its jobs. */
   async learn(other: Roster, kinds: ReadonlySet<string>): Promise<void> {
     const { roster } = this;
     await roster.merge(other);
@@ -224,7 +227,7 @@ export class ActorLogs {
     return 'store';
   }
 
-  /** For what concerns many actors. @throws like `of` */
+  /** The store, for operations on many actors. @throws like `of` */
   async store(): Promise<LogStore> {
     return (await this.#check()).store;
   }
@@ -283,7 +286,7 @@ export class ActorLogs {
     const id = this.lasts ? await this.#identityOf(store) : undefined;
     if (id !== undefined && !this.isShared) {
       await roster.open(store, id);
-      // Earlier builds make logs without a word to the roster. A node that has drained is back.
+      // Earlier builds create logs without updating the roster. A node that has drained is back.
       const kinds = [...new Set(given.actors().map(kindOf))];
       if (kinds.length > 0 || roster.own !== undefined || used !== undefined) await roster.become('holds', kinds);
     }

@@ -29,8 +29,8 @@ export async function blankEndOf(log: Log): Promise<number | undefined> {
 }
 
 /**
- * Removes blank logs from a store that only this node has. There, the log of an actor says that it lives here, so it exists before
- * anything is recorded, and after a deletion.
+ * Removes logs without a state from a store that only this node has. In such a store, a log shows that its actor lives
+ * here, so it exists before anything is recorded, and after a deletion.
  */
 export class EmptyLogSweeper {
   readonly #options: EmptyLogSweeperOptions;
@@ -78,7 +78,7 @@ export class EmptyLogSweeper {
     for (const actor of new Set([...found, ...this.#suspects.keys()])) {
       if (this.#isClosed) return;
       if ((this.#suspects.get(actor) ?? 0) <= this.#round) await this.#check(actor);
-      // An embedded store answers without a turn of the event loop.
+      // An embedded store answers without yielding to the event loop.
       await new Promise<void>((resolve) => this.#options.clock.soon(resolve));
     }
     this.#timer = undefined;

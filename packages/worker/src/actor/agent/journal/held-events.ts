@@ -20,11 +20,11 @@ export interface OutputGateOptions {
   readonly isContested?: boolean;
 }
 
-/** What a message changes beside the state. */
+/** The effects of a message apart from the state: reminders, sent messages and deletion. */
 export interface MessageLife {
   /** Writes events, like `Journal.record`, with the messages that were sent beside them. */
   record(events: Uint8Array, saved: () => void, sent?: readonly Outgoing[]): void;
-  /** Returns why not, if it is refused. Then the message has failed. */
+  /** Returns the reason if the change is refused. Then the message has failed. */
   change(operation: 'remind' | 'delete', payload: Uint8Array): Error | void;
   /** The handler has returned a value. */
   returned(): void;
@@ -37,8 +37,8 @@ export interface MessageLife {
 const empty = new Uint8Array(0);
 
 /**
- * The events of one message to a durable actor. All output and all requests are delayed, in order, until everything that the actor recorded before
- * is durable. This includes messages that only read, because their result may contain changes of others.
+ * Delays all output and requests of one message to a durable actor, in order, until everything that the actor recorded
+ * before is durable. This includes messages that only read, because their result may contain changes of others.
  */
 export class OutputGate implements ExecutorEvents {
   readonly #options: OutputGateOptions;
@@ -46,7 +46,7 @@ export class OutputGate implements ExecutorEvents {
   #isGone = false;
   /** Whether its answer is that of an earlier message with the same idempotency key. */
   #isRepetition = false;
-  /** They are saved with its next events. */
+  /** Sent messages, which are saved with the next events. */
   #sent: Outgoing[] | undefined;
   #hasAsked = false;
   /** Its requests that wait for the log. Nobody may forget the message before them, since its handler need not await them. */

@@ -13,7 +13,7 @@ export const entryKinds = {
   snapshotPiece: 4,
   /** All pieces exist, so entries before the start of the snapshot can be removed. */
   snapshotEnd: 5,
-  /** A run of the actor starts: JSON with the node's ID and the version of this format. */
+  /** An activation of the actor starts: JSON with the node's ID and the version of this format. */
   life: 6,
   /** The log came from another node, where what was before had been trimmed. */
   trimmed: 7,
@@ -68,12 +68,12 @@ export function packEntry(kind: EntryKind, bytes: Uint8Array = new Uint8Array(0)
   return value;
 }
 
-/** The first entry of each run. */
+/** The first entry of each activation. */
 export function lifeEntry(node: string): Uint8Array {
   return packEntry(entryKinds.life, Buffer.from(JSON.stringify({ node, version: journalVersion })));
 }
 
-/** It names the node, because the entry of the run is trimmed with all else before the snapshot. */
+/** It names the node, because the entry of the activation is trimmed with all else before the snapshot. */
 export function snapshotBeginEntry(node: string): Uint8Array {
   return packEntry(entryKinds.snapshotBegin, Buffer.from(node));
 }

@@ -22,20 +22,20 @@ import {
 import type { TakeOptions } from './take-log.ts';
 import { eraseLog, takeLog } from './take-log.ts';
 
-// The log of a durable actor during one run:
+// The log of a durable actor during one activation:
 //
-//   ActorLogs.of     opens the log `kind/key` in the store that node/tree.ts has chosen
-//   Lives.open       makes a `Journal` of it
-//   Journal.begin    takes the log over from the run before
-//   Journal.page     reads it for the executor's replay
-//   Journal.record   appends events, while `HeldEvents` holds back the output of their message
+//   ActorLogs.of            opens the log `kind/key` in the store that node/tree.ts has chosen
+//   DurableLifecycle.open   makes a `Journal` of it
+//   Journal.begin           takes the log over from the previous activation
+//   Journal.page            reads it for the executor's replay
+//   Journal.record          appends events, while `OutputGate` holds back the output of their message
 
 /** Why nothing more can be recorded. */
 export interface JournalLoss {
   readonly cause: string;
-  /** True: another run of the actor has started, so this one must end. False: the log cannot be written. */
+  /** True: another activation of the actor has started, so this one must end. False: the log cannot be written. */
   readonly isTaken: boolean;
-  /** The node of the other run, if known. */
+  /** The node of the other activation, if known. */
   readonly owner?: string | undefined;
   /** Whether the store no longer has the log. */
   readonly isVanished?: boolean;
@@ -44,7 +44,7 @@ export interface JournalLoss {
 export interface JournalOptions extends TakeOptions {
   /** Called once. Ends all running messages. */
   readonly lost: (loss: JournalLoss) => void;
-  /** Where the log ends, whoever has written it. */
+  /** Returns where the log ends, regardless of its writer. */
   readonly endOfLog?: () => Promise<number>;
 }
 
@@ -67,13 +67,13 @@ const snapshotKinds: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * The log of one run of a durable actor. Each run starts with its own entry, after which the previous owner can no
- * longer append. If there is no log yet, that entry waits for the first events, and of two runs the first that writes wins.
- * Output of the actor waits here until all previous events are durable.
+ * Reads and appends to the log of a durable actor for one activation. Each activation starts with its own entry, after
+ * which the previous owner can no longer append. If there is no log yet, that entry waits for the first events, and of
+ * two activations the first that writes wins. Output of the actor waits here until all previous events are durable.
  */
 export class Journal {
   readonly pendingWork: PendingWork = new PendingWork();
-  /** Whether the actor has recorded nothing, in this run or before. Known once the log has been read. */
+  /** Whether the actor has recorded nothing, in this activation or before. Known once the log has been read. */
   isBlank = true;
   /** Whether it was deleted, and has recorded no events since. Its log may have stayed for its messages. */
   wasDeleted = false;
@@ -84,24 +84,26 @@ export class Journal {
   #last = 0;
   #saved = 0;
   #waitingBytes = 0;
-  /** Whether an append has failed. A later one could succeed, since another run may have written as many entries. */
+  /**
+   * Whether an append has failed. A later one could succeed, since another activation may have written as many entries.
+   */
   #hasFailed = false;
   /** Whether the loss was reported. */
   #isLost = false;
   readonly #held: { after: number; readonly run: () => void }[] = [];
   #entries: AsyncIterator<{ readonly position: number; readonly value: Uint8Array }> | undefined;
-  /** The position of the entry of this run, until the replay has reached it. */
+  /** The position of the entry of this activation, until the replay has reached it. */
   #unread: number | undefined;
   /** The start of the snapshot that is being written. */
   #snapshotAt = 0;
-  /** The entry of this run, while it is not appended. */
+  /** The entry of this activation, while it is not appended. */
   #opening: Uint8Array | undefined;
   /** The page that stands for a log that does not exist. */
   #blankPage: Uint8Array | undefined;
   #remover: LogFence | undefined;
   /** Resolves when the deletion of the actor has succeeded or failed. */
   #erasure: Promise<unknown> | undefined;
-  /** Questions about the end of the log for which output waits. */
+  /** Pending reads of the log's end, for which output waits. */
   readonly #ownerChecks: Set<Promise<unknown>> = new Set();
 
   constructor(options: JournalOptions) {
@@ -128,7 +130,10 @@ export class Journal {
     return this.#erasure !== undefined;
   }
 
-  /** A message begins. A run that has written nothing has fenced no other run, so it must ask whether one has written. */
+  /**
+   * Called when a message begins. An activation that has written nothing has fenced no other, so it must check whether
+   * one has written.
+   */
   confirmBlank(): void {
     if (this.#opening !== undefined && this.#held.at(-1)?.after !== Infinity) this.whenOwned(() => undefined);
   }
@@ -188,7 +193,7 @@ export class Journal {
     this.#lose({ cause, isTaken: false });
   }
 
-  /** Writes changes of the agenda, all or none. */
+  /** Writes changes of the pending work, all or none. */
   change(...changes: readonly PendingWorkChange[]): void {
     if (changes.length > 0) this.#append(changes.map((change) => this.#applied(change)));
   }
@@ -218,7 +223,10 @@ export class Journal {
     if (value[0] !== entryKinds.life) this.isBlank = value[0] === entryKinds.deleted;
   }
 
-  /** The next entries of earlier runs. Empty: no more. @throws LogError; ClusterError `unavailable` if the log is lost */
+  /**
+   * The next entries of earlier activations. Empty: no more. @throws LogError; ClusterError `unavailable` if the log is
+   * lost
+   */
   async page(): Promise<Uint8Array> {
     const blank = this.#blankPage;
     this.#blankPage = undefined;
@@ -231,7 +239,7 @@ export class Journal {
         void this.#entries.return?.();
         this.#entries = undefined;
         if (this.#unread === undefined) break;
-        // Another run has taken the log meanwhile, and has trimmed or deleted it.
+        // Another activation has taken the log meanwhile, and has trimmed or deleted it.
         await this.#failed(undefined, true);
         throw notSaved();
       }
@@ -277,7 +285,7 @@ export class Journal {
     if (this.isErased) return empty;
     const isBegin = kind === entryKinds.snapshotBegin;
     if (isBegin) this.#snapshotAt = this.#last + 1;
-    // The agenda is no part of the state, and its entries are about to be trimmed.
+    // The pending work is no part of the state, and its entries are about to be trimmed.
     if (kind === entryKinds.snapshotEnd) for (const change of this.pendingWork.changes) this.change(change);
     if (kind === entryKinds.snapshotEnd) this.changeOutbox(this.pendingWork.outbox.changes);
     await this.#write(isBegin ? snapshotBeginEntry(this.#options.node) : Uint8Array.prototype.slice.call(entry));
@@ -292,7 +300,10 @@ export class Journal {
     return new Promise((resolve, reject) => this.whenSaved(() => (this.#isLost ? reject(notSaved()) : resolve())));
   }
 
-  /** Resolves when all that was recorded is durable, and no other run has the log. @throws ClusterError `unavailable` */
+  /**
+   * Resolves when all that was recorded is durable, and no other activation has the log. @throws ClusterError
+   * `unavailable`
+   */
   saved(): Promise<void> {
     return new Promise((resolve, reject) => this.whenOwned(() => (this.#isLost ? reject(notSaved()) : resolve())));
   }
@@ -319,8 +330,8 @@ export class Journal {
   }
 
   /**
-   * Like `whenSaved`, for output with effects. Only a write shows that another run has taken the log. So if none is under
-   * way, it asks where the log ends: otherwise an old run could act on its old state for ever.
+   * Like `whenSaved`, for output with effects. Only a write shows that another activation has taken the log. So if none
+   * is under way, this reads the log's end. Otherwise an old activation could act on its old state for ever.
    */
   whenOwned(run: () => void): void {
     if (this.#isLost || this.isErased || !this.isSaved) return this.whenSaved(run);
@@ -330,7 +341,7 @@ export class Journal {
     const check = this.#options.log.end().then(
       (end) => {
         if (end < saved || end > this.#last) return this.#failed(undefined, true);
-        // Later entries are those of this run only if its appends succeed.
+        // Later entries are those of this activation only if its appends succeed.
         held.after = end;
         return this.#release();
       },
@@ -405,7 +416,7 @@ export class Journal {
     for (const { run } of this.#held.splice(0)) run();
   }
 
-  /** The node of the newest run behind a position. That run may have trimmed the log, and may do so while it is read. */
+  /** The node of the newest activation after a position. That activation may trim the log before or during the read. */
   async #findOwner(after: number): Promise<string | undefined> {
     for (let attempt = 1; ; attempt += 1) {
       try {

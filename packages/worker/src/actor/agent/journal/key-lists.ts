@@ -17,12 +17,12 @@ interface Cursor {
 }
 
 const keysPerPage = 256;
-/** Logs that are looked at at a time. Each answer may have a megabyte. */
+/** The number of logs that are read at a time. Each answer may have a megabyte. */
 const maxReads = 32;
 /** The names of so many lists are kept for so many ms after a page. Without them, the store is searched again. */
 const [maxLists, keptMs] = [8, 60_000];
 
-/** Lists the actors that have recorded something, page by page. */
+/** Lists the keys of a kind's durable actors that have recorded something, page by page. */
 export class KeyLists {
   readonly #clock: Clock;
   readonly #kept: Map<string, { readonly keys: readonly string[]; readonly timer: Timer }> = new Map();

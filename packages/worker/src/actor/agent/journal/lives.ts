@@ -26,7 +26,7 @@ export interface DurableLifecycleOptions {
   readonly note: (event: string, facts: Record<string, unknown>) => void;
 }
 
-/** The hold of one life on its log. */
+/** An actor's log, opened for one activation. */
 export interface OpenLog {
   readonly journal: Journal;
   /** Undefined: its kind has neither reminders nor expiry. */
@@ -42,11 +42,11 @@ export interface DueActors {
 
 export interface DueRequest {
   readonly standsBy?: boolean;
-  /** For how long an empty answer waits for news. */
+  /** For how long an empty answer is held back in case an actor becomes due. */
   readonly waitMs?: number;
 }
 
-/** A life without an executor. */
+/** A log that was opened for a command, without starting the actor. */
 interface TemporaryOpen extends OpenLog {
   readonly expireMs: number | undefined;
   loss?: JournalLoss;
@@ -58,12 +58,18 @@ type Role = Pick<ActorRole, 'kind' | 'rules'>;
 const codec = new ValueCodec();
 /** Milliseconds for which a node says that logs have left it: longer than a list takes from one node to the next, as a rule. */
 const recentMs = 600_000;
-/** Milliseconds without a question after which no service counts as connected. */
+/** Milliseconds without a poll after which no service counts as connected. */
 const servicesMs = 2_000;
-/** Milliseconds for which a visit waits for the next receipt. Otherwise a sender's log would be read once for each of its receivers. */
+/**
+ * Milliseconds for which such a log stays open for the next receipt. Otherwise a sender's log would be read once for
+ * each of its receivers.
+ */
 const receiptMs = 10_000;
 
-/** Begins the lives of a node's durable actors, and does what needs a log but no executor: delete, expire, list. */
+/**
+ * Opens the logs of a node's durable actors for their activations. Also does the work that needs a log but no executor:
+ * delete, expire, list.
+ */
 export class DurableLifecycle {
   readonly sweeper: EmptyLogSweeper;
   readonly answers: Answers = { snapshot: 0, log: 0 };
@@ -116,12 +122,15 @@ export class DurableLifecycle {
     this.sweeper.suspect(actor);
   }
 
-  /** The orders `delete` and `wake` for an actor that is not running. Its code does not run, so it need not be able to start. */
+  /**
+   * Handles the commands `delete` and `wake` for an actor that is not running. Its code does not run, so it need not be
+   * able to start.
+   */
   tend(role: ActorRole, key: string, args: Uint8Array): Promise<ActorDown> {
     const actor = `${role.kind}/${key}`;
     return this.#withOpenLog(role, key, async (log) => {
       const { journal, schedule } = log;
-      // A deletion needs the outbox, which Muster's own kinds do not use.
+      // A deletion needs the outbox, which built-in kinds do not use.
       if (role.order !== 'delete' || role.rules.isOwn !== true) while ((await journal.page()).length > 0);
       if (role.order === 'delete') {
         this.erase(actor, log);
@@ -168,7 +177,7 @@ export class DurableLifecycle {
     let nextAt = Infinity;
     for (const [n, kind] of kinds.entries()) {
       const index = await this.#index(kind);
-      // Senders get half of the room, so that a steady flow of messages holds up no reminder.
+      // Senders get half of the capacity, so that a steady flow of messages holds up no reminder.
       if (takesSenders) due.push(...this.#senders(kind, Math.ceil((max - due.length) / (kinds.length - n) / 2)));
       this.#dueNotifier.read(kind);
       await index.refresh();
@@ -190,20 +199,20 @@ export class DurableLifecycle {
     return index.keys;
   }
 
-  /** The node gets an order about a log. */
+  /** Called for each command about a log. */
   notice(order: string, actor: string): void {
     if (order === 'begin' || order === 'take' || order === 'gone') this.sweeper.suspect(actor);
     if (order !== 'where') this.#closeTemporary(actor);
     if (order === 'give') this.#gaveAt = this.#options.clock.now();
   }
 
-  /** Answers the order `read`. */
+  /** Answers the command `read`. */
   async read(actor: string, args: Uint8Array): Promise<ActorDown> {
     const { after = 0 } = Object(args.length === 0 ? undefined : codec.unpack(args)) as { readonly after?: number };
     return { reason: 'here', ...(await (await this.#options.logs.given()).part(actor, after)) };
   }
 
-  /** Answers the order `list`. A node may have logs of a kind that its jobs lack: then there are no `rules`. */
+  /** Answers the command `list`. A node may have logs of a kind that its jobs lack: then there are no `rules`. */
   async list(kind: string, rules: ActorRules | undefined, args: Uint8Array): Promise<ActorDown> {
     const { logs, clock } = this.#options;
     const { isShared } = logs;
@@ -261,7 +270,10 @@ export class DurableLifecycle {
       .catch(() => undefined);
   }
 
-  /** In a store of this node alone, the marks of a log that has left are dropped, because no life here would do it. */
+  /**
+   * In a store of this node alone, the marks of a log that has left are dropped, because no activation here would do
+   * it.
+   */
   async #isHere(kind: string, key: string, index: DueIndex): Promise<boolean> {
     const { logs, isLive } = this.#options;
     const [actor, own] = [`${kind}/${key}`, await logs.own()];

@@ -2,14 +2,14 @@ import { Semaphore } from '@muster/base';
 import { LogError } from '@muster/log';
 
 /**
- * Lets only so many actors fetch their state at a time. In a burst, their requests would otherwise fill the line for the database's few
- * connections, and each append of a running actor would wait behind all of them.
+ * Limits how many actors load their state at a time. In a burst, their requests would otherwise fill the queue for the
+ * database's few connections, and each append of a running actor would wait behind all of them.
  */
 export class ActivationLimiter {
-  /** Grows while the line moves. */
+  /** Grows while the queue makes progress. */
   passed = 0;
   readonly #slots: Semaphore;
-  /** The last error that has said that the store is away. */
+  /** The last error that showed the store to be unreachable. */
   #outage: Error | undefined;
 
   constructor(count: number) {

@@ -1,7 +1,8 @@
 import { readVersion, withVersion } from './state-version.ts';
 
-// A kind without `apply` records how the bytes of its packed state have changed, so that a small change of a large state is a small entry.
-// A change is a list of steps. Each has three `u32`: where to copy from the earlier bytes, how many, and how many new bytes follow.
+// A binary diff of packed states. A kind without `apply` records it, so that a small change of a large state is a small
+// entry. A change is a list of steps. Each has three `u32`: where to copy from the earlier bytes, how many, and how
+// many new bytes follow.
 
 /** No kind can have this version, so code that expects events refuses a change. */
 const changeVersion = 2 ** 32 - 1;
@@ -15,11 +16,11 @@ export function isChange(recorded: Uint8Array): boolean {
   return readVersion(recorded).version === changeVersion;
 }
 
-/** What `applyChange` needs to make `after` of `before`. */
+/** The diff that `applyChange` needs to turn `before` into `after`. */
 export function changeBetween(before: Buffer, after: Buffer): Uint8Array {
   const parts: Uint8Array[] = [];
   let searches = 0;
-  /** The next place behind a difference at which both agree. */
+  /** The next offsets after a difference at which both buffers agree. */
   const rejoin = (from: number, at: number): [from: number, at: number] => {
     for (let skip = headBytes; at + skip + needleBytes <= after.length && searches < maxSearches; skip *= 2) {
       searches += 1;
@@ -41,6 +42,7 @@ export function changeBetween(before: Buffer, after: Buffer): Uint8Array {
   return withVersion(Buffer.concat(parts), changeVersion);
 }
 
+/** Applies a diff from `changeBetween`. */
 export function applyChange(before: Uint8Array, change: Uint8Array): Buffer {
   const { buffer, byteOffset, length } = readVersion(change).packed;
   const steps = Buffer.from(buffer, byteOffset, length);

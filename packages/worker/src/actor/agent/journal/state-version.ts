@@ -1,7 +1,7 @@
 /** No packed value begins with this byte, so builds without versions refuse what has it. The version follows as a `u32`. */
 const mark = 0xc1;
 
-/** A packed snapshot or list of events with the version of its kind. Version 1 leaves it as it is. */
+/** Prefixes a packed snapshot or list of events with the version of its kind. Version 1 has no prefix. */
 export function withVersion(packed: Uint8Array, version: number = 1): Uint8Array {
   if (version === 1) return packed;
   const head = Buffer.alloc(5, mark);

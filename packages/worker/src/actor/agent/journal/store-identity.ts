@@ -1,4 +1,4 @@
-/** How a node tells log stores apart. No kind of actors has the names of these logs. */
+/** Marker logs by which a node tells log stores apart. No actor kind can have their names. */
 import type { LogStore } from '@muster/log';
 import { LogError } from '@muster/log';
 import { newestOf, withLog } from './whole-log.ts';
@@ -52,7 +52,10 @@ export async function mark(store: LogStore, id: string): Promise<void> {
   if (!(await hasLogsOf(store, id))) await writeOnce(store, markOf(id), id);
 }
 
-/** Nodes that run look for the mark before each life, and check the store anew without it. Returns the identity. */
+/**
+ * Removes the mark, and returns the identity. Running nodes check the mark before each activation, and verify the store
+ * again if it is gone.
+ */
 export async function unmark(store: LogStore): Promise<string | undefined> {
   const id = await identityOf(store);
   if (id !== undefined) await store.remove(markOf(id));

@@ -5,7 +5,7 @@ import { ClusterError } from '@muster/base';
 import { flush, replaceFile, whenFree } from '@muster/base/files';
 import type { LogStore, LogStoreConfig } from '@muster/log';
 
-/** Where a node remembers which log store has its actors. That has to be outside the store. */
+/** Remembers which log store has a node's actors. That must be kept outside the store. */
 export interface StoreMemory {
   /** The identity of the store. Undefined: no actor of this node has a log. */
   read(): Promise<string | undefined>;
@@ -17,7 +17,7 @@ export interface StoreMemory {
   earlier?(): Promise<LogStoreConfig | LogStore | undefined>;
 }
 
-/** The file `log-store` of the data directory. */
+/** A `StoreMemory` in the file `log-store` of the data directory. */
 export function fileMemory(dataDir: string, { kind, directory }: LogStoreConfig): StoreMemory {
   const path = join(dataDir, 'log-store');
   const present = kind === 'lmdb' && typeof directory === 'string' ? resolve(directory) : undefined;

@@ -1,4 +1,4 @@
-/** How a life takes the log of its actor over, and how the log of a deleted actor goes. */
+/** Takes over an actor's log for a new activation, and erases the log of a deleted actor. */
 import type { Log, LogFence } from '@muster/log';
 import { LogError } from '@muster/log';
 import { entryKinds, lifeEntry, packEntry } from './journal-entry.ts';
@@ -14,9 +14,14 @@ export interface TakeOptions {
 
 export interface TakenLog {
   readonly end: number;
-  /** False: the log has no state, and nothing was written. The first append must begin with the entry of the life. */
+  /**
+   * False: the log has no state, and nothing was written. The first append must begin with the entry of the activation.
+   */
   readonly isBegun: boolean;
-  /** Undefined: the log is only trimmed after a deletion. Without a fence, an old life could write into the next log of the name. */
+  /**
+   * Undefined: the log is only trimmed after a deletion. Without a fence, an old activation could write into the next
+   * log of the name.
+   */
   readonly remover: LogFence | undefined;
 }
 
@@ -36,7 +41,10 @@ export async function takeLog(options: TakeOptions): Promise<TakenLog> {
   }
 }
 
-/** A life never writes behind a `deleted` entry whose log may be removed: it finishes that deletion, and looks again. */
+/**
+ * An activation never writes after a `deleted` entry whose log may be removed: it finishes that deletion, and tries
+ * again.
+ */
 async function tryToTake({ log, node, keepsLog = false }: TakeOptions): Promise<TakenLog | undefined> {
   const fence = log.fence?.();
   const remover = keepsLog ? undefined : fence;
@@ -50,7 +58,10 @@ async function tryToTake({ log, node, keepsLog = false }: TakeOptions): Promise<
   return { end: after, isBegun: false, remover };
 }
 
-/** Deletes the actor if its log ends at `after`. The entry decides that; if the rest fails, the next life does it. @throws LogError */
+/**
+ * Deletes the actor if its log ends at `after`. The entry decides that; if the rest fails, the next activation does it.
+ * @throws LogError
+ */
 export async function eraseLog(log: Log, after: number, remover: LogFence | undefined): Promise<void> {
   const end = await log.append([packEntry(entryKinds.deleted)], { after });
   await (remover?.removeAt(end) ?? log.trim(end - 1));

@@ -1,4 +1,7 @@
-/** While a command fills a store, some of its actors have no log yet, or half of one. No node uses it until the command has ended. */
+/**
+ * Marks a store as unfinished during an import or a move, when some actors have no log yet, or half of one. No node
+ * uses it until the command has ended.
+ */
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { LogHandover } from '../placement/given-logs.ts';
@@ -26,7 +29,7 @@ export async function expectFinished(store: LogStore, node?: string): Promise<vo
   if (command !== undefined) throw unfinished(store, command, node);
 }
 
-/** The store counts as it is, without logs that are not whole. False: it did so before. */
+/** Accepts the store as it is, without its partial logs. False: it was not unfinished. */
 export async function finish(store: LogStore): Promise<boolean> {
   if ((await commandOf(store)) === undefined) return false;
   await new LogHandover(store, '').dropHalves(['import', 'move']);

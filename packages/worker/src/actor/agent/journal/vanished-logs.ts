@@ -17,7 +17,9 @@ export async function allowDeletions(store: LogStore, actor: string): Promise<vo
 /** As many as can live on a node. */
 const maxActors = 10_000;
 
-/** Actors whose logs have left the store while they were running here. */
+/**
+ * Tracks the actors whose logs disappeared from the store while they ran here, so that they do not silently begin anew.
+ */
 export class VanishedLogs {
   readonly #node: string;
   readonly #actors: Set<string> = new Set();
@@ -27,7 +29,10 @@ export class VanishedLogs {
     this.#node = node;
   }
 
-  /** A life begins. Call the result if its log vanishes. What an operator has accepted since then does not count again. */
+  /**
+   * Called when an activation begins. Call the result if its log vanishes. A loss that an operator has accepted since
+   * then does not count again.
+   */
   watch(actor: string): () => void {
     const clearings = this.#clearings;
     return () => void (clearings === this.#clearings && this.#add(actor));

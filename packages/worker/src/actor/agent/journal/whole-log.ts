@@ -1,4 +1,4 @@
-/** What a node does with a log as a whole, outside the life of its actor. */
+/** Helpers for short uses of a log, outside any activation. */
 import type { Log, LogEntry, LogStore } from '@muster/log';
 
 /** Opens a log for as long as the work takes. */

@@ -62,7 +62,7 @@ export class ActorCore<M extends Envelope> {
   #failed: { readonly until: number; readonly refusal: Refusal } | undefined;
   /** Whether it must not become idle, although it gets no messages. */
   #held = false;
-  /** Its way into another process. From `preparing` on, no message starts. */
+  /** The stage of a move to another process. From `preparing` on, no message starts. */
   #move: 'none' | 'wanted' | 'preparing' | 'ready' = 'none';
   /** Whether a snapshot must succeed before it ends because it is idle. No message starts while that is `running`. */
   #check: 'none' | 'needed' | 'running' = 'none';
@@ -104,13 +104,19 @@ export class ActorCore<M extends Envelope> {
     return this.#move === 'ready' && this.#ending === 'reloaded';
   }
 
-  /** Whether a message that came now would be for its next run. A trial before an idle end can still be called off. */
+  /**
+   * Whether a message that came now would be for the next activation. A snapshot probe before an idle stop can still be
+   * cancelled.
+   */
   get isPast(): boolean {
     const goesOn = this.#phase === 'ready' || this.#phase === 'starting';
     return !goesOn || (this.#ending !== undefined && this.#ending !== 'idle');
   }
 
-  /** Whether messages wait for its next run, which running ones hold up. After a deletion, those have a limit of their own. */
+  /**
+   * Whether messages wait for its next activation, which running ones hold up. After a deletion, those have a limit of
+   * their own.
+   */
   get isAwaited(): boolean {
     return this.#ending !== undefined && this.#ending !== 'deleted' && this.waiting > 0 && this.running > 0;
   }
@@ -144,7 +150,7 @@ export class ActorCore<M extends Envelope> {
   arrive(message: M, joins: boolean = false): ActorEffect<M>[] {
     if (this.#failed !== undefined) return [refuse(message, this.#failed.refusal)];
     if (joins && this.#mayJoin(message)) return [this.#run(message)];
-    // It has missed the run that it was for, and the next one may be elsewhere.
+    // It has missed the activation that it was for, and the next one may be elsewhere.
     if (joins && this.#phase === 'terminated') return [refuse(message, { code: 'maintenance', detail: 'moved' })];
     if (this.#ending !== undefined && !restartsHere.has(this.#ending))
       return [refuse(message, { code: 'maintenance', detail: this.#ending })];
@@ -154,11 +160,11 @@ export class ActorCore<M extends Envelope> {
       return [refuse(message, { code: 'not_serializable', detail: 'snapshot', cause })];
     }
     const { size, overflow } = this.#rules;
-    // Listeners also get the places of the mailbox, in which they would wait for ever.
+    // Listeners also get the capacity of the mailbox, in which they would wait for ever.
     if (message.isListener === true && this.#listeners >= 2 * size && overflow !== 'wait')
       return [refuse(message, { code: 'overloaded', detail: 'listeners' })];
     this.#idleSince = undefined;
-    // A message that can start at once needs no room in the mailbox.
+    // A message that can start at once needs no space in the mailbox.
     if (this.#mayRun(message)) return [this.#run(message)];
     const left = this.#mailbox.put(message);
     if (left === undefined) return [];
@@ -237,7 +243,7 @@ export class ActorCore<M extends Envelope> {
    * While it is held, it stays: the other actor of a link would end with it.
    */
   move(now: number): ActorEffect<M>[] {
-    // The offer of an instance that has crashed meanwhile does not hold for the next one, which would never answer.
+    // The offer of an activation that has crashed meanwhile does not hold for the next one, which would never answer.
     if (this.#move === 'none' && this.#phase === 'ready') this.#move = 'wanted';
     return this.#next(now);
   }

@@ -1,6 +1,8 @@
 import type { Clock, Timer } from '@muster/rexi';
 
-/** Rings no later than it is asked to. It may ring too early, because a new timer for each message would be expensive. */
+/**
+ * A timer that fires no later than asked. It may fire early, because a new timer for each message would be expensive.
+ */
 export class Alarm {
   readonly #clock: Clock;
   readonly #ring: () => void;

@@ -1,7 +1,10 @@
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { Crash } from '../../../contract/crash.ts';
 
-/** What the actor's own code has contributed to this end of its supervisor. Undefined: nothing, as when its log is away. */
+/**
+ * The crash of the actor's own code that made its supervisor give up. Undefined: there was none, as when its log is
+ * unreachable.
+ */
 export function crashBehind({ cause, text }: ClusterError, isAtStart: boolean): Crash | undefined {
   if (cause instanceof Crash) return cause;
   // An `init` that hangs or ends its process has thrown nothing.

@@ -11,15 +11,15 @@ export interface StorageChangeGuardOptions extends Pick<ActorsOptions, 'clock' |
   readonly answers: Answers;
 }
 
-/** How often the stores of a node have answered each question. */
+/** How many lookups of each kind the stores of a node have answered. */
 export type Answers = Record<'snapshot' | 'log', number>;
 
 /** How long a start waits for a silent store that its kind does not use. A stall of this process uses up only one step. */
 const maxSilence = { steps: 4, ms: 500 };
 
 /**
- * Keeps an actor from beginning with `init` because its kind has changed where it stores its state. It refuses only if it finds
- * state: most kinds never had any in the other store, and must not depend on it.
+ * Refuses to start an actor with `init` if its kind has switched between snapshots and a log, and the earlier store has
+ * its state. It refuses only if it finds state: most kinds never had any in the other store, and must not depend on it.
  */
 export class StorageChangeGuard {
   readonly #options: StorageChangeGuardOptions;
@@ -69,7 +69,7 @@ export class StorageChangeGuard {
   /** Undefined: the store cannot say. */
   async #finds(search: Promise<boolean>, lookup: keyof Answers): Promise<boolean | undefined> {
     const { clock, note, name, logs, answers } = this.#options;
-    // In a burst, the question waits behind those of other starts.
+    // In a burst, the lookup waits behind those of other starts.
     const progress = (): number => answers[lookup] + (logs.activationLimiter?.passed ?? 0);
     let [known, silentSteps] = [progress(), 0];
     const renews = (): boolean => {

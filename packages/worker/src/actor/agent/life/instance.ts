@@ -49,7 +49,7 @@ export interface ActivationOptions {
   readonly hung: (activation: Activation, cause: string) => void;
 }
 
-/** The most ms by which the end of an actor is postponed for the snapshots of its neighbours. */
+/** The maximum ms by which an actor's stop is postponed for the snapshots of other actors in its process. */
 export const maxOwedMs = 300_000;
 
 /** Maximum length of a log line. */
@@ -67,8 +67,8 @@ const noObjects = packRefusal(
 );
 
 /**
- * One run of an actor, from its start in an executor until it has ended there completely. For the executor, it is a
- * task that ends on request. Its messages are separate tasks.
+ * One lifetime of an actor in an executor, as the agent sees it: from its start until it has completely ended. For the
+ * executor, it is a task that ends on request. Its messages are separate tasks.
  */
 export class Activation implements OwnRunning {
   readonly executor: Executor;
@@ -271,13 +271,16 @@ export class Activation implements OwnRunning {
     this.#time.watchedUntil = this.#options.clock.now() + (Number(Buffer.from(payload).toString()) || 0);
   }
 
-  /** How much longer its process packs a last snapshot, or may be silent. The latter counts from `askedAt` at the earliest, and until `latest`. */
+  /**
+   * How much longer its process may pack a last snapshot, or be silent. Silence counts from `askedAt` at the earliest,
+   * and until `latest`.
+   */
   #sparedMs(askedAt: number, latest: number): number {
     const silent = this.#isHurried ? 0 : Math.min(this.#time.silentUntil(askedAt), latest);
     return Math.max(this.#time.packsUntil, silent) - this.#options.clock.now();
   }
 
-  /** Postpones `step` while it is spared. Returns whether it has. */
+  /** Postpones `step` while `#sparedMs` grants more time. Returns whether it did. */
   #postpone(step: () => void): boolean {
     const { clock, rules } = this.#options;
     const asked = this.#askedAt;
@@ -436,7 +439,7 @@ interface Home {
   readonly isShared: boolean;
 }
 
-/** The owner is this run, or the kind, so that no other tasks share the executor. */
+/** The owner is this activation, or the kind, so that no other tasks share the executor. */
 function ownerOf({ kind, task }: ActivationOptions, isShared: boolean): string {
   return isShared ? `actors ${kind}` : `actor ${task}`;
 }
@@ -449,7 +452,7 @@ async function findHome(options: ActivationOptions, signal: AbortSignal): Promis
   try {
     return { executor: await acquire(options, ownerOf(options, isShared), signal), isShared };
   } catch (error) {
-    // While others get their turn, it asks again.
+    // It retries while other actors keep getting processes.
     if (!isOverloaded(error) || rules.mayShare !== true || evictor.processStarts > processStarts) throw error;
     const executor = await executors.acquire('shared', ownerOf(options, true), {
       left: () => signal,

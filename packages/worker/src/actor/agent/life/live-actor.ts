@@ -31,11 +31,11 @@ import { isSubscription, remindOf } from '../../define/orders.ts';
 // An actor from its first message to its end:
 //
 //   enter       gives a message to `ActorCore`, which has the mailbox and decides what happens next
-//   #perform    carries out what the core has decided
-//   #start      lets a supervisor start an `Activation`: one run of the actor, in one executor
+//   #perform    carries out the core's decisions
+//   #start      lets a supervisor start an `Activation`: one lifetime of the actor, in one executor
 //   #run        gives a message its turn, through `Persistence`, which has the snapshot or the log
-//   #crashed    tells the `Watchers`, while the supervisor starts the next run
-//   #ended      follows the last run, once its state is stored
+//   #crashed    tells the `Watchers`, while the supervisor starts the next activation
+//   #ended      follows the last activation, once its state is stored
 
 const ofLink = 'the linked actor';
 
@@ -51,7 +51,10 @@ export interface LiveActorOptions extends ActorsOptions, Pick<KeepingOptions, 'p
   readonly forget: () => void;
 }
 
-/** One actor of this node. It carries out the decisions of `ActorCore`, and a supervisor restarts it. */
+/**
+ * One actor of this node, across its activations. Carries out the decisions of `ActorCore`, and lets a supervisor
+ * restart the actor after a crash.
+ */
 export class LiveActor {
   readonly name: string;
   readonly #options: LiveActorOptions;
@@ -59,17 +62,17 @@ export class LiveActor {
   readonly #core: ActorCore<Message>;
   readonly #messages: Map<JobView, Message> = new Map();
   readonly #exitListeners: (() => void)[] = [];
-  /** Requests that wait for the end of the current run. */
+  /** Requests that wait for the end of the current activation. */
   readonly #watchers: Watchers = new Watchers();
   readonly #persistence: Persistence;
   #madeOverstay: StopDeadline | undefined;
   /** Ends of linked actors that it has not been informed about yet. */
   readonly #pendingExits: ActorExit[] = [];
-  /** The rules of the jobs module with which the current run started. */
+  /** The rules of the jobs module with which the current activation started. */
   #rules: ActorRules;
   #supervisor: Supervisor | undefined;
   #why: ActorEnd = 'closing';
-  /** Its next run is on another node, whose snapshots a late write from here would undo. */
+  /** Its next activation is on another node, whose snapshots a late write from here would undo. */
   #isLeaving = false;
   /** It has ended, and tries again to store its last snapshot. */
   #isStoring = false;
@@ -122,7 +125,7 @@ export class LiveActor {
     return { kind, key, phase, waiting, running };
   }
 
-  /** What observers are told of it. */
+  /** The facts about the actor for observers. */
   get facts(): ActorFacts {
     return {
       ...this.info,
@@ -133,7 +136,7 @@ export class LiveActor {
     };
   }
 
-  /** Whether its next run continues with the same state. */
+  /** Whether its next activation continues with the same state. */
   get keeps(): boolean {
     return keepsState(this.#rules);
   }
@@ -154,7 +157,7 @@ export class LiveActor {
     this.#perform(this.#core.arrive(message, joins && this.#activation?.hasAlike(job.entry) !== false));
   }
 
-  /** The index has named it. If it is starting or ending, the index names it again. */
+  /** Called when the index lists the actor as due. If it is starting or ending, the index lists it again. */
   wake(args: Uint8Array): Promise<ActorDown> {
     const { phase } = this.#core;
     if (phase !== 'ready' && phase !== 'busy') return Promise.resolve({ reason: 'later' });
@@ -199,7 +202,7 @@ export class LiveActor {
     return !this.isDown || this.#isStoring;
   }
 
-  /** Reports the end of the current run once, unless the job leaves before. */
+  /** Reports the end of the current activation once, unless the job leaves before. */
   watch(job: JobView, listener: (down: ActorDown) => void): void {
     this.#watchers.add(job, { told: listener });
   }
@@ -284,8 +287,9 @@ export class LiveActor {
   }
 
   /**
-   * Ends like the other actor: with a crash after a crash, otherwise when no message is running, with its state saved. An early link does not
-   * concern the run that ends. With `trapExit`, it is told instead, as soon as it is ready.
+   * * Ends like the other actor: with a crash after a crash, otherwise when no message is running, with its state
+   * saved. An early link does not concern the activation that ends. With `trapExit`, it is told instead, as soon as it
+   * is ready.
    */
   #exit(other: ActorExit, { isEarly = false }: Pick<Watcher, 'isEarly'> = {}): void {
     const activation = this.#activation;
@@ -306,7 +310,9 @@ export class LiveActor {
     this.#alarm.ringBy(this.#core.nextAt);
   }
 
-  /** They end last, so that they get all that the other messages publish. Their readers go on with the next run. */
+  /**
+   * They end last, so that they get all that the other messages publish. Their readers go on with the next activation.
+   */
   #endSubscriptions(): void {
     const activation = this.#activation;
     if (activation === undefined || activation.isDraining) return;
@@ -395,14 +401,14 @@ export class LiveActor {
     );
     this.#supervisor = supervisor;
     this.#isLeaving = false;
-    // The next run may start at another node, so the last snapshot must be stored first.
+    // The next activation may start at another node, so the last snapshot must be stored first.
     void supervisor.ended.then(async (end) => {
       await this.#persistence.close();
       this.#ended(end, evictor.processStarts > processStarts);
     });
   }
 
-  /** The rules for a run that starts now. */
+  /** The rules for an activation that starts now. */
   get #nextRules(): ActorRules {
     return this.#options.newRules() ?? this.#rules;
   }
@@ -445,7 +451,7 @@ export class LiveActor {
     this.#perform(this.#core.up(this.#now, activation.checks));
   }
 
-  /** It continues in another process, from its snapshot or its log, if there is room for one. */
+  /** Restarts the actor in another process, from its snapshot or its log, if the node has capacity for one. */
   #move(activation: Activation): void {
     if (!this.keeps) return;
     const withdraw = this.#options.executors.whenReplaced?.(activation.executor, () => {
@@ -520,7 +526,7 @@ export class LiveActor {
     this.#perform(this.#core.crashed(cause));
     if (!isNew) return;
     this.#lastCrash = cause;
-    // Its next run may belong in another copy of the service.
+    // Its next activation may belong in another copy of the service.
     if (this.#options.lacksLease?.(this.#options.kind) === true) this.#options.clock.soon(() => void this.end('moved'));
     this.#options.note('actor-crashed', { actor: this.name, cause, ...(this.#isUnheard && { unheard: true }) });
     // A linked actor acts on this, so it waits for the log like any other output.

@@ -1,14 +1,14 @@
 import type { Overflow } from '../../../contract/actor-table.ts';
 
-/** What a mailbox needs to know about a message. */
+/** The properties of a message that a mailbox needs. */
 export interface Envelope {
   /** Whether it may run at the same time as others. */
   readonly concurrent: boolean;
-  /** A concurrent stream. It may last for ever, so nothing waits for its place. */
+  /** A concurrent stream. It may last for ever, so no message waits for it to end. */
   readonly isListener?: boolean;
 }
 
-/** Waiting messages in order of arrival. */
+/** The bounded queue of an actor's waiting messages, in order of arrival. */
 export class Mailbox<M extends Envelope> {
   #size: number;
   #overflow: Overflow;

@@ -4,7 +4,7 @@ import type { JobView } from '../../../contract/views.ts';
 import type { OutputGate } from '../journal/held-events.ts';
 import type { Envelope } from './mailbox.ts';
 
-/** Where a message runs. */
+/** The permission for a message to start, with the executor and the activation in which it runs. */
 export interface Turn {
   readonly executor: Executor;
   /** The actor's task number. */
@@ -20,7 +20,7 @@ export interface Turn {
    * kill of the process would lose.
    */
   readonly giveUp?: (() => void) | undefined;
-  /** Whether the actor stands still, since its copy lacks the lease. */
+  /** Whether the actor is suspended, because its copy lacks the lease. */
   readonly isSuspended?: () => boolean;
   /** Stops the actor alone, for a handler that is out of time. Only if the handler occupies it, in a process that may have others. */
   readonly halt?: (() => void) | undefined;

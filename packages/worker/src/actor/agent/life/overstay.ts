@@ -9,7 +9,7 @@ export interface StopDeadlineOptions extends Pick<ActorsOptions, 'clock' | 'fail
   readonly running: () => readonly JobView[];
   /** The actor no longer waits for this message. */
   readonly dismiss: (job: JobView) => void;
-  /** Starts the concurrent calls that wait for the next run. */
+  /** Starts the concurrent calls that wait for the next activation. */
   readonly admit: () => void;
 }
 
@@ -17,10 +17,10 @@ export interface StopDeadlineOptions extends Pick<ActorsOptions, 'clock' | 'fail
 const streamMs = 1_000;
 /** The same for other messages, before they count as stuck. */
 const stuckMs = 30_000;
-/** How long a handler may ignore the order to end, in ms. */
+/** How long a handler may ignore the command to end, in ms. */
 const killMs = 500;
 
-/** Ends the messages that keep an actor from ending. */
+/** Ends the running messages that delay an actor's stop for too long. */
 export class StopDeadline {
   readonly #options: StopDeadlineOptions;
   readonly #timers: Set<Timer> = new Set();
@@ -31,7 +31,10 @@ export class StopDeadline {
     this.#options = options;
   }
 
-  /** Somebody waits for the actor's next run, or its node ends soon. `keeps`: that run has its state, so streams can go on there. */
+  /**
+   * Called when a message waits for the next activation, or the node ends soon. `keeps`: that activation has the state,
+   * so streams can resume there.
+   */
   awaited(keeps: boolean): void {
     if (this.#isAwaited) return;
     this.#isAwaited = true;
@@ -66,7 +69,7 @@ export class StopDeadline {
     this.#end(running(), text);
   }
 
-  /** The run has ended. */
+  /** The activation has ended. */
   over(): void {
     for (const timer of this.#timers) timer.cancel();
     this.#timers.clear();
@@ -74,8 +77,9 @@ export class StopDeadline {
   }
 
   /**
-   * A running message may wait for one that waits for the next run, as a long poll does for a write. So if it is still there after
-   * `stuckMs`, it ends if it is concurrent. Otherwise concurrent calls start beside it, as they would if the actor stayed.
+   * * A running message may wait for one that waits for the next activation, as a long poll does for a write. So if it
+   * is still there after `stuckMs`, it ends if it is concurrent. Otherwise concurrent calls start beside it, as they
+   * would if the actor stayed.
    */
   #watch(): void {
     const { name, running, admit } = this.#options;

@@ -31,7 +31,10 @@ interface PersistenceOptions extends ActorsOptions {
 
 const codec = new ValueCodec();
 
-/** Keeps the state of one actor from run to run: in a log if its kind is durable, otherwise in snapshots, if it has any. */
+/**
+ * Keeps the state of one actor between activations: in a log if its kind is durable, otherwise in snapshots, if it has
+ * any.
+ */
 export class Persistence {
   readonly snapshots: SnapshotWriter;
   /** Until when its start has last waited for PostgreSQL. Infinity: it does now. */
@@ -39,11 +42,11 @@ export class Persistence {
   readonly #options: PersistenceOptions;
   readonly #storageGuard: StorageChangeGuard;
   #rules: ActorRules;
-  /** The log of the current run, for a durable actor. */
+  /** The log of the current activation, for a durable actor. */
   #journal: Journal | undefined;
   #life: OpenLog | undefined;
   readonly #remindJob: string;
-  /** Why the current run has lost its log. */
+  /** Why the current activation has lost its log. */
   #loss: JournalLoss | undefined;
 
   constructor(options: PersistenceOptions) {
@@ -62,11 +65,11 @@ export class Persistence {
     });
   }
 
-  /** Resolves with the start arguments of a run with these rules. @throws ClusterError `unavailable` */
+  /** Resolves with the start arguments of an activation with these rules. @throws ClusterError `unavailable` */
   open(rules: ActorRules, signal: AbortSignal): Promise<Uint8Array> {
     this.#rules = rules;
     if (rules.durable) return this.#waitFor(this.#beginJournal(signal));
-    // The kind may have been durable in the run before.
+    // The kind may have been durable in the previous activation.
     void this.#journal?.close().catch(() => undefined);
     this.#journal = undefined;
     const args = (): Promise<Uint8Array> =>
@@ -121,9 +124,9 @@ export class Persistence {
     return payload;
   }
 
-  /** The run has its state. */
+  /** Called when the activation has its state. */
   up(): void {
-    // This life does not write when it is used, so a later one with an expiry must not count from an earlier use.
+    // This activation does not write when it is used, so a later one with an expiry must not count from an earlier use.
     if (this.#rules.expireMs === undefined && this.#journal?.pendingWork.usedUntil !== undefined)
       this.#journal.change({ usedUntil: null });
     this.#life?.schedule?.begin();
@@ -152,7 +155,7 @@ export class Persistence {
     if (life === undefined || journal === undefined) return message.turn(turn);
     const { executor, actor, failed } = turn;
     const effects = this.#effectsOf(message.job, life, due?.run);
-    // Muster's own actors ask their log themselves.
+    // Built-in actors ask their log themselves.
     const isContested = this.#options.isContested === true && this.#rules.isOwn !== true;
     const hold = (events: ExecutorEvents): ExecutorEvents =>
       (message.outputGate = new OutputGate({
@@ -167,7 +170,10 @@ export class Persistence {
     message.turn({ executor, actor, failed, halt: turn.halt, hold, args: due?.args });
   }
 
-  /** What one message may do to its durable actor. A reminder is used up with the first events of its handler, or when that returns. */
+  /**
+   * The effects that one message may have on its durable actor. A reminder is consumed with the first events of its
+   * handler, or when that returns.
+   */
   #effectsOf(job: JobView, life: OpenLog, run: ReminderRun | undefined): MessageLife {
     const { journal, schedule } = life;
     let hasFailed = false;
@@ -246,7 +252,7 @@ export class Persistence {
     this.#options.end('deleted');
   }
 
-  /** The turn of the order `delete`. */
+  /** Carries out the command `delete` once it is its turn. */
   #delete(message: Message, life: OpenLog): void {
     const { answer, fail, name } = this.#options;
     this.#erase(life);
@@ -260,13 +266,13 @@ export class Persistence {
   }
 
   /**
-   * The actor can record nothing more. If another run has taken over the log, this one ends, and its messages go there.
-   * Messages that have recorded events fail, because a repetition would record them twice.
+   * * The actor can record nothing more. If another activation has taken over the log, this one ends, and its messages
+   * go there. Messages that have recorded events fail, because a repetition would record them twice.
    */
   #lostLog(journal: Journal, loss: JournalLoss): void {
     const { name, note, fail, messages } = this.#options;
     const { cause, isTaken } = loss;
-    // Replies of a run that has crashed may still wait for its log.
+    // Replies of an activation that has crashed may still wait for its log.
     const isCurrent = journal === this.#journal;
     if (isCurrent) this.#loss = loss;
     if (isCurrent) note('actor-log-lost', { actor: name, cause });

@@ -8,7 +8,10 @@ const maxBlockedMs = 60_000;
 
 const times: WeakMap<Executor, HangDetector> = new WeakMap();
 
-/** What the agent knows of a process with actors, to tell one that hangs from one that takes their snapshots. All times are of the agent's clock. */
+/**
+ * Lets the agent tell an executor that hangs from one that is busy taking its actors' snapshots. All times are on the
+ * agent's clock.
+ */
 export class HangDetector {
   /** Its actors. */
   readonly residents: Set<object> = new Set();
@@ -16,7 +19,10 @@ export class HangDetector {
   readonly savers: Set<object> = new Set();
   /** Those that were stopped for a handler which may still have effects. */
   readonly halted: Set<object> = new Set();
-  /** A shared process keeps the time of its actors' ends and trials itself. It has announced that it may be silent until then. */
+  /**
+   * A shared process enforces the deadlines of stops and snapshot probes itself. It has announced that it may be silent
+   * until this time.
+   */
   watchedUntil = 0;
   #packsUntil = 0;
   /** The same without a packing that is under way. */
@@ -47,7 +53,7 @@ export class HangDetector {
     this.#packsUntil = this.#graceUntil = Math.max(this.#graceUntil, graceUntil);
   }
 
-  /** Until when it may be silent while an actor waits for it that was asked at `askedAt`. */
+  /** Until when the process may be silent, for an actor that was asked to stop at `askedAt`. */
   silentUntil(askedAt: number): number {
     return Math.max(askedAt, this.watchedUntil) + (this.residents.size > 1 ? maxBlockedMs : 0);
   }

@@ -18,7 +18,8 @@ interface Supervised extends Pick<ChildSpec, 'id' | 'start'> {
   readonly nextRules: () => ActorRules;
 }
 
-// An actor's rules are read when needed, because they can change with each run. Getters in object literals would take 2 KB for each actor.
+// An actor's rules are read when needed, because they can change with each activation. Getters in object literals would
+// take 2 KB for each actor.
 
 /** The options of an actor's supervisor. */
 export class Supervision implements SupervisorOptions {

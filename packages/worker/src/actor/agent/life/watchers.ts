@@ -1,16 +1,16 @@
 import type { JobView, SessionView } from '../../../contract/views.ts';
 import type { ActorDown } from '../../define/orders.ts';
 
-/** Receives the end of a run. */
+/** Receives the end of an activation. */
 export interface Watcher {
   readonly told: (down: ActorDown) => void;
   /** The name of the linked actor. Absent: it only watches. */
   readonly linkedTo?: string | undefined;
-  /** It came when a run was ending, and belongs to the next one. */
+  /** It came while an activation was ending, and belongs to the next one. */
   isEarly?: boolean;
 }
 
-/** The watchers of one run of an actor. Each is informed once, unless it has left. */
+/** The monitors and links of one activation. Each is told once of its end, unless it has left. */
 export class Watchers {
   readonly #all: Map<JobView, Watcher> = new Map();
 
@@ -43,17 +43,17 @@ export class Watchers {
     return undefined;
   }
 
-  /** A run has begun, to which all belong. */
+  /** An activation has begun, and all watchers belong to it. */
   begin(): void {
     for (const watcher of this.#all.values()) watcher.isEarly = false;
   }
 
-  /** `keepsEarly`: there can be a next run. */
+  /** `keepsEarly`: there can be a next activation. */
   tell(down: ActorDown, keepsEarly: boolean = false): void {
     this.take(keepsEarly)(down);
   }
 
-  /** Removes the watchers of this run. The returned function informs them. */
+  /** Removes the watchers of this activation. The returned function informs them. */
   take(keepsEarly: boolean = false): (down: ActorDown) => void {
     const watchers = [...this.#all].filter(([, { isEarly }]) => !keepsEarly || isEarly !== true);
     for (const [job] of watchers) this.#all.delete(job);

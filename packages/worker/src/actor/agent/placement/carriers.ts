@@ -2,14 +2,14 @@ import { pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import type { SessionView } from '../../../contract/views.ts';
 
-/** Milliseconds without a question for a part, after which another coordinator may take a move over. */
+/** Milliseconds without a request for a part, after which another coordinator may take a move over. */
 const stalledMs = 5_000;
 /** Milliseconds that a request waits for the move of another coordinator: less than its own coordinator waits for the answer. */
 const maxWaitMs = 8_000;
 
 /**
- * Who carries the logs that this process has begun to give away, until it hears that they are gone. All coordinators want the logs of
- * a draining node at once. If each took over what another has begun, a large log would never arrive.
+ * Tracks which coordinator is transferring each log that this node has begun to hand over. All coordinators want the
+ * logs of a draining node at once. If each took over a transfer that another has begun, a large log would never arrive.
  */
 export class LogTransferOwners {
   readonly #clock: Clock;

@@ -5,12 +5,12 @@ import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes } from '../journal/journal-entry.ts';
 import { withLog } from '../journal/whole-log.ts';
 
-/** What a node says of a log: it has it, it has begun to give it away, or it has none. */
+/** A node's relation to a log: it has it, it has begun to hand it over, or it has none. */
 export type Holding = 'here' | 'given' | 'none';
 
 /** A part of a log on its way to another node. */
 export interface LogPart {
-  /** The same for all parts of one journey: of two that begin, the newer one goes on. */
+  /** The id of the transfer, the same for all its parts. Of two concurrent transfers, the newer one continues. */
   readonly journey: string;
   /** Parts of a journey are counted from 0. */
   readonly part: number;
@@ -37,11 +37,12 @@ const nameless = 'leaving';
 export const broughtBy = 'brought-by:';
 
 /**
- * Logs that nodes keep to themselves, and give to another one when they drain. A log counts as here once it has arrived whole, and no more
- * once it has begun to leave: so at no time two nodes say that they have it.
+ * Hands the logs in a node's own store to other nodes, as in a drain, and receives theirs. A log counts as here once it
+ * has arrived whole, and stops counting once it has begun to leave. So two nodes never both say that they have it.
  *
- * A node that is killed in a move keeps its copy. That is known by its departure, the first journey on which it began to leave, and
- * the log remembers the departure wherever it goes, until the copy is removed.
+ * Each transfer has an id, its `journey`. A node that is killed in a transfer keeps its copy. The copy is identified by
+ * its `departure`: the first journey on which it began to leave. The log carries that departure along until the copy is
+ * removed.
  */
 export class LogHandover {
   readonly #store: LogStore & { names?(): string[]; has?(name: string): boolean };
@@ -228,8 +229,8 @@ export class LogHandover {
   }
 
   /**
-   * Writes the log of an actor that has none, or half of one. Unlike `take`, it reckons with a life that does not ask first.
-   * False: such a life has written to the log, which stays as it is.
+   * Writes the log of an actor that has none, or half of one. Unlike `take`, it allows for an activation that starts
+   * without asking. False: such an activation has written to the log, which stays as it is.
    */
   async restore(actor: string, parts: readonly (readonly Uint8Array[])[]): Promise<boolean> {
     await this.#clear(actor);

@@ -3,12 +3,16 @@ import type { SessionView } from '../../../contract/views.ts';
 
 /** Milliseconds after which messages go on if their coordinator has begun no introduction, as with a node that drains. */
 const unannouncedMs = 5_000;
-/** The same once it has begun: longer than its three rounds of questions can take. An actor that starts sooner may get an outdated log. */
+/**
+ * The same once it has begun: longer than its three rounds of requests can take. An actor that starts sooner may get an
+ * outdated log.
+ */
 const announcedMs = 35_000;
 
 /**
- * A node cannot know that it was given up while it was away, or that other nodes hold logs. So messages to durable actors wait, once in
- * each session, until their coordinator has asked other nodes and brought the roster.
+ * Holds back messages to durable actors, once in each session, until the coordinator has brought the roster from other
+ * nodes (the introduction). A node cannot know by itself that it was given up while it was away, or that other nodes
+ * hold logs.
  */
 export class RosterGate {
   readonly #clock: Clock;

@@ -10,7 +10,10 @@ const rosterLog = '/roster';
 /** The newest entry of this log is the store's own count of `moves`. Earlier builds would drop it from the roster. */
 const movesLog = '/moves';
 
-/** A node's copy of the roster. It is in the node's own log store; without such a store, only in memory. */
+/**
+ * A node's copy of the roster: the nodes that may hold logs of actors. It is kept in the node's own log store, or only
+ * in memory if there is none.
+ */
 export class StoredRoster {
   /** The identity of the node's own store. Empty: it has none. */
   id = '';
@@ -37,7 +40,7 @@ export class StoredRoster {
     return this.#entries;
   }
 
-  /** What it says of the node's own store. */
+  /** The roster's entry for the node's own store. */
   get own(): RosterEntry | undefined {
     return this.#entries.find(({ store }) => store === this.id);
   }

@@ -10,13 +10,14 @@ import type { LogHandover, LogPart } from './given-logs.ts';
 import { RosterGate } from './introductions.ts';
 import { BoundedMap } from '../recent.ts';
 
-// The node's side of finding and moving logs. The coordinator's `Holders` gives the orders, and contract/actor-order.ts explains them.
+// The node's side of finding and moving logs. The coordinator's `LogLocator` sends the commands, and
+// contract/actor-order.ts explains them.
 //
-//   LogOrders.perform   carries out one order
-//   GivenLogs           knows whether a log is here, is leaving or has left
-//   Carriers            lets one coordinator at a time move a log
-//   KeptRoster          lists the nodes that hold logs
-//   Introductions       holds messages back until their coordinator has brought the roster
+//   LogCommands.perform   carries out one command
+//   LogHandover           knows whether a log is here, is leaving or has left
+//   LogTransferOwners     lets one coordinator at a time move a log
+//   StoredRoster          lists the nodes that hold logs
+//   RosterGate            holds messages back until their coordinator has brought the roster
 
 export interface LogCommandsOptions {
   readonly logs: ActorLogs;
@@ -26,7 +27,7 @@ export interface LogCommandsOptions {
   readonly end: (actor: string) => Promise<void>;
   /** Whether a message to the actor runs or waits. */
   readonly isBusy: (actor: string) => boolean;
-  /** Hears of each order about a log. */
+  /** Called for each command about a log. */
   readonly notice: (order: string, actor: string) => void;
   /** Ends all durable actors. */
   readonly endAll: () => void;
@@ -34,7 +35,7 @@ export interface LogCommandsOptions {
   readonly kinds: () => ReadonlySet<string>;
 }
 
-/** The arguments of all orders; PROTOCOL.md says which order has which. */
+/** The arguments of all commands; PROTOCOL.md says which command has which. */
 interface Args extends Partial<LogPart> {
   readonly isHome?: boolean;
   readonly ticket?: number;
@@ -63,7 +64,10 @@ interface Answer {
 }
 
 const codec = new ValueCodec();
-/** Milliseconds without a question after which a draining node ends, unless it waits for a coordinator that will say when it is done. */
+/**
+ * Milliseconds without a request after which a draining node ends, unless it waits for a coordinator that will say when
+ * it is done.
+ */
 const quietMs = 1_000;
 /** Milliseconds for which a node says that a log has just left it: longer than a coordinator waits for all answers. */
 const recentMs = 10_000;
@@ -74,7 +78,7 @@ const maxBatchedBytes = 32 * 1024;
 /** Names in the warning about logs that stay. */
 const maxNamed = 20;
 
-/** What coordinators ask about the logs of a node, and do with them. */
+/** Handles the commands with which coordinators find, create and move the logs of this node. */
 export class LogCommands {
   readonly rosterGate: RosterGate;
   readonly #options: LogCommandsOptions;
@@ -83,9 +87,9 @@ export class LogCommands {
   #lastTicket = 0;
   readonly #goneAt: BoundedMap<number> = new BoundedMap();
   readonly #transferOwners: LogTransferOwners;
-  /** When somebody has asked for one last. */
+  /** When a coordinator last sent such a command. */
   #askedAt = -Infinity;
-  /** Orders that are finding out whether the node has no logs. It takes none meanwhile. */
+  /** The number of commands that are checking whether the node has no logs. It takes none meanwhile. */
   #leaving = 0;
   /** Sessions whose coordinator has moved all logs that it can. */
   readonly #finished: WeakSet<SessionView> = new WeakSet();
@@ -165,12 +169,12 @@ export class LogCommands {
       order !== 'take' &&
       (args.digest ?? args.ticket ?? (order === 'gone' ? args.seen : undefined)) === undefined
     )
-      // Nobody has to give what all of them have.
+      // A log in a shared store need not be handed over.
       return { reason: order === 'where' || order === 'begin' ? 'here' : 'none' };
     if (order !== 'where') this.#askedAt = clock.now();
     if (order === 'keys') return { reason: 'keys', keys: logs.isGivenUp ? [] : given.keys(kind) };
     if (order === 'held') return { reason: 'keys', ...pageOf(logs.isGivenUp ? [] : given.actors(), args.after) };
-    // A handler may take long, and questions about the log should not wait for it.
+    // A handler may take long, and requests about the log should not wait for it.
     if (order === 'give' && args.ifIdle !== true) await end(actor);
     if (order === 'give' && !args.after) await this.#transferOwners.waitFor(actor, session);
     return logs.locks.take(actor, async () => {
@@ -320,7 +324,7 @@ export class LogCommands {
     }
   }
 
-  /** What the node says of its store, and its roster unless the coordinator has the same. */
+  /** The node's report about its store, with its roster unless the coordinator has the same. */
   #facts({ digest }: Args): object {
     const { roster, isShared } = this.#options.logs;
     const isSame = digest === digestOfRoster(roster.entries);

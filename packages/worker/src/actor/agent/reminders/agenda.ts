@@ -53,7 +53,10 @@ export function standInFor({ size }: Outbox): Uint8Array {
 const maxFailed = 10_000;
 const maxFailedBytes = 16 * 1024 * 1024;
 
-/** What the log of an actor says about its future: its reminders, its messages, and its last use, from which its expiry counts. */
+/**
+ * A durable actor's future work, as recorded in its log: reminders, unsent and failed messages, and the last use, from
+ * which its expiry counts.
+ */
 export class PendingWork {
   /** It outlives a deletion. */
   readonly outbox: Outbox = new Outbox();
@@ -99,7 +102,7 @@ export class PendingWork {
     [this.usedUntil, this.bytes] = [undefined, 0];
   }
 
-  /** The changes that give this agenda. */
+  /** The changes that rebuild this object. */
   get changes(): PendingWorkChange[] {
     const { usedUntil } = this;
     return [...this.reminders.values(), ...this.failed.values(), ...(usedUntil === undefined ? [] : [{ usedUntil }])];

@@ -24,7 +24,7 @@ interface Change extends Partial<Mark> {
 
 /** Milliseconds for which a due mark is left to the node that made it, where its actor may be running. */
 const ownersMs = 3_000;
-/** Milliseconds until it is asked again whether a due actor is still that of another copy. */
+/** Milliseconds until the next check of whether a due actor still belongs to another copy. */
 const othersMs = 500;
 /** Milliseconds until an actor is named again although its marks are the same. */
 const backoff = { first: 1_000, max: 60_000 };
@@ -34,9 +34,10 @@ const spareEntries = 128;
 const marksPerAppend = 200;
 
 /**
- * Finds the actors of one kind that have a due reminder or may have expired, although they sleep. It is a log that all nodes of a store
- * append to and read. It may name an actor needlessly, but never too late: a life drops only marks that it knew before it made sure that
- * it has the actor's log, and its own mark takes their place in the same entry.
+ * An index of the actors of one kind that have a due reminder or may have expired, including those that are not
+ * running. It is a log that all nodes of a store append to and read. It may name an actor needlessly, but never too
+ * late: an activation drops only marks that it knew before it confirmed that it owns the actor's log, and its own mark
+ * replaces them in the same entry.
  */
 export class DueIndex {
   readonly #log: Log;
@@ -149,7 +150,7 @@ export class DueIndex {
     if (at !== undefined) marks.set(id ?? position, { at, node });
     if (marks.size === 0) this.#marks.delete(key);
     else this.#marks.set(key, marks);
-    // A life that starts and fails again and again marks the same time.
+    // An actor that keeps starting and failing marks the same time.
     if (marks.size === 0 || (id === undefined && (at ?? 0) > this.#namedAt(key))) this.#named.delete(key);
     const until = this.#named.get(key)?.until ?? 0;
     for (const mark of marks.values()) this.nextAt = Math.min(this.nextAt, Math.max(until, this.#dueAt(mark)));

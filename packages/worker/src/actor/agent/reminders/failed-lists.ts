@@ -7,7 +7,10 @@ import { factsOf } from './failed.ts';
 /** Logs that are read at a time. */
 const batchSize = 16;
 
-/** The failed reminders and messages of these actors, as far as the node has their logs. It takes no log over. @throws ClusterError `unavailable` */
+/**
+ * Lists the failed reminders and messages of these actors, as far as the node has their logs. It takes no log over.
+ * @throws ClusterError `unavailable`
+ */
 export async function listFailed(
   logs: ActorLogs,
   actors: readonly Pick<FailedMessage, 'kind' | 'key'>[],

@@ -4,7 +4,7 @@ import type { FailedMessage } from '@muster/rexi';
 /** The last time that a Date can have. */
 export const never = 8.64e15;
 
-/** What has failed: a reminder of the actor, or a message that it has sent. */
+/** The thing that failed: a reminder of the actor, or a message that it has sent. */
 type Subject =
   | { readonly reminder: string }
   | { readonly to: string; readonly handler: string; readonly carrier?: Carrier | undefined };
@@ -37,7 +37,7 @@ export function isFailedName(name: string): boolean {
   return /^\$failed \d+$/.test(name);
 }
 
-/** What operators are told, which leaves its data out. Empty: it may still run. */
+/** The facts for operators, without the message's data. Empty: its handler may still run. */
 export function factsOf({ at, failed }: Failed): Omit<FailedMessage, 'kind' | 'key'>[] {
   const { number, why } = failed;
   const subject = 'to' in failed ? { to: failed.to, handler: failed.handler } : { reminder: failed.reminder };

@@ -10,7 +10,10 @@ interface Waiter {
 /** Senders of one kind that wait to be named. The index names further ones. */
 const maxSenders = 10_000;
 
-/** Lets the question `actors-due` wait until an actor of this node has something to do. What is lost here is still in the index. */
+/**
+ * Implements the long poll `actors-due`, which waits until an actor of this node has work. A notification that is lost
+ * here is still in the index.
+ */
 export class DueNotifier {
   readonly #options: { readonly clock: Clock; readonly now: () => number };
   /** By kind: the keys of actors with new messages. */
@@ -60,7 +63,7 @@ export class DueNotifier {
     this.#waiters.delete(waiter);
   }
 
-  /** The newest question is the least likely to be that of a service that has ended. */
+  /** The newest poll is the least likely to be that of a service that has ended. */
   #tellOne(kind: string, at: number): void {
     [...this.#waiters].findLast(({ kinds, until }) => at < until && kinds.includes(kind))?.told.abort(null);
   }

@@ -1,7 +1,7 @@
 import type { Carrier } from '@muster/base';
 import type { Delivery } from '@muster/rexi';
 
-/** What `ctx.send` was given. */
+/** The arguments of `ctx.send`. */
 export interface Outgoing {
   /** `kind/key`. */
   readonly to: string;
@@ -24,7 +24,7 @@ interface Commit {
   readonly isWhole?: true;
 }
 
-/** How the delivery to one receiver stands. */
+/** The state of the delivery to one receiver. */
 interface Progress {
   readonly to: string;
   readonly dueAt: number;
@@ -41,7 +41,10 @@ const [maxMessages, maxBytes] = [100_000, 64 * 1024 * 1024];
 /** A delivery ends with the message that reaches one of these. */
 const [deliveryMessages, deliveryBytes] = [256, 64 * 1024];
 
-/** The messages that an actor has sent, until they have taken effect. Each receiver has its own line, so that none holds up another. */
+/**
+ * Holds the messages that an actor has sent until they have taken effect. Each receiver has its own queue, so that none
+ * blocks another.
+ */
 export class Outbox {
   size = 0;
   #bytes = 0;
@@ -55,12 +58,12 @@ export class Outbox {
     else this.#advance(change);
   }
 
-  /** A life has ended before its commit. */
+  /** Called if an activation has ended before its commit. */
   dropStaged(): void {
     this.#staged = [];
   }
 
-  /** Why there is no room for these. Undefined: there is. */
+  /** Why these messages do not fit. Undefined: they do. */
   refusalOf(sent: readonly Outgoing[]): string | undefined {
     if (this.size + sent.length <= maxMessages && this.#bytes + bytesOf(sent) <= maxBytes) return undefined;
     return `more than ${maxMessages} messages or ${maxBytes} bytes would wait for their receivers (see muster actors show)`;
@@ -73,7 +76,7 @@ export class Outbox {
     return [...sent.map((each, n) => ({ ...each, number: first + n })), { from, last: first + sent.length - 1, at }];
   }
 
-  /** The changes that give this outbox. */
+  /** The changes that rebuild this outbox. */
   get changes(): OutboxChange[] {
     if (this.#commit === undefined) return [];
     const lines = [...this.#lines.values()];
@@ -81,7 +84,7 @@ export class Outbox {
     return [...lines.flatMap(({ messages }) => messages), commit, ...lines.map(({ progress }) => progress)];
   }
 
-  /** The line that is due first. */
+  /** The queue that is due first. */
   get first(): Progress | undefined {
     let first: Progress | undefined;
     for (const { progress } of this.#lines.values()) if (progress.dueAt < (first?.dueAt ?? Infinity)) first = progress;

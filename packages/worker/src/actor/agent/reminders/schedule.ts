@@ -12,7 +12,7 @@ import type { OutboxChange, Outgoing } from './outbox.ts';
 
 // A reminder from top to bottom:
 //
-//   Schedule.remind    records it in the actor's log, whose `Agenda` lists all that are open
+//   Schedule.remind    records it in the actor's log, whose `PendingWork` lists all that are open
 //   DueIndex           tells coordinators which actors to wake, also those that do not run
 //   Schedule.deliver   gives a due reminder to the message that a coordinator has sent for it
 //   Schedule.saving    removes it with the first events of its handler. If that goes on, a `Failed` takes its place until it returns
@@ -20,11 +20,11 @@ import type { OutboxChange, Outgoing } from './outbox.ts';
 // And a message of `ctx.send`:
 //
 //   Schedule.send      puts it into the `Outbox`, with the events of its sender
-//   News               answers the open question of a coordinator with that sender
+//   DueNotifier        answers the long poll of a coordinator with that sender
 //   Schedule.wake      gives it to a coordinator, which calls the receiver, and comes back with a receipt
 //   KeyedTask          runs the receiver's handler, unless that has had the message
 //
-// One that fails comes again, unless its handler has saved something. Then the agenda keeps it as failed, until an operator decides.
+// One that fails comes again, unless its handler has saved something. Then `PendingWork` keeps it as failed, until an operator decides.
 
 export interface ScheduleOptions {
   readonly journal: Journal;
@@ -46,18 +46,18 @@ export interface ReminderRun {
   isHandled?: boolean;
   /** The reminder that its handler has set under the same name, or that it has cancelled its own. */
   successor?: Reminder | 'none';
-  /** What the log has in its place, since its handler has saved something. */
+  /** The failure that replaces it in the log, because its handler has saved something. */
   kept?: Failed;
 }
 
-/** The answer to the order `wake`. `resolved`: how many failures were repeated or discarded. */
+/** The answer to the command `wake`. `resolved`: how many failures were repeated or discarded. */
 export interface WakeAnswer {
   readonly reason: string;
   readonly deliveries?: Delivery[];
   readonly resolved?: number;
 }
 
-/** What an executor asks for: a reminder at a time or after a delay. Without either, it is cancelled. */
+/** An executor's request for a reminder at a time or after a delay. Without either, it cancels the reminder. */
 interface ReminderRequest {
   readonly name: string;
   readonly at?: number;
@@ -80,14 +80,17 @@ const [maxReminders, maxBytes] = [10_000, 16 * 1024 * 1024];
 /** The last use is written once in this part of `expireMs`. An actor expires up to that much later. */
 const slack = 1 / 8;
 
-/** The reminders, the messages and the expiry of one life. It keeps the index in step with the actor's log. Make it before the journal begins. */
+/**
+ * Manages the reminders, the sent messages and the expiry of one activation, and keeps the `DueIndex` in step with the
+ * actor's log. Create it before the journal begins.
+ */
 export class Schedule {
   readonly #options: ScheduleOptions;
-  /** The time of this life's mark, which is never behind the agenda. */
+  /** The time of this activation's mark, which is never later than the pending work. */
   #markedAt = Infinity;
   /** Resolves when that mark is durable. */
   #marking: Promise<unknown> | undefined;
-  /** Marks of earlier lives, and earlier ones of this life. */
+  /** Marks of earlier activations, and earlier marks of this one. */
   #outdated: number[];
   #run: ReminderRun | undefined;
 
@@ -96,7 +99,7 @@ export class Schedule {
     this.#outdated = options.index.idsOf(options.key);
   }
 
-  /** Answers the order `wake`. `erase` deletes the actor, if it has expired. @throws LogError, ClusterError */
+  /** Answers the command `wake`. `erase` deletes the actor, if it has expired. @throws LogError, ClusterError */
   async wake(args: Uint8Array, erase: () => void): Promise<WakeAnswer> {
     const { journal, now } = this.#options;
     const { takes = 0, receipt, failed } = Object(args.length === 0 ? undefined : codec.unpack(args)) as WakeArgs;
@@ -169,7 +172,10 @@ export class Schedule {
     note('message-waits', { to, attempts, waiting: journal.pendingWork.outbox.size, cause });
   }
 
-  /** Takes a message that must not run again out of its line, so that later ones pass it. False: the receipt has none, or there is no room. */
+  /**
+   * Removes a message that must not run again from its queue, so that later ones pass it. False: the receipt has none,
+   * or no more failures fit.
+   */
   #keepMessage({ to, failed: number, why = '' }: Receipt): boolean {
     const { journal, now } = this.#options;
     const sent = number === undefined ? undefined : journal.pendingWork.outbox.messageTo(to, number);
@@ -199,7 +205,7 @@ export class Schedule {
     this.#reportFailed(failed);
   }
 
-  /** Finds the reminders whose handlers have ended without a word, as in a crash. */
+  /** Finds the reminders whose handlers have ended silently, as in a crash. */
   #keepInterrupted(): void {
     const { pendingWork, isErased } = this.#options.journal;
     if (isErased) return;
@@ -233,9 +239,9 @@ export class Schedule {
     this.#cover(dueAt);
   }
 
-  /** The log was read. A life relies on no mark of another one, which may have failed to write it. */
+  /** Called after the log was read. An activation relies on no mark of another, which may have failed to write it. */
   begin(): void {
-    // A life without a log has fenced nobody, so the marks may be those of a life that writes.
+    // An activation without a log has fenced no other, so the marks may belong to one that writes.
     if (this.#options.journal.isBlank) this.#outdated = [];
     this.#keepInterrupted();
     this.#cover(this.#options.journal.pendingWork.nextAt(this.#options.expireMs));
@@ -250,8 +256,8 @@ export class Schedule {
   }
 
   /**
-   * Sets or cancels a reminder. Returns why not, if there is no room. The one that the message delivers is replaced or removed only when it
-   * is used up, because it must come again if its handler fails.
+   * * Sets or cancels a reminder. Returns why not, if the actor has too many. The one that the message delivers is
+   * replaced or removed only when it is used up, because it must come again if its handler fails.
    */
   remind(payload: Uint8Array, run?: ReminderRun): ClusterError | undefined {
     const { journal, now } = this.#options;
@@ -363,7 +369,7 @@ export class Schedule {
     this.#markedAt = at;
     const marked = (this.#marking = this.#mark(at, this.#outdated.splice(0)));
     if (journal.hasLog) return journal.waitFor(marked);
-    // Until the log exists, another life may find none, and drop the mark.
+    // Until the log exists, another activation may find none, and drop the mark.
     const again = async (): Promise<unknown> => journal.isLost || this.#mark(this.#markedAt, this.#outdated.splice(0));
     const saved = new Promise<void>((resolve) => journal.whenSaved(resolve));
     journal.waitFor(Promise.all([marked, saved]).then(again));

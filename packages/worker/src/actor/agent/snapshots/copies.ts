@@ -27,8 +27,9 @@ interface Mark {
 const removed = new Uint8Array(0);
 
 /**
- * Snapshots in a directory, in the files of the first release. Each has a mark beside it. One that leaves stays as a
- * copy, for a rollback and for the loss of its next node. A mark without a file keeps such copies from undoing a removal.
+ * Stores snapshots in a directory, in the file format of the first release, each with a mark file. A snapshot that
+ * moves away stays as a copy, for a rollback and in case its next node is lost. A mark without a file keeps such copies
+ * from undoing a removal.
  */
 export class FileCopies implements Snapshots, Copies {
   readonly copies: Copies = this;

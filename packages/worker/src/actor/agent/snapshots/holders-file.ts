@@ -11,7 +11,10 @@ interface Stored {
   readonly holders: readonly string[];
 }
 
-/** The nodes that may have snapshots on their own disks. A service learns here of those that its list leaves out. */
+/**
+ * A file that lists the nodes that may have snapshots on their own disks. From it, a service learns of those that its
+ * node list leaves out.
+ */
 export class HoldersFile {
   readonly #path: string;
   readonly #node: string;

@@ -7,7 +7,7 @@ import type { Pin, Snapshot } from './snapshots.ts';
 /** A snapshot may be larger than a value. The executor that took it has checked its size. */
 const codec = new ValueCodec({ limits: { bytes: maxFrameBytes } });
 
-/** Delays in ms before repeated attempts to store the last snapshot of a run. */
+/** Delays in ms before repeated attempts to store the last snapshot of an activation. */
 const retryDelaysMs = [50, 200, 800, 2_000];
 
 export interface KeepingOptions extends Pick<ActorsOptions, 'snapshots' | 'note' | 'clock'> {
@@ -39,7 +39,10 @@ export class SnapshotWriter {
     return (this.#opened ??= snapshots.of(name, pin));
   }
 
-  /** A run has ended, and the next one may start at another node. So a failed write is repeated for some seconds. */
+  /**
+   * An activation has ended, and the next one may start at another node. So a failed write is repeated for some
+   * seconds.
+   */
   async flush(): Promise<void> {
     await this.#writing;
     for (const ms of retryDelaysMs) if (this.hasFailed) await this.retry(ms);

@@ -114,7 +114,7 @@ export class LogSnapshots implements Snapshots, Copies {
   }
 
   async #readPinned(name: string): Promise<Copy | undefined> {
-    // That brings back a file which had to make room for another actor's.
+    // That restores a file which was set aside for another actor's.
     await this.#files.of(name, 'named').read();
     return this.#getPinned(digestOf(name));
   }

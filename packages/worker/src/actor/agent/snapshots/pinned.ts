@@ -6,7 +6,10 @@ export function pinnedName(id: string, node: string): string {
   return JSON.stringify([id, node]);
 }
 
-/** Keeps the actors of one name apart that are pinned to different nodes of a shared store. Earlier releases stored them under that name. */
+/**
+ * Wraps a shared store, so that actors of the same name that are pinned to different nodes have separate snapshots.
+ * Earlier releases stored them under the plain name.
+ */
 export function withPins(snapshots: Snapshots, node: string): Snapshots {
   const pinned = (name: string): Snapshot => {
     const own = snapshots.of(pinnedName(digestOf(name), node));

@@ -13,14 +13,17 @@ const codec = new ValueCodec();
 const page = { count: 32, bytes: 2 ** 16, further: 2 ** 21 };
 /** How long a snapshot that has left may be on its way, in ms. */
 const travelMs = 10_000;
-/** How long a draining node waits for a coordinator's first question, in ms. */
+/** How long a draining node waits for a coordinator's first request, in ms. */
 const maxWaitMs = 5_000;
 const maxReleased = 64;
 
 /**
- * The node's side of moving snapshots. One is marked as given before it leaves, so at most one node starts its actor from it. A shared one
- * never leaves. So a search fences the actor on all nodes but its home, and lifts only a fence that it knew before: of two searches that
- * choose different homes, the later one ends the actor of the earlier one, or makes it begin again.
+ * Handles the commands with which coordinators move this node's snapshots. A snapshot is marked as given before it
+ * leaves, so at most one node starts its actor from it.
+ *
+ * A shared snapshot never leaves. So a search fences the actor on all nodes but its home, and lifts only a fence that
+ * it knew before. Of two searches that choose different homes, the later one ends the actor of the earlier one, or
+ * makes that search begin again.
  */
 export class SnapshotCommands {
   readonly #copies: Copies;
@@ -33,7 +36,7 @@ export class SnapshotCommands {
     new BoundedMap();
   #fenceCount = 0;
   readonly #arriving: Set<string> = new Set();
-  /** What each coordinator has still to carry away. */
+  /** The snapshots that each coordinator still has to carry away. */
   readonly #lists: WeakMap<SessionView, Set<string>> = new WeakMap();
   readonly #finished: WeakSet<SessionView> = new WeakSet();
   /** The snapshots that each coordinator is reading or bringing in pieces. */

@@ -10,13 +10,13 @@ import type { HoldersFile } from './holders-file.ts';
 
 // A snapshot on its way from the executor to a store:
 //
-//   SnapshotWriter   writes those of one actor in order, and repeats a failed write (keeping.ts)
-//   Snapshots        is the store of a node: `memorySnapshots`, `FileCopies`, or `LogSnapshots` and `StoreSnapshots`, which nodes share
-//   SnapshotOrders   gives it to a coordinator, which carries it to another node
+//   SnapshotWriter     writes those of one actor in order, and repeats a failed write (keeping.ts)
+//   Snapshots          is the store of a node: `memorySnapshots`, `FileCopies`, or `LogSnapshots` and `StoreSnapshots`, which nodes share
+//   SnapshotCommands   gives it to a coordinator, which carries it to another node
 
 /**
- * The latest snapshot of one actor. Only one run of the actor uses it at a time: it reads first, and then writes one
- * after the other.
+ * * The latest snapshot of one actor. Only one activation of the actor uses it at a time: it reads first, and then
+ * writes one after the other.
  */
 export interface Snapshot {
   /** Undefined: there is none. */
@@ -52,7 +52,7 @@ export interface Copies {
   readonly holders?: HoldersFile | undefined;
   /** The same text on all nodes that share them. It begins with `node ` if none can. */
   store(): Promise<string>;
-  /** Those that may have to move before the node ends. */
+  /** The snapshots that may have to move before the node ends. */
   ids(): Promise<string[]>;
   mayHaveLeft(id: string): boolean;
   isPinned?(id: string): boolean;
