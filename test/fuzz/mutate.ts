@@ -1,4 +1,4 @@
-import type { Life } from '@muster/rexi/testing';
+import type { LongRun } from '@muster/rexi/testing';
 
 const lengths = '00 01 3f 40 7f 80 ff 0000 ffff 7fff 0100 00000000 ffffffff 7fffffff 80000000 ffffff7f 00010000';
 const tokens = 'd47240 d47241 d47300 d40000 d4ffff c1 c4 c7 d9 dc de cb cf a100 81a100 efbbbf eda080 c080';
@@ -15,13 +15,13 @@ const words = [
 const maxBytes = 16_384;
 
 /** Changes a copy of the input in one to four places. `corpus`: where to take pieces from. */
-export function mutate(input: Buffer, corpus: readonly Buffer[], life: Life): Buffer {
+export function mutate(input: Buffer, corpus: readonly Buffer[], life: LongRun): Buffer {
   let bytes = input;
   for (let left = 1 << life.int(3); left > 0; left -= 1) bytes = changed(bytes, life.pick(corpus), life);
   return bytes.subarray(0, maxBytes);
 }
 
-function changed(bytes: Buffer, other: Buffer, life: Life): Buffer {
+function changed(bytes: Buffer, other: Buffer, life: LongRun): Buffer {
   const at = life.int(bytes.length + 1);
   const span = 1 + life.int(1 << life.int(7));
   const put = (removed: number, piece: Uint8Array): Buffer =>

@@ -2,7 +2,7 @@
 import { Coverage } from './coverage.ts';
 import { getHeapStatistics } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
-import { Life } from '../../packages/rexi/src/testing/life.ts';
+import { LongRun } from '../../packages/rexi/src/testing/life.ts';
 import { mutate } from './mutate.ts';
 import type { Order, Report } from './supervise.ts';
 import { links } from './targets/links.ts';
@@ -15,7 +15,7 @@ const [maxCpuMs, maxBytes] = [1_000, 128 * 2 ** 20];
 const runsPerTurn = 500;
 
 const { seed, only, input, until, counters, current } = workerData as Order;
-const life = new Life(seed);
+const life = new LongRun(seed);
 const report = (message: Report): void => parentPort!.postMessage(message);
 const known = new Set<string>();
 const inherited = Reflect.ownKeys(Object.prototype).length;

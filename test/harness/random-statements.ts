@@ -1,5 +1,5 @@
 // Random tables, and random statements over them whose answers do not depend on the order of the rows.
-import { Life } from '@muster/rexi/testing';
+import { LongRun } from '@muster/rexi/testing';
 
 /** All tables and subqueries have these columns. `a` and `b` are sharded by k, `c` by nothing; `w` and `v` are whole. */
 export const columns = 'k INTEGER, n INTEGER, s VARCHAR(9), d DECIMAL(9, 2)';
@@ -8,10 +8,10 @@ export const tableNames = ['a', 'b', 'c', 'w', 'v'];
 export type Cells = [k: number | null, n: number | null, s: string | null, d: string | null];
 
 export class Dice {
-  readonly #life: Life;
+  readonly #life: LongRun;
 
   constructor(seed: number) {
-    this.#life = new Life(seed);
+    this.#life = new LongRun(seed);
   }
 
   below(count: number): number {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api';
 import { type Cluster, ring, shardOf } from '@muster/coordinator';
-import { Life } from '@muster/rexi/testing';
+import { LongRun } from '@muster/rexi/testing';
 import { startPostgres } from '@muster/rigs/postgres';
 import type { TestServer } from '@muster/rigs/servers';
 import { query, sql } from 'muster/sql';
@@ -18,7 +18,7 @@ type Hidden = { without?: string[]; alwaysExchanges?: boolean; small?: string[] 
 export type Asked = { text: string; values?: unknown[]; isOrdered?: boolean };
 
 export const jobs = fileURLToPath(new URL('../fixtures/statement-jobs.mjs', import.meta.url));
-const seed = Life.seed();
+const seed = LongRun.seed();
 
 /** Numbers keep ten digits, since a sum of doubles depends on its order. */
 const spelled = (rows: readonly unknown[], isOrdered = false): string[] => {

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/base';
 
 /** Minimum time between two reports in ms, so that an unreliable backend does not fill the log. */
-const leastPause = 60_000;
+const minPause = 60_000;
 
 interface OutageOptions {
   /** What fails, as the start of a sentence: `The store connector "redis"`. */
@@ -24,7 +24,7 @@ export class Outage {
     const { subject, clock, report } = this.#options;
     if (this.#isOn) return;
     this.#isOn = true;
-    if (clock.now() - this.#last < leastPause) return;
+    if (clock.now() - this.#last < minPause) return;
     this.#last = clock.now();
     const why = detail ?? code;
     report(`${subject} does not work: ${why}. It continues by itself as soon as the cause is fixed.`);

@@ -23,7 +23,7 @@ interface Delivery {
 }
 
 interface Subscription {
-  read(most: number): Promise<readonly Delivery[] | undefined>;
+  read(max: number): Promise<readonly Delivery[] | undefined>;
   acknowledge?(deliveries: readonly Delivery[]): Promise<unknown>;
 }
 
@@ -41,7 +41,7 @@ interface Events {
 }
 
 /** Milliseconds for which a reader of events waits for those that it expects. */
-const patience = 20_000;
+const timeLimit = 20_000;
 
 function item(n: number, size: number): Uint8Array {
   const bytes = Buffer.alloc(size);
@@ -109,10 +109,10 @@ export async function eventsSubject(events: Events, size = 16): Promise<Subject>
         consume(reader).catch((error: unknown) => (failure = error));
       }
       // Events that still arrive are not lost, however slow the machine is.
-      let [end, count] = [Date.now() + patience, got.size];
+      let [end, count] = [Date.now() + timeLimit, got.size];
       while (Date.now() < end && !expected.every((n) => got.has(n))) {
         if (failure !== undefined) throw failure;
-        if (got.size > count) [end, count] = [Date.now() + patience, got.size];
+        if (got.size > count) [end, count] = [Date.now() + timeLimit, got.size];
         await new Promise((resolve) => setTimeout(resolve, 10));
       }
       return [...got];

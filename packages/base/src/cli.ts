@@ -32,16 +32,16 @@ export type Given<Table extends Flags> = { readonly [Name in keyof Table]: Retur
 
 /** `--name VALUE`. If it is given twice, the last one counts. */
 export function option<T = string>(value: string, help: string, parse?: Parse<T>): Flag<NoInfer<T> | undefined>;
-export function option<T>(value: string, help: string, parse: Parse<T>, usual: NoInfer<T>): Flag<NoInfer<T>>;
+export function option<T>(value: string, help: string, parse: Parse<T>, fallback: NoInfer<T>): Flag<NoInfer<T>>;
 export function option(
   value: string,
   help: string,
   parse: Parse<unknown> = nonEmptyText,
-  usual?: string,
+  fallback?: string,
 ): Flag<unknown> {
   const read = (texts: readonly string[], name: string): unknown =>
-    texts.length === 0 ? usual : parse(texts.at(-1) as string, name);
-  return { value, help: usual === undefined ? help : `${help} (default ${usual})`, read };
+    texts.length === 0 ? fallback : parse(texts.at(-1) as string, name);
+  return { value, help: fallback === undefined ? help : `${help} (default ${fallback})`, read };
 }
 
 /** `--name VALUE`, any number of times. */

@@ -12,7 +12,7 @@ export function table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]
     columns.map(({ head }) => head),
     ...rows.map((row) => columns.map(({ of }) => printable(String(of(row))))),
   ];
-  const widths = columns.map((_, i) => cells.reduce((most, line) => Math.max(most, line[i]?.length ?? 0), 0));
+  const widths = columns.map((_, i) => cells.reduce((max, line) => Math.max(max, line[i]?.length ?? 0), 0));
   return cells.map((line) =>
     line
       .map((cell, i) => (columns[i]?.right === true ? cell.padStart(widths[i] ?? 0) : cell.padEnd(widths[i] ?? 0)))

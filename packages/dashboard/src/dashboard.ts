@@ -14,12 +14,12 @@ import {
 } from '@muster/base';
 import { observerOf, shutdownOf } from '@muster/coordinator';
 import { PageAnswers } from './http/answers.ts';
-import type { Ask, Reply, Visitor } from './http/exchange.ts';
+import type { PageRequest, Reply, Visitor } from './http/exchange.ts';
 import { text } from './http/exchange.ts';
 import { Router } from './http/router.ts';
 import { foreignHost, hostnameOf, isOwnHost } from './http/same-origin.ts';
-import { askOfFetch, responseOf } from './http/serve-fetch.ts';
-import { askOf, send, sendFailure } from './http/serve-node.ts';
+import { requestOfFetch, responseOf } from './http/serve-fetch.ts';
+import { requestOf, send, sendFailure } from './http/serve-node.ts';
 import type { DashboardOptions } from './options.ts';
 import { QueueHistory } from './service/queues.ts';
 import { Requests } from './service/requests.ts';
@@ -111,7 +111,7 @@ export function dashboard(options: DashboardOptions): Dashboard {
   const ending = own?.leaving ?? (cluster && shutdownOf(cluster));
   const unlisten = ending && onAbort(ending, () => void close());
 
-  const answer = async (ask: Ask, request: IncomingMessage | Request): Promise<Reply> => {
+  const answer = async (ask: PageRequest, request: IncomingMessage | Request): Promise<Reply> => {
     if (hosts !== undefined && !isOwnHost(ask.header('host'), hosts, publicUrl))
       return foreignHost(ask.header('host'), 'the option hosts');
     const visitor = await visitorOf(may, request);
@@ -124,14 +124,14 @@ export function dashboard(options: DashboardOptions): Dashboard {
   return {
     async node(request, response) {
       try {
-        await send(response, await answer(askOf(request, response), request), request.method === 'HEAD');
+        await send(response, await answer(requestOf(request, response), request), request.method === 'HEAD');
       } catch {
         sendFailure(response);
       }
     },
     async fetch(request) {
       try {
-        return responseOf(await answer(askOfFetch(request), request));
+        return responseOf(await answer(requestOfFetch(request), request));
       } catch {
         return responseOf(text(500, 'The dashboard cannot answer this request.'));
       }

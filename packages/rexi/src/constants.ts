@@ -80,7 +80,7 @@ export type Constants = { readonly [Name in keyof typeof defaults]: number };
 const usual = [1, 2 ** 31 - 1] as const;
 
 /** Limits that differ from the default ones. */
-const bounds: { readonly [Name in keyof Constants]?: readonly [least: number, most: number] } = {
+const bounds: { readonly [Name in keyof Constants]?: readonly [min: number, max: number] } = {
   killGrace: [0, 65_535],
   frame: [64, 65_536],
   inFlight: [64, usual[1]],
@@ -95,10 +95,10 @@ export function constants(changes: Partial<Constants> = {}): Constants {
     if (!Object.hasOwn(defaults, name)) {
       throw badOptions(`Unknown constant "${name}"; known: ${Object.keys(defaults).join(', ')}.`);
     }
-    const [least, most] = bounds[name as keyof Constants] ?? usual;
-    if (!Number.isSafeInteger(value) || value < least || value > most) {
+    const [min, max] = bounds[name as keyof Constants] ?? usual;
+    if (!Number.isSafeInteger(value) || value < min || value > max) {
       throw badOptions(
-        `The constant "${name}" must be a whole number from ${least} to ${most}; got ${typeof value === 'string' ? JSON.stringify(value) : value}.`,
+        `The constant "${name}" must be a whole number from ${min} to ${max}; got ${typeof value === 'string' ? JSON.stringify(value) : value}.`,
       );
     }
   }

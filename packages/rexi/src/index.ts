@@ -51,7 +51,7 @@ export { endedBy } from './ended-by.ts';
 export { batchPart, isBatchPart } from './parts/batch-part.ts';
 export type { BatchReply, ItemExit } from './parts/batch-part.ts';
 export { keyOfItem, mapCallsPerNode, mapRules, noticesOf } from './query/map/map-options.ts';
-export type { MapManner } from './query/map/map-options.ts';
+export type { MapRunOptions } from './query/map/map-options.ts';
 export { MapStream } from './query/map/map-stream.ts';
 export type { MapPort, Settled } from './query/map/mapping.ts';
 export { RowReader } from './row-reader.ts';
@@ -122,14 +122,21 @@ export { mergedRuns } from './query/reduction/runs.ts';
 export { isRelation, orderOf } from './query/reduction/selection.ts';
 export type { Finished, Selection } from './query/reduction/selection.ts';
 export { buckets, groupsIn, Slicer } from './query/reduction/shuffle.ts';
-export type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow, ShuffleOrder } from './query/reduction/shuffle.ts';
+export type {
+  Bundle,
+  BundleRow,
+  PageRow,
+  ReducerCommand,
+  ReducerRow,
+  ShuffleCommand,
+} from './query/reduction/shuffle.ts';
 export { layouts } from './message/layouts.ts';
 export {
   bytes,
   flag,
   malformed,
-  mostListed,
-  mostTombstones,
+  maxListed,
+  maxTombstones,
   optional,
   Reader,
   rest,
@@ -158,7 +165,7 @@ export { isShortAscii, StringCache, writeAscii } from './value/fast/known-texts.
 export { isLoadingNativeStrings } from './value/native-strings.ts';
 export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';
-export type { FailedMessage, FailedOrder } from './message/failed-messages.ts';
+export type { FailedMessage, FailedMessageCommand } from './message/failed-messages.ts';
 export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';
 export { firstRows, guard } from './value/guard.ts';
@@ -172,7 +179,7 @@ export type { ValueLimits } from './value/limits.ts';
 
 export { backoff, lateAttempts } from './backoff.ts';
 export { acceptNodes } from './reverse-dial/accept-nodes.ts';
-export type { AcceptOptions, Entrance, OpenWaiting } from './reverse-dial/accept-nodes.ts';
+export type { AcceptOptions, NodeListener, OpenWaiting } from './reverse-dial/accept-nodes.ts';
 export { ReachedNodes } from './reverse-dial/reach-nodes.ts';
 export { authorityOf } from './handshake/authority.ts';
 export { isId, newIdentity } from './handshake/identity.ts';
@@ -204,16 +211,16 @@ export {
   shardPartOf,
   storedPart,
 } from './parts/stored-shards.ts';
-export type { Holdings, ShardOrder, ShardPart, StoredMap } from './parts/stored-shards.ts';
+export type { Holdings, ShardCommand, ShardPart, StoredMap } from './parts/stored-shards.ts';
 export { warningFields, warningIn } from './job-warning.ts';
 export type { JobWarning } from './job-warning.ts';
 export { aboutFormerQueue, isOfQueue, temporaryMark, workHandler } from './runner-pipe.ts';
-export type { QueueQuestion } from './runner-pipe.ts';
+export type { QueueRequest } from './runner-pipe.ts';
 export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';
 export { isFoundBy } from './failure-search.ts';
 export { failureCodes, verdictOf } from './verdict.ts';
 export type { AttemptEnd } from './verdict.ts';
-export type { Delivery, Receipt, SubscriptionPlace, SubscriptionRow, WakeArgs } from './parts/actor-mail.ts';
+export type { Delivery, Receipt, SubscriptionPosition, SubscriptionRow, WakeArgs } from './parts/actor-mail.ts';
 export { featuresOfKinds, firstQuestions } from './own-actors.ts';
 export { movingMark } from './snapshot-orders.ts';
-export type { SnapshotAnswer, SnapshotOrder, SnapshotPiece, SnapshotState } from './snapshot-orders.ts';
+export type { SnapshotAnswer, SnapshotCommand, SnapshotPiece, SnapshotState } from './snapshot-orders.ts';

@@ -20,7 +20,7 @@ export function aboutFormerQueue(name: string): string {
 }
 
 /** What an observer wants to see of a queue. */
-export interface QueueQuestion {
+export interface QueueRequest {
   readonly queue: string;
   readonly id?: string | undefined;
   readonly state?: string | undefined;
@@ -58,7 +58,7 @@ export type ToRunner =
       readonly messages?: readonly string[];
     }
   /** Answered with `seen`. */
-  | { readonly do: 'look'; readonly serial: number; readonly question: QueueQuestion }
+  | { readonly do: 'look'; readonly serial: number; readonly question: QueueRequest }
   /** Takes no more jobs, and kills those that still run after `ms`. Answered with `finished`. */
   | { readonly do: 'finish'; readonly ms: number }
   /** The attempt will not begin before the runner says `permitted`. `isReady`: it has its executor. */

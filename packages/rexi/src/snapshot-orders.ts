@@ -20,7 +20,7 @@ export interface SnapshotPiece {
   readonly bytes: Uint8Array;
 }
 
-export type SnapshotOrder =
+export type SnapshotCommand =
   | { readonly do: 'store' | 'end' | 'give' | 'next' | 'done' }
   /** `home`: the actor is to start on that other node, so this one fences it unless it runs here. */
   | { readonly do: 'where'; readonly home?: string }

@@ -26,14 +26,14 @@ const each = 'u32 count of at most 4096, then each: ';
 /** What the words of one field mean. */
 export function parse(says: string): Spoken {
   const bits = /^u(8|16|32|48)$/.exec(says)?.[1];
-  const most = /^u16 length of at most (\d+), then UTF-8$/.exec(says)?.[1];
+  const max = /^u16 length of at most (\d+), then UTF-8$/.exec(says)?.[1];
   const size = /^(\d+) bytes$/.exec(says)?.[1];
   if (size !== undefined) return { is: 'fixed', bytes: Number(size) };
   const [mark = '', number] = inFront.exec(says) ?? [];
   if (number !== undefined) return { is: 'added', number: Number(number), field: parse(says.slice(mark.length)) };
   if (says.startsWith(perhaps)) return { is: 'optional', field: parse(says.slice(perhaps.length)) };
   if (bits !== undefined) return { is: 'uint', bytes: Number(bits) / 8 };
-  if (most !== undefined) return { is: 'text', most: Number(most) };
+  if (max !== undefined) return { is: 'text', most: Number(max) };
   if (says === 'u8, 0 or 1') return { is: 'flag' };
   if (says === 'u32 length, then bytes') return { is: 'bytes' };
   if (says === 'bytes to the end') return { is: 'rest' };

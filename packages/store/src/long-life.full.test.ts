@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeMessage, type Message } from '@muster/rexi';
-import { Life, seededEntropy } from '@muster/rexi/testing';
+import { LongRun, seededEntropy } from '@muster/rexi/testing';
 import { describe, it } from 'vitest';
 import { MemoryConnector } from './connectors/memory.ts';
 import { IdSource } from './id-source.ts';
@@ -18,7 +18,7 @@ const encoded = (message: Message): Buffer => Buffer.concat(encodeMessage(messag
 
 describe('Over a long life', { timeout: 60_000 }, () => {
   it('a store returns what was put, from its cache and after the cache has dropped it', () =>
-    Life.run(async (life) => {
+    LongRun.run(async (life) => {
       await using store = new Store({ name: 'long-life', connector: new MemoryConnector(), cacheBytes: 100_000 });
       const kept: [key: string, value: unknown][] = [];
       for (let n = 0; n < 10_000; n++) {
@@ -32,7 +32,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('each object lists its own references, and no others', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const refOf = (key: string): Ref => Object.assign(new Ref(), { key });
       const codec = storeCodec({ encode: (value) => (value instanceof Ref ? value.key : undefined), decode: refOf });
       for (let n = 0; n < 10_000; n++) {
@@ -46,7 +46,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('the messages of an object server arrive through reused and shared memory, and keep their values', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const all = Buffer.alloc(400_000);
       const { client, server } = ringsOf({ size: all.length, ...accessTo(all), close: () => undefined });
       const [batch, ring] = [new Batch(), new RingReader(server.reads)];

@@ -69,7 +69,7 @@ function wrongChecksum(method: string, headers: IncomingMessage['headers'], byte
 }
 
 /** S3's minimum size of all parts except the last. */
-const leastPart = 5 * 2 ** 20;
+const minPart = 5 * 2 ** 20;
 
 /**
  * The part of S3 that the connector uses, in memory. Unlike the servers on npm, it checks signatures, parts and their tags, and shows
@@ -83,7 +83,7 @@ export class S3Server {
   /** Can return another answer to a request. `carryOut` executes the request, and returns its normal answer. */
   instead: (method: string, url: string, carryOut: () => S3Reply) => S3Reply | undefined = () => undefined;
   /** The most simultaneous connections so far. */
-  mostSockets = 0;
+  maxSockets = 0;
   readonly #http = createServer((request, response) => void this.#serve(request, response));
   #sockets = 0;
   #last = 0;
@@ -94,7 +94,7 @@ export class S3Server {
 
   async start(): Promise<string> {
     this.#http.on('connection', (socket) => {
-      this.mostSockets = Math.max(this.mostSockets, (this.#sockets += 1));
+      this.maxSockets = Math.max(this.maxSockets, (this.#sockets += 1));
       socket.once('close', () => (this.#sockets -= 1));
     });
     this.#http.listen(0, '127.0.0.1');
@@ -165,7 +165,7 @@ export class S3Server {
     const named = [...list.matchAll(/<PartNumber>(\d+)<\/PartNumber><ETag>([^<]+)<\/ETag>/g)];
     const all = named.map(([, number]) => parts.get(Number(number)) ?? Buffer.alloc(0));
     if (named.some(([, , etag], at) => etag !== etagOf(all[at] ?? Buffer.alloc(0)))) return failed(400, 'InvalidPart');
-    if (all.slice(0, -1).some(({ length }) => length < leastPart)) return failed(400, 'EntityTooSmall');
+    if (all.slice(0, -1).some(({ length }) => length < minPart)) return failed(400, 'EntityTooSmall');
     this.objects.set(path, Buffer.concat(all));
     this.uploads.delete(upload);
     return { status: 200, body: '<CompleteMultipartUploadResult/>' };

@@ -39,7 +39,7 @@ export function signsOfLife(clock: Clock, send: () => Promise<void>, refused?: (
 }
 
 /** Milliseconds for which `close` waits for a broker. */
-const closePatience = 3_500;
+const closeTimeout = 3_500;
 
 /** Tracks the pending calls of `open`. A producer that stops waits for its own, which would otherwise register it afterwards. */
 export class Openings {
@@ -95,7 +95,7 @@ export interface Topics extends DurablePublisher, Subscriber {
 }
 
 /** Gives up on a step of `close` that the broker does not answer. @throws ClusterError `unavailable` */
-export function inTime<T>(work: Promise<T>, clock: Clock, name: string, ms: number = closePatience): Promise<T> {
+export function inTime<T>(work: Promise<T>, clock: Clock, name: string, ms: number = closeTimeout): Promise<T> {
   return within(work, { ms, clock, holdsProcess: true }, () => {
     const text = `The event system "${name}" has not answered within ${ms} ms.`;
     throw new ClusterError('unavailable', text, { detail: name });

@@ -141,7 +141,7 @@ export interface Subscription {
    * acknowledged everything, or when the subscription was closed.
    * @throws ClusterError `closed` if the event system was closed first
    */
-  read(most: number): Promise<readonly Delivery[] | undefined>;
+  read(max: number): Promise<readonly Delivery[] | undefined>;
   /**
    * Tells the event system that messages are done with. Where it stores messages, it returns those that no reader needs any more.
    * Absent if it stores nothing.

@@ -71,7 +71,7 @@ export class Inbox implements Subscription {
     this.#isPinging = false;
   }
 
-  async read(most: number): Promise<readonly Delivery[] | undefined> {
+  async read(max: number): Promise<readonly Delivery[] | undefined> {
     while (this.#waiting.length === 0 && !this.#isClosed && !this.#isFull && !this.#failure)
       await new Promise<void>((resolve) => (this.#wake = resolve));
     if (this.#interruption) throw this.#interruption;
@@ -81,7 +81,7 @@ export class Inbox implements Subscription {
       const text = `More than ${room} bytes of events have waited for this consumer, and later ones are lost: subscribe again, or use an event system that stores events.`;
       throw new ClusterError('limit', text, { detail: 'inbox' });
     }
-    const found = this.#waiting.slice(0, most);
+    const found = this.#waiting.slice(0, max);
     this.#waiting = this.#waiting.slice(found.length);
     for (const { bytes } of found) this.#bytes -= bytes.length;
     return found;

@@ -26,13 +26,13 @@ export function holding(clock: Clock, ms: number, fire: () => void): Timer {
 }
 
 /** Waits until a full topic is checked again. @throws ClusterError `cancelled` */
-export async function waitForRoom(attempt: number, clock: Clock, signal: AbortSignal | undefined): Promise<void> {
+export async function waitForCapacity(attempt: number, clock: Clock, signal: AbortSignal | undefined): Promise<void> {
   await pause(backoffDelay({ first: 5, max: 200 }, attempt), { clock, signal, holdsProcess: true });
   if (signal?.aborted) throw new ClusterError('cancelled', 'The caller cancelled.', { cause: signal.reason });
 }
 
 /** Retries while the server is unavailable: a reader has handled the event, and no other should get it. */
-export function retryWhileAway<T>(
+export function retryWhileUnavailable<T>(
   call: () => Promise<T>,
   clock: Clock,
   isTemporary: (error: unknown) => boolean,

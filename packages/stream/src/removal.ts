@@ -6,7 +6,7 @@ import { warn } from './warning.ts';
 /** Milliseconds for which a removal is repeated while its store is away. */
 const patience = 600_000;
 /** Milliseconds for which `close` waits for removals. */
-const closePatience = 4_000;
+const closeTimeout = 4_000;
 /** Another attempt of this process would fail in the same way. */
 const final: ReadonlySet<string> = new Set(['closed', 'bad_key', 'foreign', 'not_owner']);
 
@@ -40,7 +40,7 @@ export class Removal {
   /** Waits for leases, and then up to 4 s for the store. */
   async close(): Promise<void> {
     await this.#leases.settled();
-    if (!(await endsWithin(this.#removals.settled(), closePatience, this.#clock))) this.abort();
+    if (!(await endsWithin(this.#removals.settled(), closeTimeout, this.#clock))) this.abort();
   }
 
   /** Leaves the remaining objects in their stores. */

@@ -396,16 +396,16 @@ describe('A group', () => {
       }
       await sender.closeTopic('frames');
     })();
-    let most = 0;
+    let max = 0;
     let read = 0;
     for await (const event of reader) {
       expect(await event.get()).toBe(read);
       read += 1;
-      most = Math.max(most, sent - read);
+      max = Math.max(max, sent - read);
     }
     await sending;
     expect(read).toBe(10);
-    expect(most).toBeLessThanOrEqual(3);
+    expect(max).toBeLessThanOrEqual(3);
   });
 });
 

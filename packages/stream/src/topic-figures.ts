@@ -2,12 +2,12 @@ import type { Counter, Histogram } from '@muster/metrics';
 import { shared } from '@muster/metrics';
 
 /** What the producers of a topic add to the metrics of their process. */
-export interface SentFigures {
+export interface SentMetrics {
   readonly events: Counter;
   readonly duration: Histogram;
 }
 
-export function sentFigures(topic: string): SentFigures {
+export function sentMetrics(topic: string): SentMetrics {
   return {
     events: shared.counter('muster_stream_events_sent_total').of(topic),
     duration: shared.histogram('muster_stream_publish_duration_seconds').of(topic),
@@ -15,7 +15,7 @@ export function sentFigures(topic: string): SentFigures {
 }
 
 /** What the consumers of a topic add to the metrics of their process. */
-export interface ReceivedFigures {
+export interface ReceivedMetrics {
   readonly received: Counter;
   readonly acknowledged: Counter;
   readonly retried: Counter;
@@ -23,7 +23,7 @@ export interface ReceivedFigures {
 }
 
 /** Returns the metrics of the events that this process receives from a topic. */
-export function receivedFigures(topic: string): ReceivedFigures {
+export function receivedMetrics(topic: string): ReceivedMetrics {
   const ended = shared.counter('muster_stream_events_ended_total');
   return {
     received: shared.counter('muster_stream_events_received_total').of(topic),

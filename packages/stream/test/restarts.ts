@@ -40,7 +40,7 @@ export async function throughRestarts({
   broker,
   open,
   count,
-  faults: most,
+  faults: max,
   every,
 }: RestartOptions): Promise<RestartReport> {
   const events = await open();
@@ -53,7 +53,7 @@ export async function throughRestarts({
   });
   const state = { isOver: false, restarts: 0 };
   const faults = (async () => {
-    while (!state.isOver && state.restarts < most) {
+    while (!state.isOver && state.restarts < max) {
       await new Promise((resolve) => setTimeout(resolve, every));
       if (state.isOver) return;
       state.restarts += 1;

@@ -129,8 +129,8 @@ class Stage {
     }
   }
 
-  wait(most: number): Promise<void> {
-    return new Promise((resolve) => this.clock.after(this.random.int(most), resolve));
+  wait(max: number): Promise<void> {
+    return new Promise((resolve) => this.clock.after(this.random.int(max), resolve));
   }
 
   async #write(change: () => unknown): Promise<void> {
@@ -262,7 +262,7 @@ describe('Shards that move', () => {
     const slow = new Promise<void>((resolve) => stage.clock.after(2_000, resolve));
     const wait = stage.wait.bind(stage);
     let held = 0;
-    stage.wait = (most) => ((held += 1) === 1 ? slow : wait(most));
+    stage.wait = (max) => ((held += 1) === 1 ? slow : wait(max));
     await stage.clock.pass(50);
     const steps = new Set<string>();
     await stage.run(stage.moveTo(mover, ['c', 'd'], { onProgress: ({ step }) => steps.add(step) }));

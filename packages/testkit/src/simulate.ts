@@ -6,7 +6,7 @@ import type { Violation } from './checker/violation.ts';
 import { check } from './checker/check.ts';
 import type { Fault, FaultKind } from './faults/fault.ts';
 import { Injector } from './faults/injector.ts';
-import { demandLife } from './faults/liveness.ts';
+import { checkLiveness } from './faults/liveness.ts';
 import { planFaults } from './faults/plan.ts';
 import type { History } from './history/history.ts';
 import { Random } from './simulation/random.ts';
@@ -153,7 +153,7 @@ export async function simulate(options: SimulateOptions): Promise<SimulationResu
     world.begin();
     injector.schedule(faults);
     await world.pass(duration);
-    if (mode === 'liveness') await demandLife(world, injector);
+    if (mode === 'liveness') await checkLiveness(world, injector);
     world.quieten();
     injector.heal();
     if (world.hasBank) await auditBank(world);

@@ -6,7 +6,7 @@ import { lacksPages, metaAt } from './damage.ts';
 /** Near the start of each database. */
 const magic = Buffer.from(endianness() === 'LE' ? 'dec0efbe' : 'beefc0de', 'hex');
 /** Two pages, where pages are smallest. */
-const leastBytes = 2 * 4_096;
+const minBytes = 2 * 4_096;
 
 /**
  * Rejects an LMDB file that is truncated, zeroed or has an incomplete header, as after a full disk, because lmdb crashes on it.
@@ -32,7 +32,7 @@ async function isUsable(path: string): Promise<boolean> {
     const isKnownLayout = magicAt === metaAt && endianness() === 'LE';
     // Another process may have added pages since the size was taken.
     const isWhole = async (): Promise<boolean> => !(await lacksPages(read, size)) || (await file.stat()).size > size;
-    if (size >= leastBytes && magicAt >= 0 && (!isKnownLayout || (await isWhole()))) return true;
+    if (size >= minBytes && magicAt >= 0 && (!isKnownLayout || (await isWhole()))) return true;
     // Waits for a write that is under way.
     await file.sync();
     return false;

@@ -93,7 +93,7 @@ export class LmdbConnection {
    * Reserves disk space for a later write, and keeps it until the returned function is called. @throws BackendError `full`,
    * `refused`
    */
-  keepRoom(change: Change): () => void {
+  reserveSpace(change: Change): () => void {
     const { preallocator } = this.#shared;
     try {
       preallocator.take(change);

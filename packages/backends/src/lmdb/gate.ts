@@ -27,7 +27,7 @@ export interface OpenLockOptions {
  */
 const triesMs = [250, 500, 1_000, 2_000, 3_750, 3_750, 3_750];
 /** Twice their sum. A write waits as long for an opener. */
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 
 interface Write {
   readonly start: () => void;
@@ -97,7 +97,7 @@ export class OpenLock {
     try {
       writing.raise();
       const openers = opening.holders();
-      const isLate = ({ since }: Write): boolean => clock.now() - since >= patienceMs;
+      const isLate = ({ since }: Write): boolean => clock.now() - since >= timeoutMs;
       for (const write of writes) {
         if (openers.length === 0) write.start();
         else if (isLate(write)) write.refuse(this.#stuck(openers, 'opening'));
@@ -131,7 +131,7 @@ export class OpenLock {
   }
 
   #stuck(pids: readonly number[], doing: string): BackendError {
-    const what = `process ${pids.join(', ')} has been ${doing} ${this.#options.path} for ${patienceMs / 1_000} s`;
+    const what = `process ${pids.join(', ')} has been ${doing} ${this.#options.path} for ${timeoutMs / 1_000} s`;
     return new BackendError(
       'refused',
       `${what}; if it is stopped or its event loop is blocked, let it continue or end it`,

@@ -13,16 +13,16 @@ const [headBytes, readerBytes] = [512, 64];
 const emptyBytes = 2 * 65_536;
 
 /** Reserves the lock file, and checks the space for a new database. @throws the system's error */
-export function makeRoom(path: string): void {
+export function reserveLockFile(path: string): void {
   const lock = `${path}-lock`;
   if (statSync(lock, { throwIfNoEntry: false }) === undefined)
     withZeros(path, maxReaders * readerBytes, (zeros) => giveName(zeros, lock));
-  checkRoomForReader(path, 0);
+  checkSpaceForReader(path, 0);
   if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0) withZeros(path, emptyBytes);
 }
 
 /** Lock files of released versions, and copies, may have holes behind the entries in use. @throws the system's error */
-export function checkRoomForReader(path: string, others: number): void {
+export function checkSpaceForReader(path: string, others: number): void {
   const reserved = (statSync(`${path}-lock`, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
   if (reserved < headBytes + (others + 1) * readerBytes) withZeros(path, emptyBytes);
 }

@@ -3,7 +3,7 @@ import type * as Lmdb from 'lmdb';
 import { retry, systemClock, systemEntropy } from '@muster/base';
 import { os } from '@muster/base/os';
 import { BackendError } from '../backend-error.ts';
-import { checkRoomForReader, makeRoom, maxReaders } from './lock-file.ts';
+import { checkSpaceForReader, reserveLockFile, maxReaders } from './lock-file.ts';
 
 export type Database = Lmdb.RootDatabase<Uint8Array>;
 
@@ -31,7 +31,7 @@ export interface OpenFile {
 /** Opens a file that `checkFile` has accepted, and becomes its reader. @throws BackendError `refused`; the system's error */
 export async function openFile(library: typeof Lmdb, options: DatabaseOptions): Promise<OpenFile> {
   const { path } = options;
-  makeRoom(path);
+  reserveLockFile(path);
   // The last process that closes a file destroys its locks, and one that opens it at that moment gets these. The next
   // one that finds the file unused makes new ones.
   const { database, fsync } = await retry(() => openLikeOtherThreads(library, options), {
@@ -42,7 +42,7 @@ export async function openFile(library: typeof Lmdb, options: DatabaseOptions): 
     isTemporary: (error, attempt) => attempt < 20 && (error as { code?: unknown }).code === constants.errno.EINVAL,
   });
   try {
-    checkRoomForReader(path, database.readerList().split('\n').length);
+    checkSpaceForReader(path, database.readerList().split('\n').length);
     becomeReader(database, path);
     return { database, fsync };
   } catch (error) {

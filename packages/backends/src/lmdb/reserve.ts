@@ -94,15 +94,15 @@ export class Preallocator {
     return { end, needed: this.#bytes + waste + copied + margin, free: end - (tree + overflowPages) * pageSize };
   }
 
-  #growTo(least: number): void {
+  #growTo(min: number): void {
     let { size } = fstatSync(this.#file);
-    if (size < least) this.#database.readerCheck();
-    const goal = size < least ? least + step : size;
+    if (size < min) this.#database.readerCheck();
+    const goal = size < min ? min + step : size;
     try {
       while (size < goal) size += writeSync(this.#file, (zeros ??= Buffer.alloc(step)));
     } catch (error) {
-      if (size < least) throw error;
+      if (size < min) throw error;
     }
-    this.#spare = size - least;
+    this.#spare = size - min;
   }
 }

@@ -11,10 +11,10 @@ import { dial, filesOf, type DialOptions } from './dial.ts';
 import { failureOf, refusalOf, type ApiError } from './errors.ts';
 import type { NatsOptions } from './options.ts';
 import type { Padding } from './padding.ts';
-import { Requests, type Patience } from './requests.ts';
+import { Requests, type RequestTimeout } from './requests.ts';
 
 /** One connection of the client, from its login to its end. */
-interface Line {
+interface ServerConnection {
   readonly client: Transport.NatsConnection;
   readonly manager: JetStream.JetStreamManager | undefined;
   /** Begins the subjects of answers. */
@@ -31,7 +31,7 @@ interface Listener {
   subscription?: Transport.Subscription;
 }
 
-interface Sending extends Patience {
+interface Sending extends RequestTimeout {
   readonly headers?: MsgHdrs;
   /** That of the stream which stores the message. */
   readonly padding?: Padding;
@@ -69,7 +69,7 @@ export class NatsConnection {
   readonly #listeners = new Set<Listener>();
   readonly #observers = new Set<NatsObserver>();
   readonly #ticksOfTimeout: number;
-  #line: Line | undefined;
+  #current: ServerConnection | undefined;
   /** What the last server has said about itself. */
   #info: Transport.ServerInfo | undefined;
   /** Why there is no line. */
@@ -172,7 +172,7 @@ export class NatsConnection {
   /** Publishes without an answer. Without a connection, the message is dropped. */
   send(subject: string, data?: Uint8Array | string, options?: PublishOptions): void {
     try {
-      if (this.#line?.client.isClosed() === false) this.#line.client.publish(subject, data, options);
+      if (this.#current?.client.isClosed() === false) this.#current.client.publish(subject, data, options);
     } catch (error) {
       throw failureOf(error);
     }
@@ -237,7 +237,7 @@ export class NatsConnection {
   listen(subject: string, hear: (message: Msg) => void): (() => void) & { readonly drain: () => Promise<void> } {
     const listener: Listener = { subject, hear };
     this.#listeners.add(listener);
-    if (this.#line?.client.isClosed() === false) subscribe(this.#line.client, listener);
+    if (this.#current?.client.isClosed() === false) subscribe(this.#current.client, listener);
     const stop = (): void => {
       this.#listeners.delete(listener);
       listener.subscription?.unsubscribe();
@@ -259,9 +259,9 @@ export class NatsConnection {
     await within(dropped, { ms: this.timeout, clock: this.clock, holdsProcess: true });
   }
 
-  #working(): Line {
-    if (this.#line === undefined) throw this.#down;
-    return this.#line;
+  #working(): ServerConnection {
+    if (this.#current === undefined) throw this.#down;
+    return this.#current;
   }
 
   /** Opens another connection. The present one stays until that works, because its server may only be slow. */
@@ -281,10 +281,10 @@ export class NatsConnection {
       const manager = await this.#library?.jetstreamManager(client, { timeout: this.timeout, checkAPI: false });
       if (manager) await this.#hearAnswers(client, inbox);
       if (this.#isClosed || client.isClosed()) throw this.#down;
-      if (this.#line) this.#silences += 1;
+      if (this.#current) this.#silences += 1;
       void this.#drop('the connection to NATS has fallen silent');
       for (const listener of this.#listeners) subscribe(client, listener);
-      [this.#line, this.#info, this.#quiet] = [{ client, manager, inbox }, client.info, 0];
+      [this.#current, this.#info, this.#quiet] = [{ client, manager, inbox }, client.info, 0];
     } catch (error) {
       void client.close();
       throw failureOf(error);
@@ -313,11 +313,16 @@ export class NatsConnection {
     return new Promise((resolve, reject) => this.#ping(client, `${inbox}*`, resolve, reject));
   }
 
-  #ping(client: Line['client'], subject: string, resolve: (_: unknown) => void, reject: (error: Error) => void): void {
+  #ping(
+    client: ServerConnection['client'],
+    subject: string,
+    resolve: (_: unknown) => void,
+    reject: (error: Error) => void,
+  ): void {
     const id = this.#requests.add(subject, resolve, reject);
     client.flush().then(
       () => {
-        if (client === this.#line?.client) this.#quiet = 0;
+        if (client === this.#current?.client) this.#quiet = 0;
         // The client tells of a denial some steps later than of the answer that has followed it.
         this.clock.soon(() => this.#requests.take(id) && resolve(undefined));
       },
@@ -328,28 +333,28 @@ export class NatsConnection {
   async #follow(client: Transport.NatsConnection): Promise<void> {
     let said = '';
     for await (const status of client.status()) {
-      if (status.type === 'update' && client === this.#line?.client) this.#info = client.info ?? this.#info;
+      if (status.type === 'update' && client === this.#current?.client) this.#info = client.info ?? this.#info;
       if (status.type === 'disconnect') break;
       if (status.type !== 'error') continue;
       const error = failureOf(status.error);
       const { subject, operation } = status.error as Partial<Transport.PermissionViolationError>;
-      if (error.code === 'refused' && client === this.#line?.client) this.#line.refusal = error;
+      if (error.code === 'refused' && client === this.#current?.client) this.#current.refusal = error;
       if (subject === undefined) said = `: ${error.detail}`;
       if (subject !== undefined || error.code === 'refused') this.#requests.fail(error, subject);
       if (subject === undefined) continue;
       for (const observer of [...this.#observers]) observer.denied?.(error, subject, operation === 'subscription');
       // No answer can come any more.
-      if (subject === `${this.#line?.inbox}*`) break;
+      if (subject === `${this.#current?.inbox}*`) break;
     }
-    if (client !== this.#line?.client) return;
+    if (client !== this.#current?.client) return;
     void this.#drop(`the connection to NATS is broken${said}`);
     this.#reconnect(0);
   }
 
   async #drop(why: string): Promise<void> {
-    const line = this.#line;
+    const line = this.#current;
     if (line === undefined && !this.#isClosed) return;
-    this.#line = undefined;
+    this.#current = undefined;
     this.#down = new BackendError('unreachable', why);
     this.#requests.fail(this.#down);
     for (const observer of [...this.#observers]) observer.lost?.();
@@ -358,10 +363,10 @@ export class NatsConnection {
 
   #reconnect(attempt: number): void {
     this.#retry?.cancel();
-    if (this.#isClosed || this.#line) return;
+    if (this.#isClosed || this.#current) return;
     this.#retry = this.clock.after(backoffDelay(reconnecting, attempt), () => {
       this.#replace().catch((cause: BackendError) => {
-        if (this.#isClosed || this.#line) return;
+        if (this.#isClosed || this.#current) return;
         // Also a refused login may pass: a server that starts refuses everyone.
         this.#down = new BackendError('unreachable', cause.detail, { cause });
         for (const observer of [...this.#observers]) observer.failed?.(this.#down);
@@ -373,7 +378,7 @@ export class NatsConnection {
   #tick(): void {
     this.#ticker = this.clock.after(this.timeout / this.#ticksOfTimeout, () => this.#tick());
     this.#requests.tick();
-    const client = this.#line?.client;
+    const client = this.#current?.client;
     if (client === undefined) return;
     const heard = client.stats().inMsgs;
     [this.#quiet, this.#heard] = [heard === this.#heard ? this.#quiet + 1 : 0, heard];

@@ -7,5 +7,5 @@ export { aStreamName, jetStreamRules, natsRules } from './options.ts';
 export { Padding, paddingIn } from './padding.ts';
 export { ReplicaCheck } from './replica-check.ts';
 export { consumersOf, hasLeader, stateOf, streamsOf, subjectsOf } from './state.ts';
-export { haveStream, lossIn, riskOf, roomIn } from './streams.ts';
+export { haveStream, lossIn, riskOf, freeBytesIn } from './streams.ts';
 export type { WantedStream } from './streams.ts';

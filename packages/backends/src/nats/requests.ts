@@ -1,7 +1,7 @@
 import type { Msg } from '@nats-io/transport-node';
 import { BackendError } from '../backend-error.ts';
 
-export interface Patience {
+export interface RequestTimeout {
   /** Lets the request wait longer than the connection's timeout, until this is aborted. */
   readonly signal?: AbortSignal | undefined;
   /** Called when the answer is late. Rejects if none can come. */
@@ -11,7 +11,7 @@ export interface Patience {
 interface Request {
   readonly subject: string;
   readonly since: number;
-  readonly patience: Patience | undefined;
+  readonly timeLimit: RequestTimeout | undefined;
   readonly resolve: (answer: Msg) => void;
   readonly reject: (error: BackendError) => void;
 }
@@ -36,9 +36,9 @@ export class Requests {
   }
 
   /** Returns the number of the request. */
-  add(subject: string, resolve: Request['resolve'], reject: Request['reject'], patience?: Patience): number {
+  add(subject: string, resolve: Request['resolve'], reject: Request['reject'], timeLimit?: RequestTimeout): number {
     this.#last += 1;
-    this.#open.set(this.#last, { subject, since: this.#now, patience, resolve, reject });
+    this.#open.set(this.#last, { subject, since: this.#now, timeLimit, resolve, reject });
     return this.#last;
   }
 
@@ -57,12 +57,12 @@ export class Requests {
 
   tick(): void {
     this.#now += 1;
-    for (const [id, { since, patience }] of this.#open) {
+    for (const [id, { since, timeLimit }] of this.#open) {
       const age = this.#now - since;
-      if (age > this.#ticksOfTimeout && patience?.signal?.aborted !== false)
+      if (age > this.#ticksOfTimeout && timeLimit?.signal?.aborted !== false)
         this.take(id)?.reject(new BackendError('timeout', `NATS has not answered within ${this.#timeout} ms`));
       else if (age === late)
-        patience?.check?.().catch((error: BackendError) => {
+        timeLimit?.check?.().catch((error: BackendError) => {
           // A server that does not answer at all may only be slow.
           if (error.code !== 'timeout') this.take(id)?.reject(error);
         });

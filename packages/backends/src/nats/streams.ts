@@ -49,15 +49,15 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
  * The bytes of a message that are left beside `headroom`, and the setting that decides it.
  * @throws BackendError `refused` if none are left
  */
-export function roomIn(
+export function freeBytesIn(
   { maxPayload }: NatsConnection,
   { config: { name, max_msg_size: size } }: StreamInfo,
   headroom: number,
 ): { readonly bytes: number; readonly limit: string } {
-  const [most, limit] =
+  const [max, limit] =
     size > 0 && size < maxPayload ? [size, `max_msg_size of the stream ${name}`] : [maxPayload, 'max_payload of NATS'];
-  if (most > headroom) return { bytes: most - headroom, limit };
-  throw new BackendError('refused', `${limit} is ${most} bytes: raise it to ${2 * headroom} or more`);
+  if (max > headroom) return { bytes: max - headroom, limit };
+  throw new BackendError('refused', `${limit} is ${max} bytes: raise it to ${2 * headroom} or more`);
 }
 
 /** Why nothing is written to the stream: it would lose what it has acknowledged. `storage`: what the user has asked for. */

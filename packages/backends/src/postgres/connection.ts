@@ -68,8 +68,8 @@ export class PostgresConnection {
   readonly #shared: Pool;
   readonly #reserved: Pool = { free: 1, idle: [] };
   readonly #busy = new Set<PostgresSocket>();
-  readonly #line = new Set<Waiter>();
-  readonly #urgentLine = new Set<Waiter>();
+  readonly #queue = new Set<Waiter>();
+  readonly #urgentQueue = new Set<Waiter>();
   readonly #listeners: PostgresListener[] = [];
   /** Counts the answers to requests that are not urgent. */
   #ordinaryAnswers = 0;
@@ -155,7 +155,7 @@ export class PostgresConnection {
   close(): void {
     this.#isClosed = true;
     for (const listener of this.#listeners) listener.close();
-    for (const { end } of [...this.#urgentLine, ...this.#line]) end(closed());
+    for (const { end } of [...this.#urgentQueue, ...this.#queue]) end(closed());
     for (const socket of [...this.#reserved.idle, ...this.#shared.idle, ...this.#busy]) socket.close();
   }
 
@@ -221,14 +221,14 @@ export class PostgresConnection {
       throw failureOf(error, 'its address');
     } finally {
       if (socket) this.#busy.delete(socket);
-      const [next] = pool === this.#reserved || this.#urgentLine.size > 0 ? this.#urgentLine : this.#line;
+      const [next] = pool === this.#reserved || this.#urgentQueue.size > 0 ? this.#urgentQueue : this.#queue;
       if (next) next.end(pool);
       else pool.free += 1;
     }
   }
 
   #turn(query: Query): Promise<Pool> {
-    const line = query.isUrgent ? this.#urgentLine : this.#line;
+    const line = query.isUrgent ? this.#urgentQueue : this.#queue;
     return new Promise((resolve, reject) => {
       if (isLeft(query)) return reject(left());
       const end = (outcome: Pool | BackendError): void => {
@@ -246,7 +246,7 @@ export class PostgresConnection {
   /** The other connections are probably silent too, and the line would grow with each attempt of its callers. */
   #silent(error: BackendError): void {
     this.#closeIdle();
-    for (const { query, end } of [...this.#urgentLine, ...this.#line]) if (!query.patience) end(error);
+    for (const { query, end } of [...this.#urgentQueue, ...this.#queue]) if (!query.patience) end(error);
   }
 
   #closeIdle(): void {

@@ -46,7 +46,7 @@ const roleMs = 1_000;
 /** Bytes from which on a request leaves the client's queue when its time is up, so that a silent server keeps no memory. */
 const heavy = 16 * 1024;
 /** The minimum `client-query-buffer-limit`. At that limit, Redis closes the connection without an error message. */
-const leastBuffer = 2 ** 20;
+const minBuffer = 2 ** 20;
 
 /** One network connection to one server. It never reconnects, so that all of its commands reach the same process. */
 export class RedisSocket {
@@ -109,7 +109,7 @@ export class RedisSocket {
     const { clock, timeout, linger } = this.#options;
     if (clock.now() - this.#checked >= roleMs) this.probe();
     const bytes = args.reduce((sum, { length }) => sum + length, 0);
-    if (bytes >= leastBuffer) this.#large = { number: this.#sent + 1, bytes };
+    if (bytes >= minBuffer) this.#large = { number: this.#sent + 1, bytes };
     const isTimed = linger > 0 && bytes >= heavy;
     const reply = this.#request(() => this.#client.sendCommand(args, isTimed ? { timeout } : undefined)) as Promise<T>;
     return this.#probing ? Promise.all([reply, this.#probing]).then(([answer]) => answer) : reply;

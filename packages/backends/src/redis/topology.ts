@@ -39,9 +39,9 @@ export interface Asking {
 }
 
 /** Minimum time between two questions about the topology, in ms. */
-const leastPause = 100;
+const minPause = 100;
 /** Milliseconds after which the sentinels are asked before the next request, and for which each of them is waited for. */
-const [staleMs, patienceMs] = [300, 500];
+const [staleMs, timeoutMs] = [300, 500];
 
 /** Milliseconds after which a cluster that is in use is asked again: a member that was removed goes on serving its own channels. */
 const membersMs = 2_000;
@@ -86,7 +86,7 @@ class Sentinels implements Topology {
 
   addressOf(): string {
     const now = this.#asking.clock.now();
-    if (now - this.#asked < leastPause) return this.#primary;
+    if (now - this.#asked < minPause) return this.#primary;
     if (now - this.#asked >= staleMs) this.#catchingUp ??= this.#catchUp();
     for (const address of this.#addresses) if (!this.#pending.has(address)) this.#ask(address).catch(() => {});
     this.#asked = now;
@@ -130,7 +130,7 @@ class Sentinels implements Topology {
     const late = new Set(questions.keys());
     await new Promise<void>((resolve) => {
       // The answers may have waited while this process was busy.
-      const timer = clock.after(patienceMs, () => clock.soon(resolve));
+      const timer = clock.after(timeoutMs, () => clock.soon(resolve));
       const answers = [...questions].map(([sentinel, question]) =>
         question.catch(() => this.#present.delete(sentinel)).then(() => late.delete(sentinel)),
       );
@@ -218,7 +218,7 @@ class Cluster implements Topology {
   }
 
   doubt(address: string): void {
-    if (this.#asking.clock.now() - this.#asked < leastPause) return;
+    if (this.#asking.clock.now() - this.#asked < minPause) return;
     const member = this.#next();
     this.#ask(member === address ? this.#next() : member).catch(() => {});
   }

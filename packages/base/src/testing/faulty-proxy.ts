@@ -8,7 +8,7 @@ export interface Fault {
   readonly end: () => Promise<unknown> | void;
 }
 
-type Way = 'cutting' | 'fine' | 'refusing' | 'resetting' | 'silent' | 'slow';
+type Direction = 'cutting' | 'fine' | 'refusing' | 'resetting' | 'silent' | 'slow';
 
 /** `cutting` ends a connection after this number of bytes. */
 const maxBytes = 50_000;
@@ -22,12 +22,12 @@ export class FaultyProxy {
   readonly #pairs = new Set<readonly [Socket, Socket]>();
   #server: Server | undefined;
   #port = 0;
-  #way: Way = 'fine';
+  #way: Direction = 'fine';
 
   /** `target` returns the port of the server for each connection. */
   constructor(target: () => number) {
     this.#target = target;
-    const fault = (way: Way): Fault => ({ begin: () => this.#begin(way), end: () => this.#end() });
+    const fault = (way: Direction): Fault => ({ begin: () => this.#begin(way), end: () => this.#end() });
     this.faults = {
       'cannot be reached': fault('refusing'),
       'resets connections': fault('resetting'),
@@ -53,7 +53,7 @@ export class FaultyProxy {
     this.cut();
   }
 
-  async #begin(way: Way): Promise<void> {
+  async #begin(way: Direction): Promise<void> {
     this.#way = way;
     if (way === 'refusing') await this.stop();
     if (way === 'resetting') this.cut();

@@ -146,7 +146,7 @@ function listening(options: ListenOptions): Promise<Server | undefined> {
   );
 }
 
-async function answers(port: number, patience: number | undefined): Promise<void> {
+async function answers(port: number, timeLimit: number | undefined): Promise<void> {
   await poll(async () => {
     const socket = connect(port, '127.0.0.1');
     try {
@@ -157,15 +157,15 @@ async function answers(port: number, patience: number | undefined): Promise<void
     } finally {
       socket.destroy();
     }
-  }, patience);
+  }, timeLimit);
 }
 
 /** Polls until `look` returns something. @throws after `patience` ms */
 export async function poll<T>(
   look: () => Promise<T | undefined> | T | undefined,
-  patience: number = 20_000,
+  timeLimit: number = 20_000,
 ): Promise<T> {
-  const end = Date.now() + patience;
+  const end = Date.now() + timeLimit;
   for (;;) {
     const found = await look();
     if (found !== undefined) return found;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { LruCache } from '@muster/base';
-import { Life } from '@muster/rexi/testing';
+import { LongRun } from '@muster/rexi/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { blocksOf, giveRows, readBlock } from './block.ts';
 import { builderFor, formOf, type Column } from './column.ts';
@@ -32,7 +32,7 @@ function cellsIn(bytes: Buffer, count: number): unknown[] {
 }
 
 it('Blocks have the cells that were put, over the long life of their codec and their cache', { timeout: 60_000 }, () =>
-  Life.run((life) => {
+  LongRun.run((life) => {
     const cache = new LruCache(100_000);
     const read: unknown[] = [];
     for (let n = 0; n < 6_000; n++) {

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/base';
 import { anything, backoffDelay, checkOptions, ClusterError, onAbort, pause, reportInterruption } from '@muster/base';
-import type { RowSource, SubscriptionPlace, SubscriptionRow, ValueCodec } from '@muster/rexi';
+import type { RowSource, SubscriptionPosition, SubscriptionRow, ValueCodec } from '@muster/rexi';
 import { RowReader, subscribeHandler } from '@muster/rexi';
 import { checkRequest } from '../contract/check-options.ts';
 import type { PlainActor, Published } from './typed-actor.ts';
@@ -62,7 +62,7 @@ class Subscription implements RowSource<Published<unknown>> {
   readonly #ended: AbortController = new AbortController();
   readonly #unlisten: (() => void)[];
   #batches: AsyncGenerator<readonly unknown[], void> | undefined;
-  #place: SubscriptionPlace | undefined;
+  #place: SubscriptionPosition | undefined;
   #attempts = 0;
   readonly #unread: Published<unknown>[] = [];
 
@@ -140,6 +140,6 @@ class Subscription implements RowSource<Published<unknown>> {
  * A durable actor keeps counting in its next activation. Any other begins a new series, and whole activations may lie
  * between the two.
  */
-function missedBetween(before: SubscriptionPlace, now: SubscriptionPlace): number {
+function missedBetween(before: SubscriptionPosition, now: SubscriptionPosition): number {
   return now.series === before.series && now.seen >= before.seen ? now.seen - before.seen : Infinity;
 }

@@ -1,6 +1,6 @@
 // The public types of the options that callers pass to requests.
 import type { ErrorCode, Trace } from '@muster/base';
-import type { MapManner, Selection, SortField, Sorting } from '@muster/rexi';
+import type { MapRunOptions, Selection, SortField, Sorting } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark, PartReply, QuorumResult } from './results.ts';
 
@@ -177,7 +177,7 @@ export type CallOptions = RequestOptions &
  * @example
  * cluster.jobs.thumbnail.map(files, { concurrency: 8, ordered: false, retry: { job_failed: 2 } });
  */
-export interface MapOptions<Item = unknown> extends MapManner, Omit<RequestOptions, 'explain'>, Preferring {
+export interface MapOptions<Item = unknown> extends MapRunOptions, Omit<RequestOptions, 'explain'>, Preferring {
   /** Runs all items on this node. Default: each on the node that is expected to finish it first. */
   readonly node?: string;
   /** Gives each item a key, which places it as it would a call: at one replica of its shard. Such items are sent without batches. */

@@ -3,7 +3,7 @@ import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
 import { certificateEnds, constants, Keyring, largeLimits, newIdentity, startDefaults, ValueCodec } from '@muster/rexi';
 import type { ObjectRef, Resolver } from '@muster/store';
-import { holdingHook, isHoldToken, lookingHook, refHook, routed, FinalizedRefs, storeCodec } from '@muster/store';
+import { holdTokenHook, isHoldToken, lookingHook, refHook, routed, FinalizedRefs, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';
 import type { RequestOptions } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -344,7 +344,7 @@ class UnreadRows {
   #mayOwn = false;
 
   constructor(refs: RefHook) {
-    this.hook = holdingHook(refs, () => (this.#mayOwn = true));
+    this.hook = holdTokenHook(refs, () => (this.#mayOwn = true));
     const encode: RefHook['encode'] = (value) => {
       if (!isHoldToken(value)) return refs.encode(value);
       value[Symbol.dispose]();

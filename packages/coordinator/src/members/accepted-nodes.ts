@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import type { AcceptOptions, Entrance, OpenWaiting, Refusal } from '@muster/rexi';
+import type { AcceptOptions, NodeListener, OpenWaiting, Refusal } from '@muster/rexi';
 import { acceptNodes } from '@muster/rexi';
 import type { ListedNodes, NodeSource } from './node-source.ts';
 import { isNodeSource } from './node-source.ts';
@@ -14,7 +14,7 @@ const reportInterval = 60_000;
 /** A source of node lists that adds the nodes which have dialled this service, as they come and go. */
 export class AcceptedNodes implements NodeSource {
   readonly #options: AcceptedNodesOptions;
-  #entrance!: Entrance;
+  #entrance!: NodeListener;
   /** The latest list of the nodes that the service dials. */
   #listed: ListedNodes;
   #refusal: ClusterError | undefined;

@@ -1,4 +1,4 @@
-import type { JobManner } from '@muster/rexi';
+import type { JobTraits } from '@muster/rexi';
 
 const declared = ['stream', 'idempotent', 'resumable', 'ranged', 'writes'] as const;
 type Declared = (typeof declared)[number];
@@ -14,7 +14,7 @@ export class JobCatalog {
   readonly #jobs: Map<string, Counts> = new Map();
 
   /** A node has announced other jobs. */
-  changed(before: Iterable<JobManner>, after: Iterable<JobManner>): void {
+  changed(before: Iterable<JobTraits>, after: Iterable<JobTraits>): void {
     for (const job of before) this.#count(job, -1);
     for (const job of after) this.#count(job, 1);
   }
@@ -45,7 +45,7 @@ export class JobCatalog {
     return (this.#jobs.get(job)?.writes ?? 0) > 0;
   }
 
-  #count(job: JobManner & { readonly writes?: boolean }, by: 1 | -1): void {
+  #count(job: JobTraits & { readonly writes?: boolean }, by: 1 | -1): void {
     const counts = this.#jobs.get(job.name) ?? { nodes: 0 };
     counts.nodes += by;
     for (const what of declared) if (job[what]) counts[what] = (counts[what] ?? 0) + by;

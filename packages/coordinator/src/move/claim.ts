@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import type { Holdings, ShardOrder } from '@muster/rexi';
+import type { Holdings, ShardCommand } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { MapAnswer } from '../hub/map-follower.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
@@ -44,7 +44,7 @@ export class MoveLock {
   }
 
   /** @throws ClusterError `cancelled` if another mover has the node now */
-  async order(node: string, order: ShardOrder): Promise<unknown> {
+  async order(node: string, order: ShardCommand): Promise<unknown> {
     const answer = await this.#ask(node, 'shard-order', { ...order, term: this.term });
     if (answer !== undefined) return answer;
     throw new ClusterError('cancelled', 'Another call of moveShards has taken over.', { node, detail: 'mover' });

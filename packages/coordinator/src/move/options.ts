@@ -2,7 +2,7 @@
 import type { Rules } from '@muster/base';
 import { aFunction, anInteger, aSwitch, aText, badOptions, checkOptions, ClusterError, isObject } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { mostListed, shardPartOf } from '@muster/rexi';
+import { maxListed, shardPartOf } from '@muster/rexi';
 import { packMap } from '../hub/map-follower.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 import { movable } from '../placement/rebalance.ts';
@@ -89,8 +89,8 @@ export function checkMove(plan: MovePlan, options: MoveOptions, codec: ValueCode
   if (odd !== undefined)
     throw badOptions(`The id of shard ${keyOf(odd).slice(0, 60)} is too long, or no well-formed text.`);
   const bytes = Math.max(packMap(map, codec).length, codec.pack(keys).length);
-  if (keys.length > mostListed || bytes > maxBytes) {
-    const text = `Nodes keep a map of at most ${mostListed} shards and ${maxBytes} bytes; got ${keys.length} and ${bytes}.`;
+  if (keys.length > maxListed || bytes > maxBytes) {
+    const text = `Nodes keep a map of at most ${maxListed} shards and ${maxBytes} bytes; got ${keys.length} and ${bytes}.`;
     throw new ClusterError('limit', text);
   }
   return { from, map };

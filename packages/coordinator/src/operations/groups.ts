@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Timer } from '@muster/base';
 import { ClusterError, onAbort, pause } from '@muster/base';
-import type { Bundle, Finished, ReducerOrder, ReducerRow, RowSource, Selection } from '@muster/rexi';
+import type { Bundle, Finished, ReducerCommand, ReducerRow, RowSource, Selection } from '@muster/rexi';
 import { buckets, groupsIn, mergedRuns, orderOf, Reducer, RowReader } from '@muster/rexi';
 import { ObjectRef, takeBack } from '@muster/store';
 import { checkRequest } from '../contract/check-options.ts';
@@ -66,7 +66,7 @@ export function groups(coordinator: Coordinator, job: string, args: unknown, opt
   throw new ClusterError('bad_options', text, { job });
 }
 
-type Span = Pick<ReducerOrder, 'from' | 'last'>;
+type Span = Pick<ReducerCommand, 'from' | 'last'>;
 
 class GroupsRequest implements RowSource<Group> {
   readonly job: string;
@@ -228,7 +228,7 @@ class GroupsRequest implements RowSource<Group> {
     });
   }
 
-  #orderOf(all: readonly Bundle[], { from, last }: Span): ReducerOrder {
+  #orderOf(all: readonly Bundle[], { from, last }: Span): ReducerCommand {
     const isMixed = this.#isMixed;
     // An older node has taken over a shard, and would not sort the bundles anew.
     if (isMixed && !areMixed(all))

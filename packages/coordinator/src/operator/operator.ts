@@ -1,7 +1,14 @@
 import { ClusterError, systemClock, systemEntropy, refuseUnknown } from '@muster/base';
 import { expectNode } from '@muster/base/files';
 import { mayAsk, newIdentity, wsTransport } from '@muster/rexi';
-import type { FailedMessage, FailedOrder, KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
+import type {
+  FailedMessage,
+  FailedMessageCommand,
+  KillOrder,
+  LogLevel,
+  OperationAnswers,
+  OperationTakes,
+} from '@muster/rexi';
 import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
@@ -80,7 +87,7 @@ export interface FailedMessages {
 }
 
 /** One failed reminder or message. Without `number`: all of that actor. */
-type FailedSelection = Pick<FailedMessage, 'kind' | 'key'> & Pick<FailedOrder, 'number'>;
+type FailedSelection = Pick<FailedMessage, 'kind' | 'key'> & Pick<FailedMessageCommand, 'number'>;
 
 type OperationName = keyof OperationTakes;
 type Asked<Name extends OperationName> = Promise<Answers<OperationAnswers[Name]>>;
@@ -188,7 +195,7 @@ export class Operator implements AsyncDisposable {
   }
 
   /** Any other node than the one that runs the actor would take its log away. */
-  async #resolve(what: FailedOrder['do'], { kind, key, number }: FailedSelection): Promise<number> {
+  async #resolve(what: FailedMessageCommand['do'], { kind, key, number }: FailedSelection): Promise<number> {
     const found = await this.#ask('node-failed-messages', { kind, key, limit: 1 });
     const holders = found.answers.filter(({ value }) => value.messages.length > 0);
     const holder = holders.find(({ value }) => value.live.length > 0) ?? holders[0];

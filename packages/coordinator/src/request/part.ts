@@ -1,6 +1,6 @@
 import type { ClusterError, Timer } from '@muster/base';
 import type { TransferPin } from '@muster/store';
-import { escortOf } from '@muster/store';
+import { pinOf } from '@muster/store';
 import type { Reservation } from '../limits/reservation.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import { AttemptPlan } from './attempt-plan.ts';
@@ -102,7 +102,7 @@ export class Part {
     const sharded = shard !== undefined && !anywhere;
     const moves = follow !== undefined;
     this.escorts =
-      spec.escorts === undefined ? none : [spec.args ?? none, part.value].flatMap((one) => escortOf(one) ?? []);
+      spec.escorts === undefined ? none : [spec.args ?? none, part.value].flatMap((one) => pinOf(one) ?? []);
     const isHeld = this.escorts.length > 0;
     this.plan = new AttemptPlan({
       nodes,

@@ -1,4 +1,4 @@
-import { mostListed } from '@muster/rexi';
+import { maxListed } from '@muster/rexi';
 import type { Part } from './part.ts';
 
 /** An attempt whose cast has not been sent yet. A class, for the reason given at `listOf`. */
@@ -74,7 +74,7 @@ export class PendingCasts {
       else casts.push(cast);
     }
     for (const [node, casts] of byNode) {
-      for (let at = 0; at < casts.length; at += mostListed) this.#cast(node, casts.slice(at, at + mostListed));
+      for (let at = 0; at < casts.length; at += maxListed) this.#cast(node, casts.slice(at, at + maxListed));
     }
   }
 }

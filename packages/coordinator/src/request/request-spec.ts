@@ -3,7 +3,7 @@ import type { Carrier, Trace } from '@muster/base';
 import { CallerContext, ClusterError, hasTracer } from '@muster/base';
 import { isOwnName, maxCounter, withConversion } from '@muster/rexi';
 import type { Selection } from '@muster/rexi';
-import { TransferPin, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
+import { TransferPin, pinOf, forOneJob, handOver, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -224,7 +224,7 @@ export function specOf<T>(
     const isNamed = 'node' in options && options.node !== undefined;
     // After a crash, an idempotent job goes to the other nodes. If there are none, its own node runs it once more.
     const repeatsCrash = (isNamed || up <= 1) && jobs.declares(job, 'idempotent') && !jobs.writes(job);
-    const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
+    const isHeld = escorts !== undefined && pinOf(packed) !== undefined;
     const isOwn = overrides.isOrder === true || ((hasTracer() || coordinator.callers !== undefined) && isOwnName(job));
     const parent = isOwn ? undefined : isChild ? remoteParent(trace, args.carrier) : activeParent(trace);
     const pin = (isChild ? args.pin : options.pin) ?? (options.release ? new ReleasePin(options.release) : undefined);
@@ -297,11 +297,11 @@ function withSpan(trace: Trace | undefined, { traceparent, tracestate }: Carrier
 
 /** @throws ClusterError `bad_options` if an owned or borrowed object would reach several jobs */
 function escortsOf(job: string, args: Uint8Array, parts: readonly PartSpec[]): TransferPin[] | undefined {
-  const ofArgs = escortOf(args);
+  const ofArgs = pinOf(args);
   if (ofArgs !== undefined && parts.length > 1) throw forOneJob(job, `the arguments go to ${parts.length} jobs`);
   let escorts = ofArgs && [ofArgs];
   for (const { value } of parts) {
-    const escort = escortOf(value);
+    const escort = pinOf(value);
     if (escort !== undefined) (escorts ??= []).push(escort);
   }
   if (escorts !== undefined) TransferPin.assertSingle(escorts, job);

@@ -1,10 +1,10 @@
 import type { Kill } from '@muster/rexi';
-import { mostListed, mostTombstones } from '@muster/rexi';
+import { maxListed, maxTombstones } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { Kills } from './kills.ts';
 
 const numbers = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, i) => from + i);
-const most = mostTombstones - mostListed;
+const most = maxTombstones - maxListed;
 
 function bench(): { kills: Kills; said: Kill[]; counters(): number[]; done: string[] } {
   const said: Kill[] = [];
@@ -17,7 +17,7 @@ describe('kills', () => {
     const { kills, said, counters } = bench();
     void kills.kill(numbers(1, most + 10), 250, false);
     expect(counters()).toEqual(numbers(1, most));
-    expect(Math.max(...said.map((kill) => kill.counters.length))).toBe(mostListed);
+    expect(Math.max(...said.map((kill) => kill.counters.length))).toBe(maxListed);
   });
 
   it('Further kills follow their casts, and are sent early again when casts have left', () => {

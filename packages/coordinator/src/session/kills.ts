@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { Kill } from '@muster/rexi';
-import { mostListed, mostTombstones } from '@muster/rexi';
+import { maxListed, maxTombstones } from '@muster/rexi';
 import { ControlRequestLimiter } from './questions.ts';
 
 /** A kill that is sent after its cast. */
@@ -14,7 +14,7 @@ interface Held {
  * A node keeps a tombstone for each kill that arrives before its cast, and closes a session with too many of them. The
  * cast that is being sent may be overtaken too, until its last byte has left.
  */
-const maxAhead = mostTombstones - mostListed;
+const maxAhead = maxTombstones - maxListed;
 
 /**
  * Sends the kills of a session within the node's limits: long lists are split, confirmations wait for their turn, and
@@ -90,8 +90,8 @@ export class Kills {
 
   async #sendKills(counters: readonly number[], grace: number, confirm: boolean): Promise<void> {
     const gone: Promise<void>[] = [];
-    for (let at = 0; at < counters.length; at += mostListed) {
-      const some = counters.slice(at, at + mostListed);
+    for (let at = 0; at < counters.length; at += maxListed) {
+      const some = counters.slice(at, at + maxListed);
       const ask = (id: number): void => this.#send({ type: 'kill', confirm: id, grace, counters: some });
       if (!confirm) ask(0);
       else gone.push(new Promise((resolve) => this.#confirms.ask({ ask, answered: resolve, over: () => resolve() })));

@@ -4,7 +4,7 @@ import {
   CloseCode,
   constants,
   memoryNetwork,
-  mostListed,
+  maxListed,
   newIdentity,
   ownBuild,
   ProtocolError,
@@ -336,12 +336,12 @@ describe('The conversation with a node', () => {
 
   it('splits a long list of kills, and resolves when all are confirmed', async () => {
     const world = await new World().start();
-    const counters = Array.from({ length: 2 * mostListed + 1 }, () => world.cast(1)).flat();
+    const counters = Array.from({ length: 2 * maxListed + 1 }, () => world.cast(1)).flat();
     let done = false;
     const killed = world.node?.session.kill(counters, 0, true).then(() => (done = true));
     await world.clock.settle();
     const kills = world.heard.filter((message) => message.type === 'kill');
-    expect(kills.map(({ counters: { length } }) => length)).toEqual([mostListed, mostListed, 1]);
+    expect(kills.map(({ counters: { length } }) => length)).toEqual([maxListed, maxListed, 1]);
     expect(kills.flatMap((kill) => kill.counters)).toEqual(counters);
     await world.say(...[1, 2].map((confirm): Message => ({ type: 'killed', confirm })));
     expect(done).toBe(false);

@@ -1,6 +1,6 @@
 import type { Entropy } from '@muster/base';
 import { ClusterError } from '@muster/base';
-import type { Channel, JobManner, Link, LinkEnd, Message, Peer } from '@muster/rexi';
+import type { Channel, JobTraits, Link, LinkEnd, Message, Peer } from '@muster/rexi';
 import { CloseCode } from '@muster/rexi';
 import { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Dials } from '../limits/dials.ts';
@@ -41,7 +41,7 @@ export interface NodeOptions extends SessionOptions {
    */
   readonly admit?: (node: ClusterNode, link: Link) => boolean;
   /** The node has announced other jobs than `before`. */
-  readonly jobsChanged?: (node: ClusterNode, before: ReadonlyMap<string, JobManner>) => void;
+  readonly jobsChanged?: (node: ClusterNode, before: ReadonlyMap<string, JobTraits>) => void;
   /** Receives messages that belong to no cast: answers to requests, and objects. */
   readonly other: (node: ClusterNode, message: Message) => void;
   /** The node has come closer to being up than before. */
@@ -61,7 +61,7 @@ export class ClusterNode {
   /** The node's incarnation, now or at the last connection. */
   incarnation: string | undefined;
   /** The node's jobs. Known when it is up. */
-  jobs: ReadonlyMap<string, JobManner> = new Map();
+  jobs: ReadonlyMap<string, JobTraits> = new Map();
   /** The release of these jobs. Undefined: unknown. */
   release: string | undefined;
   /** How many of a job can run there at once, if that is less than a map would send. */

@@ -12,7 +12,7 @@ export function drawShares(
   bars: TaskBars,
   layout: Layout,
   colours: Palette,
-  { job: only, most }: { readonly job: number | undefined; readonly most: number },
+  { job: only, most: max }: { readonly job: number | undefined; readonly most: number },
 ): void {
   const { width, height, left, top, from, to, tops } = layout;
   context.clearRect(0, 0, width, height);
@@ -33,7 +33,7 @@ export function drawShares(
     const last = Math.floor((end - from) * perMs);
     if (bars.outcome[place] === outcome.failed) failed[last] = (failed[last] ?? 0) + 1;
   }
-  const scale = (height - top - 10) / Math.max(1, most);
+  const scale = (height - top - 10) / Math.max(1, max);
   const base = new Float32Array(slots).fill(height - 6);
   const order = [...sums.keys()].sort((a, b) => a - b);
   for (const job of order) {
@@ -58,7 +58,7 @@ export function drawShares(
   context.fillStyle = colours.muted;
   context.textBaseline = 'middle';
   for (const share of [0, 0.5, 1])
-    context.fillText(String(Math.round(share * most)), 0, height - 6 - share * most * scale);
+    context.fillText(String(Math.round(share * max)), 0, height - 6 - share * max * scale);
 }
 
 /** Adds to all positions from `at` on, when they are summed up. */

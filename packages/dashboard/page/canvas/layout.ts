@@ -74,7 +74,7 @@ export function layoutOf(bars: TaskBars, { width, height, from, to, nodes, lost 
     groups.push({ node, top, height: groupHeight, lines: byLine.size });
     top += groupHeight + gap;
   }
-  const longest = nodes.reduce((most, node) => Math.max(most, node.length), 0);
+  const longest = nodes.reduce((max, node) => Math.max(max, node.length), 0);
   const left = Math.min(width * 0.25, 18 + 7 * Math.min(longest, 18));
   return { width, height, left, top: axisHeight, from, to, groups, rowHeight, lines, tops, tracks, lost };
 }

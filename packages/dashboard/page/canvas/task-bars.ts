@@ -82,14 +82,14 @@ export class TaskBars {
    * Gives new executors their lines, after each `add`. One that follows an ended one gets its line, so that a node has no more lines than
    * executors. `most`: how many those may be.
    */
-  place(most: (node: string) => number): void {
+  place(max: (node: string) => number): void {
     const rows = this.#unplaced.sort((a, b) => a.first - b.first);
     this.#unplaced = [];
     for (const row of rows) {
       const lines = this.#lines.get(row.node) ?? [];
       this.#lines.set(row.node, lines);
       let line = lines.length;
-      if (line >= most(row.node))
+      if (line >= max(row.node))
         for (const [at, before] of lines.entries())
           if (endOf(before) <= row.first && endOf(before) < endOf(lines[line])) line = at;
       lines[line] = row;

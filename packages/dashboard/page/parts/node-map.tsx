@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
-import type { NodeLook } from '../../src/wire/events.ts';
+import type { NodeSample } from '../../src/wire/events.ts';
 import { bytes, count, many } from '../format.ts';
 import { linkTo } from '../state/place.ts';
 import { look } from '../state/server.ts';
@@ -17,7 +17,7 @@ export function NodeMap(): JSX.Element | null {
   const labels = [...new Set(nodes.flatMap((node) => Object.keys(node.labels)))].sort();
   const isSmall = nodes.length > maxCards;
   const chosen = isSmall ? (label.value ?? (labels.includes('zone') ? 'zone' : labels[0]) ?? '') : '';
-  const groups = new Map<string, NodeLook[]>();
+  const groups = new Map<string, NodeSample[]>();
   for (const node of nodes) {
     const value = node.labels[chosen] ?? '';
     groups.set(value, [...(groups.get(value) ?? []), node]);
@@ -62,25 +62,25 @@ export function NodeMap(): JSX.Element | null {
   );
 }
 
-function loadOf({ busy = 0, most, running }: NodeLook): number {
-  return most === undefined ? Math.min(1, running / 64) : Math.min(1, busy / Math.max(1, most));
+function loadOf({ busy = 0, most: max, running }: NodeSample): number {
+  return max === undefined ? Math.min(1, running / 64) : Math.min(1, busy / Math.max(1, max));
 }
 
-function inWords(node: NodeLook): string {
-  const { id, state, trouble, busy, most, running, waiting } = node;
+function inWords(node: NodeSample): string {
+  const { id, state, trouble, busy, most: max, running, waiting } = node;
   if (trouble !== undefined) return `${id}: ${trouble}`;
-  const executors = most === undefined ? '' : `, ${busy} of ${most} executors busy`;
+  const executors = max === undefined ? '' : `, ${busy} of ${max} executors busy`;
   return `${id}: ${states[state]}, ${many(running, 'job')}, ${count(waiting)} waiting${executors}`;
 }
 
-const states: Readonly<Record<NodeLook['state'], string>> = {
+const states: Readonly<Record<NodeSample['state'], string>> = {
   up: 'healthy',
   draining: 'draining',
   lost: 'does not answer',
   asked: 'not reached yet',
 };
 
-function Square(node: NodeLook): JSX.Element {
+function Square(node: NodeSample): JSX.Element {
   const { id, level, state } = node;
   return (
     <a
@@ -95,8 +95,8 @@ function Square(node: NodeLook): JSX.Element {
   );
 }
 
-function Card(node: NodeLook): JSX.Element {
-  const { id, level, state, trouble, running, waiting, busy, most, memory, cpu, labels } = node;
+function Card(node: NodeSample): JSX.Element {
+  const { id, level, state, trouble, running, waiting, busy, most: max, memory, cpu, labels } = node;
   return (
     <a class={`node card ${level} ${state}`} href={linkTo('node', id)}>
       <strong>
@@ -113,7 +113,7 @@ function Card(node: NodeLook): JSX.Element {
             <span>
               {count(running)} running{waiting > 0 && `, ${count(waiting)} waiting`}
             </span>
-            <span>{state === 'draining' ? 'draining' : `${busy} of ${most} busy`}</span>
+            <span>{state === 'draining' ? 'draining' : `${busy} of ${max} busy`}</span>
           </span>
           <span class="facts hint">
             <span>{memory === undefined ? ' ' : bytes(memory)}</span>

@@ -56,10 +56,10 @@ export function Chart({ name, at, values, isBad }: ChartProps): JSX.Element | nu
   const pointed = useSignal<number | undefined>(undefined);
   if (at.length < 2) return <svg viewBox={`0 0 ${width} ${height}`} aria-hidden="true" />;
   const now = serverNow();
-  const most = Math.max(1, ...values);
+  const max = Math.max(1, ...values);
   const span = Math.min(hour, Math.max(120_000, now - (at[0] ?? now)));
   const x = (index: number): number => width - ((now - (at[index] ?? now)) * width) / span;
-  const y = (index: number): number => height - 2 - ((values[index] ?? 0) * (height - 6)) / most;
+  const y = (index: number): number => height - 2 - ((values[index] ?? 0) * (height - 6)) / max;
   let line = '';
   let area = '';
   for (let index = 0; index < at.length; index += 1) {
@@ -88,7 +88,7 @@ export function Chart({ name, at, values, isBad }: ChartProps): JSX.Element | nu
         preserveAspectRatio="none"
         class={isBad ? 'bad' : ''}
         role="img"
-        aria-label={`${name} in the last ${ago} minutes: at most ${count(most)}, ${count(values.at(-1) ?? 0)} at the end`}
+        aria-label={`${name} in the last ${ago} minutes: at most ${count(max)}, ${count(values.at(-1) ?? 0)} at the end`}
       >
         <path class="area" d={`${area}V${height}Z`} />
         <path class="line" d={line} />

@@ -1,7 +1,7 @@
 import { signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import type { NodeLook } from '../../src/wire/events.ts';
+import type { NodeSample } from '../../src/wire/events.ts';
 import { palette } from '../canvas/colours.ts';
 import { drawShares } from '../canvas/draw-shares.ts';
 import { drawTasks } from '../canvas/draw-tasks.ts';
@@ -147,7 +147,7 @@ function lostNodes(): Map<string, number> {
 
 function shownNodes(): string[] {
   const wanted = chosenNodes.value;
-  const fits = ({ id, labels }: NodeLook): boolean =>
+  const fits = ({ id, labels }: NodeSample): boolean =>
     wanted === '' || id === wanted || Object.entries(labels).some(([name, value]) => `${name}=${value}` === wanted);
   return look.value?.nodes.filter(fits).map(({ id }) => id) ?? [];
 }

@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
-import type { Look, Problem } from '../../src/wire/events.ts';
+import type { ClusterSample, Problem } from '../../src/wire/events.ts';
 import { many } from '../format.ts';
 import { linkTo } from '../state/place.ts';
 import { connection, look } from '../state/server.ts';
 import { Sign } from './level.tsx';
 
 /** Whether all is well, in a few words. */
-export function headline({ level, problems, nodes }: Look): string {
+export function headline({ level, problems, nodes }: ClusterSample): string {
   if (nodes.length === 0) return problems[0]?.text ?? 'Looking for nodes …';
   if (nodes.every(({ state }) => state === 'asked')) return `Asking ${many(nodes.length, 'node')} …`;
   const real = problems.filter((problem) => problem.level !== 'note').length;

@@ -1,14 +1,14 @@
 import type { JSX } from 'preact';
-import type { RequestLook } from '../../src/wire/answers.ts';
+import type { RequestInfo } from '../../src/wire/answers.ts';
 import { count, time } from '../format.ts';
 
-type Attempt = RequestLook['parts'][number]['copies'][number];
+type Attempt = RequestInfo['parts'][number]['copies'][number];
 
 /** Parts that are drawn. */
 const maxParts = 100;
 
 /** The attempts of a request below each other, each from its beginning to its end. */
-export function Waterfall({ parts, took }: Pick<RequestLook, 'parts' | 'took'>): JSX.Element {
+export function Waterfall({ parts, took }: Pick<RequestInfo, 'parts' | 'took'>): JSX.Element {
   return (
     <>
       <div class="waterfall" role="table" aria-label="Attempts">

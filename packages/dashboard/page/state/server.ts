@@ -1,13 +1,13 @@
 /** The connection to the server: one for the whole page, whatever it shows. */
 import { signal } from '@preact/signals';
 import type { Done } from '../../src/wire/answers.ts';
-import type { Bars, Hello, Look } from '../../src/wire/events.ts';
+import type { Bars, Hello, ClusterSample } from '../../src/wire/events.ts';
 import { TaskBars } from '../canvas/task-bars.ts';
 
 export type Connection = 'connecting' | 'open' | 'lost';
 
 export const hello = signal<Hello | undefined>(undefined);
-export const look = signal<Look | undefined>(undefined);
+export const look = signal<ClusterSample | undefined>(undefined);
 export const connection = signal<Connection>('connecting');
 /** Changes when the task stream has changed. */
 export const newestBar = signal(0);
@@ -63,7 +63,7 @@ export function connect(): void {
     if (value.server !== hello.value?.server) offset = value.now - performance.now();
     hello.value = value;
   });
-  hear<Look>('look', (value) => (look.value = value));
+  hear<ClusterSample>('look', (value) => (look.value = value));
   hear<Bars>('bars', (value) => {
     tasks.add(value);
     tasks.place((node) => look.value?.nodes.find(({ id }) => id === node)?.most ?? Infinity);

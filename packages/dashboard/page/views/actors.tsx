@@ -1,12 +1,12 @@
 import type { JSX } from 'preact';
-import type { ActorLook, Listed } from '../../src/wire/answers.ts';
+import type { ActorInfo, Listed } from '../../src/wire/answers.ts';
 import { count, time } from '../format.ts';
 import { Listing } from '../parts/listing.tsx';
 import { linkTo } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
 export function Actors(): JSX.Element {
-  const asked = useAnswer<Listed<ActorLook>>('actors', {}, 2_000);
+  const asked = useAnswer<Listed<ActorInfo>>('actors', {}, 2_000);
   return (
     <Listing
       title="Actors"

@@ -31,7 +31,7 @@ export function CleanUps(): JSX.Element {
   const list = asked.value?.list ?? [];
   const newest = list.slice(0, 100);
   const more = (asked.value?.more ?? 0) + list.length - newest.length;
-  const slowest = list.reduce((most, { ms }) => Math.max(most, ms), 0);
+  const slowest = list.reduce((max, { ms }) => Math.max(max, ms), 0);
   return (
     <Listing
       title="Clean-up"
@@ -63,10 +63,10 @@ export function CleanUps(): JSX.Element {
 
 const [height, left] = [240, 2];
 /** The duration axis is logarithmic: most clean-ups take some milliseconds. */
-const [least, most] = [1, 20_000];
+const [min, max] = [1, 20_000];
 
 function y(ms: number): number {
-  const part = Math.log(Math.min(most, Math.max(least, ms)) / least) / Math.log(most / least);
+  const part = Math.log(Math.min(max, Math.max(min, ms)) / min) / Math.log(max / min);
   return height - 20 - part * (height - 34);
 }
 

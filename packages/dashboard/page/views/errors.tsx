@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
-import type { ErrorLook, FailureLook, Listed } from '../../src/wire/answers.ts';
+import type { ErrorInfo, FailureInfo, Listed } from '../../src/wire/answers.ts';
 import { count, many, time } from '../format.ts';
 import { Frame } from '../parts/frame.tsx';
 import { Rest } from '../parts/listing.tsx';
@@ -10,7 +10,7 @@ import { useAnswer } from '../state/use-answer.ts';
 /** Failures in groups, so that one bad job does not hide all others. */
 export function Errors(): JSX.Element {
   const search = useSignal(place.value.query.get('search') ?? '');
-  const asked = useAnswer<Listed<ErrorLook>>('errors', search.value === '' ? {} : { search: search.value }, 5_000);
+  const asked = useAnswer<Listed<ErrorInfo>>('errors', search.value === '' ? {} : { search: search.value }, 5_000);
   const { value } = asked;
   const scope =
     search.value === ''
@@ -45,7 +45,7 @@ export function Errors(): JSX.Element {
   );
 }
 
-function Group({ job, code, text, count: times, first, last, nodes, example }: ErrorLook): JSX.Element {
+function Group({ job, code, text, count: times, first, last, nodes, example }: ErrorInfo): JSX.Element {
   const isRecent = last < 60_000;
   const isOpen = useSignal(false);
   return (
@@ -88,7 +88,7 @@ const maxAttempts = 200;
 
 /** The last failure of a group, in full. */
 function Failure({ job: ref, message }: { readonly job: string; readonly message: string }): JSX.Element {
-  const asked = useAnswer<FailureLook>('failure', { ref, message: message.slice(0, 200) }, 5_000);
+  const asked = useAnswer<FailureInfo>('failure', { ref, message: message.slice(0, 200) }, 5_000);
   const { failure, attempts = [] } = asked.value ?? {};
   const { attempt, trace, where, stack, causes = [], lines, args } = failure ?? {};
   return (

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { GroupLook, Listed, TopicLook } from '../../src/wire/answers.ts';
+import type { GroupInfo, Listed, TopicInfo } from '../../src/wire/answers.ts';
 import { count, many } from '../format.ts';
 import { Alone } from '../parts/alone.tsx';
 import { Listing } from '../parts/listing.tsx';
@@ -7,7 +7,7 @@ import { useAnswer } from '../state/use-answer.ts';
 
 /** Events that the service sends and reads, and how far behind its consumers are. */
 export function Events(): JSX.Element {
-  const asked = useAnswer<Listed<TopicLook>>('topics', {}, 2_000);
+  const asked = useAnswer<Listed<TopicInfo>>('topics', {}, 2_000);
   return (
     <Listing
       title="Events"
@@ -51,7 +51,7 @@ export function Events(): JSX.Element {
   );
 }
 
-function Group({ group, consumers, behind }: GroupLook): JSX.Element {
+function Group({ group, consumers, behind }: GroupInfo): JSX.Element {
   return (
     <>
       {behind === undefined ? <span class="bad">The broker does not answer</span> : count(behind)}{' '}

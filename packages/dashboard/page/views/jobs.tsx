@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
-import type { JobLook, Listed } from '../../src/wire/answers.ts';
+import type { JobInfo, Listed } from '../../src/wire/answers.ts';
 import { count, many, time } from '../format.ts';
 import { give, mayAct } from '../parts/dialog.tsx';
 import { Listing } from '../parts/listing.tsx';
@@ -25,9 +25,9 @@ export function Jobs(): JSX.Element {
   const { query } = place.value;
   const search = useSignal(query.get('search') ?? '');
   const coordinator = query.get('coordinator') ?? '';
-  const asked = useAnswer<Listed<JobLook>>('jobs', { search: search.value, coordinator }, 1_000);
+  const asked = useAnswer<Listed<JobInfo>>('jobs', { search: search.value, coordinator }, 1_000);
   const list = asked.value?.list ?? [];
-  const columns: Column<JobLook>[] = [
+  const columns: Column<JobInfo>[] = [
     { name: 'Job', cell: ({ job }) => <strong>{job}</strong> },
     { name: 'State', cell: ({ state }) => <span class={`state ${state}`}>{stateWords[state] ?? state}</span> },
     { name: 'For', isNumber: true, cell: ({ age }) => time(age) },
@@ -43,7 +43,7 @@ export function Jobs(): JSX.Element {
     },
     { name: 'Rows', isNumber: true, isExtra: true, cell: ({ rows }) => (rows === 0 ? '' : count(rows)) },
     { name: 'Reference', isExtra: true, cell: ({ ref }) => <code>{ref}</code> },
-    ...(mayAct() ? [{ name: 'Action', cell: (job: JobLook) => <Kill {...job} /> }] : []),
+    ...(mayAct() ? [{ name: 'Action', cell: (job: JobInfo) => <Kill {...job} /> }] : []),
   ];
   return (
     <Listing
@@ -78,7 +78,7 @@ export function Jobs(): JSX.Element {
   );
 }
 
-function Kill({ ref, job, node, age }: JobLook): JSX.Element {
+function Kill({ ref, job, node, age }: JobInfo): JSX.Element {
   const ask = (): void =>
     give({
       action: 'kill',
@@ -94,7 +94,7 @@ function Kill({ ref, job, node, age }: JobLook): JSX.Element {
 
 interface KillAllProps {
   readonly coordinator: string;
-  readonly jobs: readonly JobLook[];
+  readonly jobs: readonly JobInfo[];
   /** Those that are not listed. */
   readonly more: number;
 }

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import type { OperationAnswers } from '@muster/rexi';
 import type { OfNode } from '../../src/wire/answers.ts';
-import type { NodeLook } from '../../src/wire/events.ts';
+import type { NodeSample } from '../../src/wire/events.ts';
 import { bytes, count, many, time } from '../format.ts';
 import { give, mayAct } from '../parts/dialog.tsx';
 import { Sign } from '../parts/level.tsx';
@@ -41,20 +41,34 @@ export function NodeView(): JSX.Element {
   );
 }
 
-const states: Readonly<Record<NodeLook['state'], string>> = {
+const states: Readonly<Record<NodeSample['state'], string>> = {
   up: 'takes jobs',
   draining: 'takes no new jobs, and ends when the running ones have finished',
   lost: 'does not answer',
   asked: 'was not reached yet',
 };
 
-function Summary(node: NodeLook): JSX.Element {
-  const { id, address, labels, level, state, trouble, running, waiting, busy, most, memory, cpu, version, uptime } =
-    node;
+function Summary(node: NodeSample): JSX.Element {
+  const {
+    id,
+    address,
+    labels,
+    level,
+    state,
+    trouble,
+    running,
+    waiting,
+    busy,
+    most: max,
+    memory,
+    cpu,
+    version,
+    uptime,
+  } = node;
   const pairs = Object.entries(labels).map((pair) => pair.join('='));
   const facts: readonly (readonly [string, string | undefined])[] = [
     ['Jobs', `${count(running)} running, ${count(waiting)} waiting`],
-    ['Executors', most === undefined ? undefined : `${busy} of ${most} busy`],
+    ['Executors', max === undefined ? undefined : `${busy} of ${max} busy`],
     ['Memory', memory === undefined ? undefined : bytes(memory)],
     ['Processors', cpu === undefined ? undefined : `${cpu.toFixed(1)} in use`],
     [
@@ -90,7 +104,7 @@ function Summary(node: NodeLook): JSX.Element {
   );
 }
 
-function Actions({ id, running }: NodeLook): JSX.Element {
+function Actions({ id, running }: NodeSample): JSX.Element {
   const nodes = [id];
   const drain = (): void =>
     give({

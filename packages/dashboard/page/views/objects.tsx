@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import type { ObjectServerCoreStats } from '@muster/store';
-import type { Listed, ObjectServerLook, ObjectsLook } from '../../src/wire/answers.ts';
+import type { Listed, ObjectServerInfo, ObjectsInfo } from '../../src/wire/answers.ts';
 import { bytes, count, many, percent } from '../format.ts';
 import { Listing } from '../parts/listing.tsx';
 import { linkTo } from '../state/place.ts';
@@ -17,7 +17,7 @@ export function Objects(): JSX.Element {
 }
 
 function OnNodes(): JSX.Element {
-  const asked = useAnswer<Listed<ObjectsLook>>('objects', {}, 5_000);
+  const asked = useAnswer<Listed<ObjectsInfo>>('objects', {}, 5_000);
   return (
     <Listing
       title="Objects"
@@ -58,7 +58,7 @@ function OnNodes(): JSX.Element {
 
 /** The object servers whose stores this service has opened. */
 function Servers(): JSX.Element | null {
-  const asked = useAnswer<Listed<ObjectServerLook>>('object-servers', {}, 5_000);
+  const asked = useAnswer<Listed<ObjectServerInfo>>('object-servers', {}, 5_000);
   if (asked.value?.list.length === 0) return null;
   return (
     <Listing
@@ -83,7 +83,7 @@ function Servers(): JSX.Element | null {
           name,
           isExtra,
           isNumber: true,
-          cell: ({ stats }: ObjectServerLook) => stats && count(stats[of]),
+          cell: ({ stats }: ObjectServerInfo) => stats && count(stats[of]),
         })),
       ]}
     />

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { Listed, PartitionLook, StageLook } from '../../src/wire/answers.ts';
+import type { Listed, PartitionInfo, StageInfo } from '../../src/wire/answers.ts';
 import { bytes, count, many, time } from '../format.ts';
 import { Alone } from '../parts/alone.tsx';
 import { Frame } from '../parts/frame.tsx';
@@ -9,7 +9,7 @@ import { useAnswer } from '../state/use-answer.ts';
 
 /** How far each stage of a pipeline is, in rows. */
 export function Pipelines(): JSX.Element {
-  const asked = useAnswer<Listed<PartitionLook>>('pipelines', {}, 2_000);
+  const asked = useAnswer<Listed<PartitionInfo>>('pipelines', {}, 2_000);
   const { value } = asked;
   return (
     <Frame
@@ -30,7 +30,7 @@ export function Pipelines(): JSX.Element {
   );
 }
 
-function Partition(look: PartitionLook): JSX.Element {
+function Partition(look: PartitionInfo): JSX.Element {
   const { catalog, partition, rows, writing, bytes: size, isFinished, left, stages } = look;
   const facts = [
     many(rows, 'row'),
@@ -71,6 +71,6 @@ function Partition(look: PartitionLook): JSX.Element {
   );
 }
 
-function Progress({ ready, claimed, done }: StageLook): JSX.Element {
+function Progress({ ready, claimed, done }: StageInfo): JSX.Element {
   return <span class="meter" style={{ '--load': done / Math.max(1, ready + claimed + done) }} />;
 }

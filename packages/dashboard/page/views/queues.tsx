@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { Listed, QueueLook } from '../../src/wire/answers.ts';
+import type { Listed, QueueInfo } from '../../src/wire/answers.ts';
 import { brief, count, many, time } from '../format.ts';
 import { Frame } from '../parts/frame.tsx';
 import { More, Rest } from '../parts/listing.tsx';
@@ -23,7 +23,7 @@ export function Queues(): JSX.Element {
 }
 
 function AllQueues(): JSX.Element {
-  const asked = useAnswer<Listed<QueueLook>>('queues', {}, 2_000);
+  const asked = useAnswer<Listed<QueueInfo>>('queues', {}, 2_000);
   const { value } = asked;
   return (
     <Frame title="Queues" hint="Background jobs. Open one for its attempts and stacks." panel="queues" asked={asked}>
@@ -36,7 +36,7 @@ function AllQueues(): JSX.Element {
   );
 }
 
-function Queue(queue: QueueLook): JSX.Element {
+function Queue(queue: QueueInfo): JSX.Element {
   const { name, isPaused, unserved, waiting, oldest, completed, cancelled, nodes, history, failures, schedules } =
     queue;
   const facts = [
@@ -91,7 +91,7 @@ function Queue(queue: QueueLook): JSX.Element {
   );
 }
 
-function Buttons({ name, isPaused, failed }: QueueLook): JSX.Element {
+function Buttons({ name, isPaused, failed }: QueueInfo): JSX.Element {
   const all = `Each of ${many(failed, 'failed job')} gets all its attempts again.`;
   return (
     <div class="tools">

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { Listed, RequestLook } from '../../src/wire/answers.ts';
+import type { Listed, RequestInfo } from '../../src/wire/answers.ts';
 import { many, time } from '../format.ts';
 import { Alone } from '../parts/alone.tsx';
 import { Frame } from '../parts/frame.tsx';
@@ -9,7 +9,7 @@ import { useAnswer } from '../state/use-answer.ts';
 
 /** Each request as a waterfall: who was asked, when and why, and who has answered. */
 export function Requests(): JSX.Element {
-  const asked = useAnswer<Listed<RequestLook>>('requests', {}, 1_000);
+  const asked = useAnswer<Listed<RequestInfo>>('requests', {}, 1_000);
   const list = asked.value?.list;
   const running = list?.filter(({ outcome }) => outcome === undefined) ?? [];
   const ended = list?.filter(({ outcome }) => outcome !== undefined) ?? [];
@@ -30,7 +30,7 @@ export function Requests(): JSX.Element {
   );
 }
 
-function ListOf({ requests }: { readonly requests: readonly RequestLook[] }): JSX.Element | null {
+function ListOf({ requests }: { readonly requests: readonly RequestInfo[] }): JSX.Element | null {
   if (requests.length === 0) return null;
   return (
     <ul class="errors">
@@ -43,7 +43,7 @@ function ListOf({ requests }: { readonly requests: readonly RequestLook[] }): JS
   );
 }
 
-function One(request: RequestLook): JSX.Element {
+function One(request: RequestInfo): JSX.Element {
   const { job, outcome, took, waited, rows, parts, trace, id, at } = request;
   const isBad = outcome !== undefined && outcome !== 'done' && outcome !== 'cancelled';
   const extra = parts.reduce((sum, { copies }) => sum + Math.max(0, copies.length - 1), 0);

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { Listed, RunLook, StepLook } from '../../src/wire/answers.ts';
+import type { Listed, RunInfo, StepInfo } from '../../src/wire/answers.ts';
 import { Alone } from '../parts/alone.tsx';
 import { Frame } from '../parts/frame.tsx';
 import { Rest } from '../parts/listing.tsx';
@@ -9,7 +9,7 @@ const good = new Set(['running', 'completed', 'done']);
 
 /** The runs of the engine, each with its steps. */
 export function Runs(): JSX.Element {
-  const asked = useAnswer<Listed<RunLook>>('runs', {}, 1_000);
+  const asked = useAnswer<Listed<RunInfo>>('runs', {}, 1_000);
   const { value } = asked;
   return (
     <Frame
@@ -30,7 +30,7 @@ export function Runs(): JSX.Element {
   );
 }
 
-function One({ name, status, by, time, percent, steps, error }: RunLook): JSX.Element {
+function One({ name, status, by, time, percent, steps, error }: RunInfo): JSX.Element {
   return (
     <li>
       <details open={status !== 'completed'}>
@@ -55,7 +55,7 @@ function One({ name, status, by, time, percent, steps, error }: RunLook): JSX.El
   );
 }
 
-function Step({ name, state, percent, node = '', attempt = 0, text = '' }: StepLook): JSX.Element {
+function Step({ name, state, percent, node = '', attempt = 0, text = '' }: StepInfo): JSX.Element {
   const facts = [state, node === '' ? '' : `on ${node}`, attempt > 1 ? `attempt ${attempt}` : '', text];
   return (
     <li>

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { JobLook, Listed, ServiceLoad } from '../../src/wire/answers.ts';
+import type { JobInfo, Listed, ServiceLoad } from '../../src/wire/answers.ts';
 import { bytes, count, many, percent, time } from '../format.ts';
 import { Listing } from '../parts/listing.tsx';
 import { linkTo } from '../state/place.ts';
@@ -7,7 +7,7 @@ import { hello } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
 /** Says which side is slow: the job that makes rows, or the service that reads them. */
-function verdictOf({ parked = 0, ran = 0, state, open, window }: JobLook): string {
+function verdictOf({ parked = 0, ran = 0, state, open, window }: JobInfo): string {
   const share = parked / Math.max(1, ran);
   if (state === 'waiting') return 'waits for its start';
   if (share > 0.5) return 'its reader is slow';
@@ -19,7 +19,7 @@ function verdictOf({ parked = 0, ran = 0, state, open, window }: JobLook): strin
 }
 
 export function Streams(): JSX.Element {
-  const asked = useAnswer<Listed<JobLook>>('streams', {}, 1_000);
+  const asked = useAnswer<Listed<JobInfo>>('streams', {}, 1_000);
   return (
     <Listing
       title="Streams"

@@ -9,7 +9,7 @@ import type { Requests } from '../service/requests.ts';
 import type { Source } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type { Listed } from '../wire/answers.ts';
-import { actors, errors, failure, jobs, maxListed, objects, ofNode, only, parts, streams } from './node-answers.ts';
+import { actors, errors, failure, jobs, maxShown, objects, ofNode, only, parts, streams } from './node-answers.ts';
 import type { TaskStream } from '../watch/task-stream.ts';
 
 export interface AnswersOptions {
@@ -43,7 +43,7 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   objects,
   tree: parts,
   executors: async (asked, query) => ofNode(await asked.source.executors(only(asked, query))),
-  sessions: async (asked, query) => ofNode(await asked.source.sessions({ limit: maxListed, ...only(asked, query) })),
+  sessions: async (asked, query) => ofNode(await asked.source.sessions({ limit: maxShown, ...only(asked, query) })),
   config: async (asked, query) => ofNode(await asked.source.config(only(asked, query))),
   queues: async ({ queues, now }) => ({ ...complete(now, []), ...(await queues.read()) }),
   'queued-jobs': async ({ queues, now }, query) => {
@@ -92,9 +92,9 @@ export class PageAnswers {
 
 /** Empty where the page belongs to no service. */
 function ofService<T>(
-  ask: (cluster: ServiceCluster) => Promise<readonly T[]>,
+  request: (cluster: ServiceCluster) => Promise<readonly T[]>,
 ): (options: AnswersOptions) => Promise<Listed<T>> {
-  return async (options) => complete(options.now, options.cluster === undefined ? [] : await ask(options.cluster));
+  return async (options) => complete(options.now, options.cluster === undefined ? [] : await request(options.cluster));
 }
 
 function complete<T>(now: () => number, list: readonly T[]): Listed<T> {

@@ -1,7 +1,7 @@
 import { pause, within, type Clock } from '@muster/base';
 import type { Watcher } from '../watch/watcher.ts';
 import { beginning } from '../watch/task-stream.ts';
-import type { Hello, Look } from '../wire/events.ts';
+import type { Hello, ClusterSample } from '../wire/events.ts';
 
 /** Time between two chunks, in ms. */
 const tickMs = 250;
@@ -63,9 +63,9 @@ export async function* eventsOf({ watcher, clock, hello, signal, mayStay }: Even
 }
 
 /** All pages get the same text. */
-const texts: WeakMap<Look, string> = new WeakMap();
+const texts: WeakMap<ClusterSample, string> = new WeakMap();
 
-function textOf(look: Look): string {
+function textOf(look: ClusterSample): string {
   const known = texts.get(look);
   if (known !== undefined) return known;
   const text = event('look', look);

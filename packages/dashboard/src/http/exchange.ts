@@ -1,7 +1,7 @@
 import type { Role } from '../options.ts';
 
 /** A request, whatever server it came through. */
-export interface Ask {
+export interface PageRequest {
   readonly method: string;
   /** Path and query as the browser has asked for them, as far as that is known. */
   readonly url: string;

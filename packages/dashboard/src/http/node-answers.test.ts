@@ -8,11 +8,11 @@ const open = (count: number): object[] => some(count, 'rows', { window: { rows: 
 
 /** One node with these jobs, in its order. */
 function nodeWith(...all: object[]): Parameters<typeof jobs>[0] {
-  const ask = async ({ limit }: { readonly limit: number }): Promise<object> => ({
+  const request = async ({ limit }: { readonly limit: number }): Promise<object> => ({
     answers: [{ node: 'a', value: { jobs: all.slice(0, limit), more: Math.max(0, all.length - limit) } }],
     failures: [],
   });
-  return { source: { jobs: ask }, now: () => 0 } as unknown as Parameters<typeof jobs>[0];
+  return { source: { jobs: request }, now: () => 0 } as unknown as Parameters<typeof jobs>[0];
 }
 
 describe('The list of streams', () => {

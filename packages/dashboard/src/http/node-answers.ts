@@ -1,19 +1,19 @@
 /** Merges the nodes' answers to a request of the page into one list. */
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, PartFacts } from '@muster/rexi';
-import { mostListed } from '@muster/rexi';
+import { maxListed } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import { nameOf } from '../watch/node-watch.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type {
-  ActorLook,
+  ActorInfo,
   At,
-  ErrorLook,
-  FailureLook,
-  JobLook,
+  ErrorInfo,
+  FailureInfo,
+  JobInfo,
   Listed,
   Missing,
-  ObjectsLook,
+  ObjectsInfo,
   OfNode,
 } from '../wire/answers.ts';
 
@@ -25,7 +25,7 @@ interface Asked {
 }
 
 /** How many entries a list has at most. */
-export const maxListed = 200;
+export const maxShown = 200;
 
 /** Only the node that the query names, as the page shows it. One that was never reached has no name but its address. */
 export function only(
@@ -37,12 +37,12 @@ export function only(
   return { only: [watcher.look().nodes.find(({ id }) => id === name)?.address ?? name] };
 }
 
-export async function jobs(asked: Asked, query: URLSearchParams): Promise<Listed<JobLook>> {
+export async function jobs(asked: Asked, query: URLSearchParams): Promise<Listed<JobInfo>> {
   const { source, now } = asked;
   const [job, coordinator] = [query.get('job') || undefined, query.get('coordinator') || undefined];
   const search = query.get('search')?.toLowerCase() ?? '';
   const found = await source.jobs({
-    limit: search === '' ? 1_000 : mostListed,
+    limit: search === '' ? 1_000 : maxListed,
     job,
     coordinator,
     ...only(asked, query),
@@ -55,13 +55,13 @@ export async function jobs(asked: Asked, query: URLSearchParams): Promise<Listed
   if (search === '') return listed(found, oldest, now(), unasked(found));
   const unsearched = found.answers
     .filter(({ value }) => value.more > 0)
-    .map(({ node }) => ({ node: `the newest jobs of ${node}`, why: `Only the oldest ${mostListed} are searched.` }));
+    .map(({ node }) => ({ node: `the newest jobs of ${node}`, why: `Only the oldest ${maxListed} are searched.` }));
   const shown = listed(found, oldest, now());
   return { ...shown, missing: [...shown.missing, ...unsearched] };
 }
 
 /** The jobs that yield rows, those with the most unread bytes first. */
-export async function streams({ source, now }: Asked): Promise<Listed<JobLook>> {
+export async function streams({ source, now }: Asked): Promise<Listed<JobInfo>> {
   const found = await source.jobs({ limit: 1_000, sort: 'open' });
   const fullest = jobsOf(found)
     .filter(isStream)
@@ -75,11 +75,11 @@ function isStream({ window }: JobFacts): boolean {
   return window !== undefined;
 }
 
-function jobsOf({ answers }: Answers<{ readonly jobs: readonly JobFacts[] }>): JobLook[] {
+function jobsOf({ answers }: Answers<{ readonly jobs: readonly JobFacts[] }>): JobInfo[] {
   return answers.flatMap(({ node, value }) => value.jobs.map((one) => ({ ...one, node })));
 }
 
-export async function errors(asked: Asked, query: URLSearchParams): Promise<Listed<ErrorLook>> {
+export async function errors(asked: Asked, query: URLSearchParams): Promise<Listed<ErrorInfo>> {
   const { source, now, format } = asked;
   const search = query.get('search') || undefined;
   const none = { answers: [], failures: [] };
@@ -89,7 +89,7 @@ export async function errors(asked: Asked, query: URLSearchParams): Promise<List
     ...found.answers.flatMap(({ node, value }) => value.failures.map((failure) => ({ node, failure }))),
     ...latest.answers.flatMap(({ node, value }) => value.map((one) => ({ node, failure: groupOf(one) }))),
   ];
-  const groups = new Map<string, ErrorLook>();
+  const groups = new Map<string, ErrorInfo>();
   for (const { node, failure } of all) {
     const { job, code, text, example } = failure;
     const key = `${job}\n${code}\n${text}`;
@@ -103,7 +103,7 @@ export async function errors(asked: Asked, query: URLSearchParams): Promise<List
 }
 
 /** `ref` names the failure. The items of a batch share theirs, so the beginning of its `message` tells them apart. */
-export async function failure({ source, format }: Asked, query: URLSearchParams): Promise<FailureLook> {
+export async function failure({ source, format }: Asked, query: URLSearchParams): Promise<FailureInfo> {
   const ref = query.get('ref') ?? '';
   // Half of an emoji at the end arrives as U+FFFD.
   const message = (query.get('message') ?? '').replace(/\uFFFD$/, '');
@@ -117,7 +117,7 @@ export async function failure({ source, format }: Asked, query: URLSearchParams)
   const attempts = (series === ref ? named : await find(series))
     .filter((one) => (one.attempt?.series ?? one.ref) === series && (one.ref !== ref || one.message === found?.message))
     .sort((a, b) => b.age - a.age)
-    .slice(-maxListed)
+    .slice(-maxShown)
     .map(({ ref: own, node, code, message: text, age, attempt }) => ({
       ref: own,
       node,
@@ -148,7 +148,7 @@ function groupOf({ ref, job, code, message, age }: FailureFacts): FailureGroup {
   return { job, code, text, count: 1, first: age, last: age, example: { ref, message } };
 }
 
-function joined(one: ErrorLook, other: ErrorLook): ErrorLook {
+function joined(one: ErrorInfo, other: ErrorInfo): ErrorInfo {
   return {
     ...one,
     count: one.count + other.count,
@@ -159,9 +159,9 @@ function joined(one: ErrorLook, other: ErrorLook): ErrorLook {
   };
 }
 
-export async function actors(asked: Asked, query: URLSearchParams): Promise<Listed<ActorLook>> {
+export async function actors(asked: Asked, query: URLSearchParams): Promise<Listed<ActorInfo>> {
   const { source, now, format } = asked;
-  const found = await source.actors({ limit: maxListed, ...only(asked, query) });
+  const found = await source.actors({ limit: maxShown, ...only(asked, query) });
   const all = found.answers.flatMap(({ node, value }) =>
     value.actors.map((one) => ({ ...one, node, cause: one.cause && format(one.cause) })),
   );
@@ -170,7 +170,7 @@ export async function actors(asked: Asked, query: URLSearchParams): Promise<List
   return listed(found, all.sort(order), now(), unasked(found));
 }
 
-export async function objects(asked: Asked, query: URLSearchParams): Promise<Listed<ObjectsLook>> {
+export async function objects(asked: Asked, query: URLSearchParams): Promise<Listed<ObjectsInfo>> {
   const { source, now } = asked;
   const found = await source.objects({ limit: 100, ...only(asked, query) });
   const all = found.answers.map(({ node, value }) => ({ ...value, node }));
@@ -195,7 +195,7 @@ export function ofNode<T>(found: Answers<T>): OfNode<T> {
 }
 
 function listed<T>(found: Answers<unknown>, all: readonly T[], now: number, left = 0): Listed<T> {
-  const list = all.slice(0, maxListed);
+  const list = all.slice(0, maxShown);
   return { now: Math.round(now), list, more: all.length - list.length + left, missing: missingOf(found.failures) };
 }
 

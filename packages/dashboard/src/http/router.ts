@@ -7,7 +7,7 @@ import { act, WrongAction } from './actions.ts';
 import type { PageAnswers } from './answers.ts';
 import type { EventsOptions } from './events.ts';
 import { eventsOf } from './events.ts';
-import type { Ask, Reply, Visitor } from './exchange.ts';
+import type { PageRequest, Reply, Visitor } from './exchange.ts';
 import { json, reply, text } from './exchange.ts';
 import { foreignReason } from './same-origin.ts';
 import { fileReply, pageReply } from './site.ts';
@@ -31,13 +31,13 @@ export class Router {
     this.#options = options;
   }
 
-  async answer(ask: Ask, visitor: Visitor, mayStay: EventsOptions['mayStay']): Promise<Reply> {
-    const { path, query } = placeOf(ask.url);
+  async answer(request: PageRequest, visitor: Visitor, mayStay: EventsOptions['mayStay']): Promise<Reply> {
+    const { path, query } = placeOf(request.url);
     const api = /\/api\/([\w.-]+)$/.exec(path)?.[1];
-    if (api === undefined) return this.#file(ask, path);
-    if (ask.method === 'POST') return this.#act(ask, api, visitor);
-    if (ask.method !== 'GET') return text(405, 'Questions are asked with GET, actions with POST.');
-    if (api === 'events') return this.#events(ask, visitor, mayStay);
+    if (api === undefined) return this.#file(request, path);
+    if (request.method === 'POST') return this.#act(request, api, visitor);
+    if (request.method !== 'GET') return text(405, 'Questions are asked with GET, actions with POST.');
+    if (api === 'events') return this.#events(request, visitor, mayStay);
     const answer = this.#options.answers.ask(api, query);
     if (answer === undefined) return text(404, `There is no question "${api}".`);
     try {
@@ -48,18 +48,18 @@ export class Router {
   }
 
   /** The page itself is at the base, whose path ends with a slash. */
-  #file(ask: Ask, path: string): Reply {
-    if (ask.method !== 'GET' && ask.method !== 'HEAD') return text(405, 'The page takes GET.');
+  #file(request: PageRequest, path: string): Reply {
+    if (request.method !== 'GET' && request.method !== 'HEAD') return text(405, 'The page takes GET.');
     const name = path.slice(path.lastIndexOf('/') + 1);
     if (name === '') return pageReply();
-    const file = fileReply(name, ask);
+    const file = fileReply(name, request);
     if (file !== undefined) return file;
     // Relative, since a proxy may have changed the path. Names with a colon would be read as a scheme.
     if (!name.includes('.')) return text(302, 'The page has moved.', { location: `./${name}/` });
     return text(404, 'There is no such page.');
   }
 
-  #events({ signal }: Ask, { role, name }: Visitor, mayStay: EventsOptions['mayStay']): Reply {
+  #events({ signal }: PageRequest, { role, name }: Visitor, mayStay: EventsOptions['mayStay']): Reply {
     const { watcher, clock, about, operator } = this.#options;
     const now = Math.round(clock.now());
     const hello: Hello = { ...about, now, name, role: operator === undefined ? 'observer' : role };
@@ -71,13 +71,13 @@ export class Router {
     });
   }
 
-  async #act(ask: Ask, name: string, visitor: Visitor): Promise<Reply> {
+  async #act(request: PageRequest, name: string, visitor: Visitor): Promise<Reply> {
     const { operator, cluster, publicUrl } = this.#options;
-    const foreign = foreignReason(ask, publicUrl);
+    const foreign = foreignReason(request, publicUrl);
     if (foreign !== undefined) return text(403, foreign);
     if (visitor.role !== 'operator' || operator === undefined) return text(403, 'This page is read-only for you.');
     try {
-      const done = act(name, operator, await ask.body(), visitor, cluster);
+      const done = act(name, operator, await request.body(), visitor, cluster);
       return done === undefined ? text(404, `There is no action "${name}".`) : json(await done);
     } catch (error) {
       return failure(error);

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import type { Ask, Reply } from './exchange.ts';
+import type { PageRequest, Reply } from './exchange.ts';
 import { text } from './exchange.ts';
 
 /**
@@ -7,14 +7,14 @@ import { text } from './exchange.ts';
  * itself. Other sites can neither send JSON nor set these headers without the browser's consent. `publicUrl`: the address of the
  * page, where a proxy changes `Host`.
  */
-export function foreignReason(ask: Ask, publicUrl?: string): string | undefined {
-  if (!/^application\/json\b/i.test(ask.header('content-type') ?? '')) return 'Actions take JSON.';
-  const site = ask.header('sec-fetch-site');
+export function foreignReason(request: PageRequest, publicUrl?: string): string | undefined {
+  if (!/^application\/json\b/i.test(request.header('content-type') ?? '')) return 'Actions take JSON.';
+  const site = request.header('sec-fetch-site');
   if (site !== undefined) return site === 'same-origin' ? undefined : 'Actions are only taken from this page.';
   // Browsers omit that header on plain HTTP beyond loopback.
-  const origin = ask.header('origin');
+  const origin = request.header('origin');
   if (origin === undefined) return 'Actions are only taken from a browser on this page: the header Origin is missing.';
-  const own = publicUrl === undefined ? ask.header('host') : hostOf(publicUrl);
+  const own = publicUrl === undefined ? request.header('host') : hostOf(publicUrl);
   return own !== undefined && hostOf(origin) === own.toLowerCase()
     ? undefined
     : 'Actions are only taken from this page.';

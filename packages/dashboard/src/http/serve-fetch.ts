@@ -1,7 +1,7 @@
-import type { Ask, Reply } from './exchange.ts';
+import type { PageRequest, Reply } from './exchange.ts';
 
 /** Converts a `Request` of the fetch standard, as Hono and Deno have it, to the dashboard's own form. */
-export function askOfFetch(request: Request): Ask {
+export function requestOfFetch(request: Request): PageRequest {
   const { pathname, search } = new URL(request.url);
   return {
     method: request.method,

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer, json, text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import { askOf } from './serve-node.ts';
+import { requestOf } from './serve-node.ts';
 
 it.each<[string, (request: IncomingMessage) => unknown]>([
   ['nothing', () => undefined],
@@ -15,7 +15,7 @@ it.each<[string, (request: IncomingMessage) => unknown]>([
 ])('The body of a request arrives if a parser of the service has left %s', async (_, parse) => {
   const server = createServer(async (request, response) => {
     const parsed = Object.assign(request, { body: await parse(request) });
-    response.end(await askOf(parsed, response).body());
+    response.end(await requestOf(parsed, response).body());
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());

@@ -1,15 +1,15 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Ask, Reply } from './exchange.ts';
+import type { PageRequest, Reply } from './exchange.ts';
 
 /** Bytes of a request's body. */
 const maxBody = 262_144;
 
 /** A request of `node:http`. Express keeps the whole path in `originalUrl`. */
-export function askOf(
+export function requestOf(
   request: IncomingMessage & { readonly originalUrl?: string; readonly body?: unknown },
   response: ServerResponse,
-): Ask {
+): PageRequest {
   const gone = new AbortController();
   response.once('close', () => gone.abort());
   // The browser may have left while the service checked its login.

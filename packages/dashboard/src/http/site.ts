@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import page from '#page';
-import type { Ask, Reply } from './exchange.ts';
+import type { PageRequest, Reply } from './exchange.ts';
 import { reply, text } from './exchange.ts';
 
 /** The browser asks for no other file. All addresses are relative, so that the page works below any path. */
@@ -46,13 +46,13 @@ export function pageReply(): Reply {
 }
 
 /** Serves a static file of the page. Undefined: there is no such file. */
-export function fileReply(name: string, ask: Ask): Reply | undefined {
+export function fileReply(name: string, request: PageRequest): Reply | undefined {
   const file = Object.hasOwn(files, name) ? files[name]?.() : undefined;
   if (file === undefined) return undefined;
   // Browsers ask each time whether it is still the same, and get no body if it is.
   const caching = { etag: file.tag, 'cache-control': 'no-cache', vary: 'accept-encoding' };
-  if (ask.header('if-none-match') === file.tag) return text(304, '', caching);
-  const isPacked = /\bgzip\b/.test(ask.header('accept-encoding') ?? '');
+  if (request.header('if-none-match') === file.tag) return text(304, '', caching);
+  const isPacked = /\bgzip\b/.test(request.header('accept-encoding') ?? '');
   const encoding: Record<string, string> = isPacked ? { 'content-encoding': 'gzip' } : {};
   return reply(200, file.type, isPacked ? file.packed : file.plain, { ...caching, ...encoding });
 }

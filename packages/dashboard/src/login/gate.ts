@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '@muster/base';
 import { reply, text } from '../http/exchange.ts';
-import { askOf, send } from '../http/serve-node.ts';
+import { requestOf, send } from '../http/serve-node.ts';
 import type { Person } from '../options.ts';
 import { cookieOf } from './cookie.ts';
 import type { Logins } from './logins.ts';
@@ -66,7 +66,7 @@ export class LoginGuard {
 
   async #logIn(request: IncomingMessage, response: ServerResponse): Promise<true> {
     const site = request.headers['sec-fetch-site'];
-    const fields = new URLSearchParams(await askOf(request, response).body());
+    const fields = new URLSearchParams(await requestOf(request, response).body());
     const isOwn = site === undefined || site === 'same-origin';
     const person = isOwn ? await this.#logins.check(fields.get('name') ?? '', fields.get('password') ?? '') : undefined;
     if (person === 'busy') {

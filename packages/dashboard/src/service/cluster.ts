@@ -34,11 +34,11 @@ export interface ServiceCluster extends RequestEvents {
 }
 
 /** How long the page waits for an actor, in ms. */
-const patienceMs = 3_000;
+const timeoutMs = 3_000;
 
 /** Returns the answer of an actor if it comes soon, so that an actor that cannot start does not block the page. */
 export function answerSoon<T>(answer: Promise<T>): Promise<T> {
-  return within(answer, { ms: patienceMs, clock: systemClock }, () => {
-    throw new Error(`No answer within ${patienceMs / 1_000} s.`);
+  return within(answer, { ms: timeoutMs, clock: systemClock }, () => {
+    throw new Error(`No answer within ${timeoutMs / 1_000} s.`);
   });
 }

@@ -1,5 +1,5 @@
 import type { ObjectServerCoreStats } from '@muster/store';
-import type { ObjectServerLook } from '../wire/answers.ts';
+import type { ObjectServerInfo } from '../wire/answers.ts';
 
 interface WithStats {
   stats(options: { readonly timeout: number }): Promise<ObjectServerCoreStats>;
@@ -9,7 +9,7 @@ interface WithStats {
 const answerMs = 2_000;
 
 /** The object servers behind the named stores of this process. */
-export async function objectServers(): Promise<ObjectServerLook[]> {
+export async function objectServers(): Promise<ObjectServerInfo[]> {
   const { openStores } = await import('@muster/store');
   const found = (await openStores()).flatMap(({ name, connector }) =>
     hasStats(connector) ? [{ store: name, connector }] : [],

@@ -3,7 +3,7 @@ import { systemClock } from '@muster/base';
 import type { CatalogStatus } from '@muster/batch';
 import { CatalogLink, readStatus } from '@muster/batch/operator';
 import type { Source } from '../source.ts';
-import type { Listed, Missing, PartitionLook } from '../wire/answers.ts';
+import type { Listed, Missing, PartitionInfo } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';
 import type { ServiceCluster } from './cluster.ts';
 
@@ -17,7 +17,7 @@ export async function pipelinesOf(
   source: Source,
   cluster: ServiceCluster,
   format: (message: string) => string,
-): Promise<Pick<Listed<PartitionLook>, 'list' | 'more' | 'missing'>> {
+): Promise<Pick<Listed<PartitionInfo>, 'list' | 'more' | 'missing'>> {
   const { answers } = await source.actors({ kind: 'catalog', limit: maxCatalogs });
   const names = [...new Set(answers.flatMap(({ value }) => value.actors.map(({ key }) => key)))].sort();
   const missing: Missing[] = [];
@@ -44,7 +44,7 @@ function lookOf(
   partition: string,
   facts: CatalogStatus['partitions'][string],
   format: (message: string) => string,
-): PartitionLook {
+): PartitionInfo {
   const { rows, writing, bytes, isFinished, finished, tasks } = facts;
   const stages = Object.entries(tasks).map(([task, { ready, claimed, done, setAside, lag }]) => {
     const reason = setAside.at(-1)?.reason;

@@ -1,9 +1,9 @@
 import type { Operator } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
 import { glanceAt, queuesAt, type Glance, type SeenJob } from '@muster/queue/client';
-import { aboutFormerQueue, type NodeFacts, type QueueQuestion } from '@muster/rexi';
+import { aboutFormerQueue, type NodeFacts, type QueueRequest } from '@muster/rexi';
 import type { Source } from '../source.ts';
-import type { Listed, Missing, QueueLook } from '../wire/answers.ts';
+import type { Listed, Missing, QueueInfo } from '../wire/answers.ts';
 import type { Problem } from '../wire/events.ts';
 import type { ServiceCluster } from './cluster.ts';
 import { LastHour } from '../last-hour.ts';
@@ -32,14 +32,14 @@ interface QueueHistoryOptions {
 export class QueueHistory {
   readonly #options: QueueHistoryOptions;
   readonly #hours: Map<string, LastHour<(typeof drawn)[number]>> = new Map();
-  #latest: readonly QueueLook[] = [];
+  #latest: readonly QueueInfo[] = [];
   #readAt = -Infinity;
 
   constructor(options: QueueHistoryOptions) {
     this.#options = options;
   }
 
-  async read(): Promise<Omit<Listed<QueueLook>, 'now'>> {
+  async read(): Promise<Omit<Listed<QueueInfo>, 'now'>> {
     const { cluster, now, format } = this.#options;
     const nodes = await this.#nodes();
     const names = cluster ? queuesAt(cluster.nodes()) : namesIn(nodes, 'queues');
@@ -60,7 +60,7 @@ export class QueueHistory {
     return { list: this.#latest, more: Math.max(0, names.length - maxQueues), missing };
   }
 
-  async jobs(question: QueueQuestion): Promise<readonly SeenJob[]> {
+  async jobs(question: QueueRequest): Promise<readonly SeenJob[]> {
     return (await this.#glance(question, await this.#nodes())).jobs;
   }
 
@@ -88,7 +88,7 @@ export class QueueHistory {
     return new Map((await source.nodes()).answers.map(({ address, value }) => [address, value]));
   }
 
-  async #glance(question: QueueQuestion, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
+  async #glance(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
     const { cluster, format } = this.#options;
     const glance = await (cluster && queuesAt(cluster.nodes()).includes(question.queue)
       ? glanceAt(cluster.queue(question.queue, { timeout }), question)
@@ -96,7 +96,7 @@ export class QueueHistory {
     return { ...glance, jobs: glance.jobs.map((job) => formatted(job, format)) };
   }
 
-  async #askNode(question: QueueQuestion, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
+  async #askNode(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
     const [address] =
       [...nodes].find(([, { queues, draining }]) => !draining && queues?.includes(question.queue)) ?? [];
     if (address === undefined) throw new Error('No node works this queue off.');
@@ -105,7 +105,7 @@ export class QueueHistory {
     return answers[0].value as Glance;
   }
 
-  #remember(name: string, stats: QueueStats, now: number): QueueLook['history'] {
+  #remember(name: string, stats: QueueStats, now: number): QueueInfo['history'] {
     const hour = this.#hours.get(name) ?? new LastHour(drawn);
     this.#hours.set(name, hour);
     hour.add(now, stats);
@@ -125,7 +125,7 @@ function problem(level: Problem['level'], text: string, hint: string): Problem {
   return { level, text, hint, view: 'queues' };
 }
 
-function problemOf({ name, inboxError, unserved, isPaused, renamedTo }: QueueLook): Problem | [] {
+function problemOf({ name, inboxError, unserved, isPaused, renamedTo }: QueueInfo): Problem | [] {
   if (inboxError !== undefined) return problem('bad', `The queue ${name} cannot read its inbox`, inboxError);
   if (unserved.length === 0 || isPaused || renamedTo !== undefined) return [];
   return problem(

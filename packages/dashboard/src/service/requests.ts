@@ -1,6 +1,6 @@
 import type { RequestPlan } from '@muster/coordinator';
 import { isOfQueue } from '@muster/rexi';
-import type { RequestLook } from '../wire/answers.ts';
+import type { RequestInfo } from '../wire/answers.ts';
 import type { ServiceCluster } from './cluster.ts';
 
 /** Requests that are shown: as many under way, and as many that have ended. */
@@ -13,7 +13,7 @@ const capacity = 200;
 export class Requests {
   readonly #cluster: ServiceCluster | undefined;
   readonly #now: () => number;
-  readonly #ended: RequestLook[] = [];
+  readonly #ended: RequestInfo[] = [];
   /** Those of all nodes, at the last poll. */
   #jobs: ReadonlySet<string> = new Set();
   #isOn = false;
@@ -24,7 +24,7 @@ export class Requests {
   }
 
   /** Those under way, the oldest first, then those that have ended, the newest first. */
-  get list(): readonly RequestLook[] {
+  get list(): readonly RequestInfo[] {
     const running = this.#cluster?.requests({ limit: capacity }) ?? [];
     this.#jobs = new Set(this.#cluster?.nodes().flatMap(({ jobs }) => jobs));
     const all = [...running.map((plan) => this.#lookAt(plan)), ...this.#ended.toReversed()];
@@ -47,7 +47,7 @@ export class Requests {
     if (this.#ended.length > capacity) this.#ended.shift();
   };
 
-  #lookAt({ trace, took, ...plan }: RequestPlan): RequestLook {
+  #lookAt({ trace, took, ...plan }: RequestPlan): RequestInfo {
     const traceId = trace?.traceparent?.split('-')[1];
     return { ...plan, took, trace: traceId, at: Math.round(this.#now() - took) };
   }

@@ -1,6 +1,6 @@
 import type { Run as EngineRun } from '@muster/engine';
 import { ClusterError } from '@muster/base';
-import type { Listed, RunLook } from '../wire/answers.ts';
+import type { Listed, RunInfo } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';
 import type { ServiceCluster } from './cluster.ts';
 
@@ -11,7 +11,7 @@ const maxRuns = 20;
 export async function runsOf(
   cluster: ServiceCluster,
   format: (message: string) => string,
-): Promise<Pick<Listed<RunLook>, 'list' | 'more'>> {
+): Promise<Pick<Listed<RunInfo>, 'list' | 'more'>> {
   const { listRuns, Run } = await import('@muster/engine');
   try {
     const all = [...(await answerSoon(listRuns(cluster)))].sort((a, b) => b.time - a.time);
@@ -37,7 +37,7 @@ export async function runsOf(
 async function progressOf(
   run: EngineRun,
   format: (message: string) => string,
-): Promise<Pick<RunLook, 'status' | 'percent' | 'steps' | 'error'>> {
+): Promise<Pick<RunInfo, 'status' | 'percent' | 'steps' | 'error'>> {
   const { status, isHeld, view, completed } = await run.overview();
   const steps = view?.steps ?? completed.map((step) => ({ name: step.name, state: 'done', percent: 100 }));
   const percent = view?.percent ?? (status === 'completed' ? 100 : 0);

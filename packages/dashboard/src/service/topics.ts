@@ -1,8 +1,8 @@
-import type { TopicLook } from '../wire/answers.ts';
+import type { TopicInfo } from '../wire/answers.ts';
 import type { ServiceCluster } from './cluster.ts';
 
 /** The topics that this process sends to or reads, and how far behind its consumers are. */
-export async function topicsOf(cluster: ServiceCluster): Promise<TopicLook[]> {
+export async function topicsOf(cluster: ServiceCluster): Promise<TopicInfo[]> {
   const { consumerGroups } = await import('@muster/stream');
   const { families } = cluster.metrics();
   const counted = (name: string, result?: string): ReadonlyMap<string, number> => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { NodeLook } from '../wire/events.ts';
+import type { NodeSample } from '../wire/events.ts';
 import type { Signs } from './health.ts';
 import { problemsOf, worst } from './health.ts';
 
-function node(id: string, facts: Partial<NodeLook> = {}): NodeLook {
+function node(id: string, facts: Partial<NodeSample> = {}): NodeSample {
   const none = { running: 0, waiting: 0, sessions: 0, uptime: 1_000, most: 8, busy: 0, done: 0, failed: 0 };
   return { id, address: `ws://${id}:1`, labels: {}, state: 'up', level: 'good', ...none, ...facts };
 }

@@ -1,9 +1,9 @@
 /** Decides whether a cluster is healthy, and says why not. It is a pure function of the nodes' reports. */
-import type { Level, NodeLook, Problem } from '../wire/events.ts';
+import type { Level, NodeSample, Problem } from '../wire/events.ts';
 
 /** What the verdict depends on, beside the nodes. */
 export interface Signs {
-  readonly nodes: readonly NodeLook[];
+  readonly nodes: readonly NodeSample[];
   /** Kinds of failures of the last minute, with their numbers, the most frequent first. */
   readonly failures: readonly {
     readonly job: string;
@@ -75,8 +75,8 @@ function failing({ nodes, failures }: Signs): Problem[] {
   const [done, failed] = [sum('done'), sum('failed')];
   const share = failed / Math.max(1, done + failed);
   if (failed < minFailures || share < someFail) return [];
-  const [most] = failures;
-  const hint = most && `For example: ${most.job}, ${most.code}: ${most.text}`;
+  const [max] = failures;
+  const hint = max && `For example: ${max.job}, ${max.code}: ${max.text}`;
   const text = `${percent(share)} of all jobs fail: ${failed.toLocaleString('en')} in the last minute`;
   return [{ level: share < manyFail ? 'warn' : 'bad', text, hint, view: 'errors' }];
 }
@@ -132,13 +132,13 @@ function draining({ nodes }: Signs): Problem[] {
 }
 
 /** One node has a view of its own; several are on the map. */
-function aboutOf(nodes: readonly NodeLook[]): Pick<Problem, 'view' | 'node'> {
+function aboutOf(nodes: readonly NodeSample[]): Pick<Problem, 'view' | 'node'> {
   const [first, ...more] = nodes;
   return first === undefined || more.length > 0 ? { view: 'overview' } : { view: 'node', node: first.id };
 }
 
 /** At most three names. */
-function namesOf(nodes: readonly NodeLook[]): string {
+function namesOf(nodes: readonly NodeSample[]): string {
   const names = nodes.map(({ id }) => id);
   if (names.length > 3) return `${names.length} nodes (${names.slice(0, 2).join(', ')}, …)`;
   const last = names.pop();

@@ -1,9 +1,9 @@
 import type { NodeFacts } from '@muster/rexi';
-import type { Level, NodeLook, NodeState } from '../wire/events.ts';
+import type { Level, NodeSample, NodeState } from '../wire/events.ts';
 import type { NodeWatch } from './node-watch.ts';
 
 /** Summarises the state of a node for the page's cluster map. */
-export function lookAt(node: NodeWatch, now: number): NodeLook {
+export function sampleNode(node: NodeWatch, now: number): NodeSample {
   const { facts, silence, address } = node;
   const state = stateOf(node);
   const trouble = silence === undefined ? facts?.troubles?.[0] : silenceOf(silence, now);
@@ -45,7 +45,7 @@ function silenceOf({ text, since }: NonNullable<NodeWatch['silence']>, now: numb
 }
 
 /** Jobs that wait for a slot, and all others. */
-function loadOf({ jobs, lanes }: NodeFacts): Pick<NodeLook, 'running' | 'waiting'> {
+function loadOf({ jobs, lanes }: NodeFacts): Pick<NodeSample, 'running' | 'waiting'> {
   const waiting = Object.values(lanes).reduce((sum, lane) => sum + lane.waiting, 0);
   return { running: Math.max(0, jobs - waiting), waiting };
 }

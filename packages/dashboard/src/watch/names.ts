@@ -1,13 +1,13 @@
 /** Assigns short numbers, from 1, to long names. Beyond its limit, it forgets the least recently used one. */
 export class NameInterner<T> {
-  readonly #most: number;
+  readonly #max: number;
   readonly #byKey: Map<string, number> = new Map();
   readonly #all: Map<number, readonly [key: string, value: T]> = new Map();
   /** The newest number. */
   last = 0;
 
-  constructor(most: number) {
-    this.#most = most;
+  constructor(max: number) {
+    this.#max = max;
   }
 
   /** The number of a thing. */
@@ -22,7 +22,7 @@ export class NameInterner<T> {
     this.last += 1;
     this.#byKey.set(key, this.last);
     this.#all.set(this.last, [key, value]);
-    if (this.#all.size > this.#most) this.#forget();
+    if (this.#all.size > this.#max) this.#forget();
     return this.last;
   }
 

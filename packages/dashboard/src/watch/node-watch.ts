@@ -65,7 +65,7 @@ export class NodeWatch {
   constructor(options: NodeWatchOptions) {
     this.address = options.address;
     this.#options = options;
-    void this.#look();
+    void this.#poll();
   }
 
   get name(): string {
@@ -82,7 +82,7 @@ export class NodeWatch {
     for (const go of [...this.#pauses]) go();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, every, isSeen } = this.#options;
     let measured = -Infinity;
     while (!this.#over) {

@@ -1,10 +1,10 @@
 import type { Clock } from '@muster/base';
 import type { NodeEvent, NodeFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
-import type { Look, NodeLook, Problem, Totals, View } from '../wire/events.ts';
+import type { ClusterSample, NodeSample, Problem, Totals, View } from '../wire/events.ts';
 import { problemsOf, worst } from './health.ts';
 import { LastHour } from '../last-hour.ts';
-import { lookAt } from './look-at.ts';
+import { sampleNode } from './look-at.ts';
 import { NodeWatch } from './node-watch.ts';
 import { RecentFailures } from './recent-failures.ts';
 import { TaskStream } from './task-stream.ts';
@@ -91,7 +91,7 @@ export class Watcher {
   #turn = 0;
   #isOn = false;
   #unlisted: string | undefined;
-  #known: Look | undefined;
+  #known: ClusterSample | undefined;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
@@ -141,9 +141,9 @@ export class Watcher {
   }
 
   /** The present state, the same for all pages within half a second. */
-  look(): Look {
+  look(): ClusterSample {
     const now = this.#options.clock.now();
-    if (this.#known === undefined || now - this.#known.now >= often / 2) this.#known = this.#lookAll(now);
+    if (this.#known === undefined || now - this.#known.now >= often / 2) this.#known = this.#pollAll(now);
     return this.#known;
   }
 
@@ -226,9 +226,9 @@ export class Watcher {
     if (jobs !== undefined) this.tasks.reconcile(node.name, jobs, asked, clock.now());
   }
 
-  #lookAll(now: number): Look {
+  #pollAll(now: number): ClusterSample {
     const watched = [...this.#nodes.values()];
-    const nodes = watched.map((node) => lookAt(node, now)).sort((a, b) => byName(a.id, b.id));
+    const nodes = watched.map((node) => sampleNode(node, now)).sort((a, b) => byName(a.id, b.id));
     const facts = [...this.facts.values()];
     const queues = this.#options.queues?.();
     const problems = problemsOf({
@@ -258,7 +258,7 @@ function unusedAt(nodes: readonly NodeFacts[]): View[] {
   return features.filter((view) => !used.includes(view));
 }
 
-function totalsOf(nodes: readonly NodeLook[], queued: number): Totals {
+function totalsOf(nodes: readonly NodeSample[], queued: number): Totals {
   const sum = (of: 'running' | 'waiting' | 'done' | 'failed' | 'busy' | 'most'): number =>
     nodes.reduce((all, node) => all + (node.state === 'lost' ? 0 : (node[of] ?? 0)), 0);
   return {

@@ -28,9 +28,9 @@ export interface OfNode<T> {
 
 /** Something of a node. */
 export type At<T> = T & { readonly node: string };
-export type JobLook = At<JobFacts>;
-export type ActorLook = At<ActorFacts>;
-export type ObjectsLook = At<ObjectFacts>;
+export type JobInfo = At<JobFacts>;
+export type ActorInfo = At<ActorFacts>;
+export type ObjectsInfo = At<ObjectFacts>;
 
 /** What is known of one bar. */
 export interface BarFacts extends Pick<NodeEvent, 'code' | 'cause' | 'trace' | 'ms'> {
@@ -65,12 +65,12 @@ export interface CleanUp {
 }
 
 /** A group of failures over all nodes. */
-export interface ErrorLook extends FailureGroup {
+export interface ErrorInfo extends FailureGroup {
   readonly nodes: readonly string[];
 }
 
 /** One failure in full. */
-export interface FailureLook {
+export interface FailureInfo {
   /** Undefined: its node no longer has it, or does not answer. */
   readonly failure?: At<FailureFacts> | undefined;
   /** The last 200 failed attempts of the same request, queued job or checkpoint, the oldest first. */
@@ -78,7 +78,7 @@ export interface FailureLook {
 }
 
 /** A request of the service that shows the page. Without an outcome, it is under way. */
-export interface RequestLook extends Omit<RequestPlan, 'trace' | 'toString'> {
+export interface RequestInfo extends Omit<RequestPlan, 'trace' | 'toString'> {
   readonly trace?: string | undefined;
   /** When it was made. */
   readonly at: number;
@@ -88,7 +88,7 @@ export interface RequestLook extends Omit<RequestPlan, 'trace' | 'toString'> {
 export type ServiceLoad = ClusterLoad;
 
 /** A stage of a pipeline: how many rows it has done, and how many wait for it. */
-export interface StageLook {
+export interface StageInfo {
   readonly task: string;
   readonly ready: number;
   readonly claimed: number;
@@ -100,7 +100,7 @@ export interface StageLook {
   readonly lag: number;
 }
 
-export interface PartitionLook {
+export interface PartitionInfo {
   readonly catalog: string;
   readonly partition: string;
   readonly rows: number;
@@ -110,11 +110,11 @@ export interface PartitionLook {
   readonly isFinished: boolean;
   /** Rows that all stages have done and nobody has removed. */
   readonly left: number;
-  readonly stages: readonly StageLook[];
+  readonly stages: readonly StageInfo[];
 }
 
 /** A queue of background jobs. The times of its jobs and schedules are milliseconds since 1970. */
-export interface QueueLook extends QueueStats {
+export interface QueueInfo extends QueueStats {
   readonly name: string;
   /** The latest first. */
   readonly failures: readonly SeenJob[];
@@ -124,7 +124,7 @@ export interface QueueLook extends QueueStats {
 export type { SeenJob };
 
 /** A step of a run. */
-export interface StepLook {
+export interface StepInfo {
   readonly name: string;
   readonly state: string;
   readonly percent: number;
@@ -133,7 +133,7 @@ export interface StepLook {
   readonly text?: string | undefined;
 }
 
-export interface RunLook {
+export interface RunInfo {
   readonly name: string;
   /** `interrupted`: the process that has executed it is gone. */
   readonly status: string;
@@ -141,13 +141,13 @@ export interface RunLook {
   /** Milliseconds since 1970. */
   readonly time: number;
   readonly percent: number;
-  readonly steps: readonly StepLook[];
+  readonly steps: readonly StepInfo[];
   /** What went wrong last. */
   readonly error?: string | undefined;
 }
 
 /** A topic of `muster/stream` that the service sends to or reads. The numbers count from its start. */
-export interface TopicLook {
+export interface TopicInfo {
   readonly topic: string;
   readonly sent: number;
   readonly received: number;
@@ -155,11 +155,11 @@ export interface TopicLook {
   readonly retried: number;
   /** Events that went to the dead letters. */
   readonly dead: number;
-  readonly groups: readonly GroupLook[];
+  readonly groups: readonly GroupInfo[];
 }
 
 /** Consumers of the service that share events, or one that gets all of them. */
-export interface GroupLook {
+export interface GroupInfo {
   readonly group?: string | undefined;
   readonly consumers: number;
   /** Events that the whole group has not acknowledged. Undefined: the broker does not answer. */
@@ -167,7 +167,7 @@ export interface GroupLook {
 }
 
 /** The object server behind a store of the service. */
-export interface ObjectServerLook {
+export interface ObjectServerInfo {
   readonly store: string;
   /** Undefined: it does not answer. */
   readonly stats?: ObjectServerCoreStats | undefined;

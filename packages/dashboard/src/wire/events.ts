@@ -39,7 +39,7 @@ export interface Problem {
 export type NodeState = 'up' | 'draining' | 'lost' | 'asked';
 
 /** A node on the map. */
-export interface NodeLook {
+export interface NodeSample {
   readonly address: string;
   /** Its name; the address while that is not known. */
   readonly id: string;
@@ -82,12 +82,12 @@ export interface Totals {
 }
 
 /** The event `look`: the present state. */
-export interface Look {
+export interface ClusterSample {
   readonly now: number;
   readonly level: Level;
   readonly problems: readonly Problem[];
   readonly totals: Totals;
-  readonly nodes: readonly NodeLook[];
+  readonly nodes: readonly NodeSample[];
   /** Views of features that no node has. */
   readonly unused: readonly View[];
 }

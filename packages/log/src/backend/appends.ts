@@ -3,9 +3,9 @@ import type { LogBackend, Span } from './backend.ts';
 import type { LogMetricsSource } from '../log-figures.ts';
 import type { RecordIds } from './record.ts';
 import { bytesPerValue, draftOf, idOf, joinDrafts, readRecord, stamp } from './record.ts';
-import { backOff, counted, patiently, type Patience } from './waiting.ts';
+import { backOff, counted, retryWhileUnavailable, type RetryLimits } from './waiting.ts';
 
-export interface AppendsOptions extends Omit<Patience, 'signals'> {
+export interface AppendsOptions extends Omit<RetryLimits, 'signals'> {
   readonly log: string;
   readonly backend: LogBackend;
   readonly ids: RecordIds;
@@ -177,7 +177,7 @@ export class Appends {
     const record = stamp(draft, id, span.first);
     let isOver = false;
     const wanted = { isGivenUp: () => isOver, ...span };
-    return patiently(
+    return retryWhileUnavailable(
       async (attempt) => (await backend.append(log, record, wanted)) || (attempt > 0 && this.#isThere(id, span.first)),
       // A backend that counts answers may have to read before it appends.
       { clock, timeout, errorOf, answers: backend.answers },
@@ -203,6 +203,6 @@ export class Appends {
   /** A read that queues with those of the readers. */
   #ask<T>(work: () => Promise<T>): Promise<T> {
     const { reads: answers } = this.#options;
-    return patiently(counted(work, answers), { ...this.#options, answers });
+    return retryWhileUnavailable(counted(work, answers), { ...this.#options, answers });
   }
 }

@@ -5,7 +5,7 @@ import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
 import { checkAppend, checkFollow, checkPosition, checkRead } from './check.ts';
 import { readRecord } from './record.ts';
-import { abortedBy, backOff, bounded, counted, isPassing, patiently } from './waiting.ts';
+import { abortedBy, backOff, bounded, counted, isPassing, retryWhileUnavailable } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
   /** Something is under way from now on, until the returned function is called. `mayBeForgotten`: it is a follower without `keepAlive`. */
@@ -15,7 +15,7 @@ export interface BackedLogOptions extends AppendsOptions {
 }
 
 /** How far a reader has come. */
-interface Place {
+interface ReadPosition {
   after: number | undefined;
   /** The record that ends there, if the reader has seen it. */
   seen?: Uint8Array | undefined;
@@ -78,7 +78,7 @@ export class BackedLog implements Log {
 
   async *read(options: ReadOptions = {}): AsyncGenerator<LogEntry> {
     checkRead(options);
-    const place: Place = { after: options.after };
+    const place: ReadPosition = { after: options.after };
     const end = await this.#checkedEnd(place, options.signal);
     if (end === (options.after ?? 0)) return;
     for await (const entry of this.#behind(place, options.signal)) {
@@ -99,7 +99,7 @@ export class BackedLog implements Log {
     const begin = () => (keepAlive === false ? undefined : this.#options.begin(keepAlive === undefined));
     const wakeSignal = new WakeSignal();
     const refusal = new AbortController();
-    const place: Place = { after: options.after };
+    const place: ReadPosition = { after: options.after };
     const stop = this.#watch(wakeSignal, refusal);
     const signals = [this.#closing.signal, options.signal, refusal.signal];
     let isChecked = (options.after ?? 0) === 0;
@@ -159,7 +159,7 @@ export class BackedLog implements Log {
   }
 
   /** A reader that expects more than there is has read entries that the store has lost, or that another log had. */
-  async #checkedEnd(place: Place, signal?: AbortSignal): Promise<number> {
+  async #checkedEnd(place: ReadPosition, signal?: AbortSignal): Promise<number> {
     const { after = 0 } = place;
     const [end, newest] = await this.#call(async () => {
       const record = await this.#options.backend.newest(this.name, signal);
@@ -170,7 +170,7 @@ export class BackedLog implements Log {
     throw new LogError('conflict', { log: this.name, detail: `it ends at ${end}, before ${after}` });
   }
 
-  async *#behind(place: Place, signal: AbortSignal | undefined): AsyncGenerator<LogEntry> {
+  async *#behind(place: ReadPosition, signal: AbortSignal | undefined): AsyncGenerator<LogEntry> {
     const pages = new Pages(this.#options.backend, this.name);
     try {
       for (;;) {
@@ -200,7 +200,7 @@ export class BackedLog implements Log {
     this.#waiters += 1;
     try {
       const { clock, timeout, errorOf, reads: answers } = this.#options;
-      return await patiently(counted(work, answers), {
+      return await retryWhileUnavailable(counted(work, answers), {
         clock,
         timeout,
         errorOf,
@@ -229,7 +229,7 @@ class Pages {
     this.#log = log;
   }
 
-  async next({ after = 0, seen }: Place, signal?: AbortSignal): Promise<readonly Uint8Array[] | undefined> {
+  async next({ after = 0, seen }: ReadPosition, signal?: AbortSignal): Promise<readonly Uint8Array[] | undefined> {
     const reading = (this.#reading ??= this.#backend.read(this.#log, after, seen, signal)[Symbol.asyncIterator]());
     try {
       const { done, value } = await reading.next();

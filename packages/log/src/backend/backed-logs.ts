@@ -112,8 +112,8 @@ export class BackedLogs implements LogStore {
     this.#refuseClosed();
     const over = this.#begin();
     const errorOf = (error: unknown): LogError => this.#errorOf(error, name);
-    const patience = { clock: this.#clock, timeout: this.#timeout, errorOf, answers: this.#backend.answers };
-    const removal = removeOnce(this.#backend, name, patience).finally(over);
+    const timeLimit = { clock: this.#clock, timeout: this.#timeout, errorOf, answers: this.#backend.answers };
+    const removal = removeOnce(this.#backend, name, timeLimit).finally(over);
     this.#removals.add(removal);
     await removal.finally(() => this.#removals.delete(removal));
   }

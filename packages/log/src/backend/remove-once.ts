@@ -1,33 +1,34 @@
 import { LogError } from '../errors.ts';
 import type { LogBackend } from './backend.ts';
 import { hasId, readRecord, type LogRecord } from './record.ts';
-import { isPassing, patiently, type Patience } from './waiting.ts';
+import { isPassing, retryWhileUnavailable, type RetryLimits } from './waiting.ts';
 
 /** Removes a log. After a lost answer, it spares one that another writer has begun since. @throws LogError */
-export async function removeOnce(backend: LogBackend, log: string, patience: Patience): Promise<void> {
+export async function removeOnce(backend: LogBackend, log: string, timeLimit: RetryLimits): Promise<void> {
   // Such a backend loses no answers.
-  if (patience.timeout === undefined) return void (await patiently(async () => backend.remove(log), patience));
+  if (timeLimit.timeout === undefined)
+    return void (await retryWhileUnavailable(async () => backend.remove(log), timeLimit));
   let seen: LogRecord | 'empty' | 'unreadable' | undefined;
   const look = async (): Promise<typeof seen> => {
     try {
       const newest = await backend.newest(log);
       return newest === undefined ? 'empty' : readRecord(newest);
     } catch (error) {
-      if (isPassing(patience.errorOf(error))) throw error;
+      if (isPassing(timeLimit.errorOf(error))) throw error;
       return 'unreadable';
     }
   };
-  const isSettled = await patiently(async () => {
+  const isSettled = await retryWhileUnavailable(async () => {
     const since = seen === undefined ? 'continued' : await fateOf(backend, log, seen);
     seen ??= await look();
     // Replicas must still confirm the removal, and a writer may begin at any moment.
     if (since === 'empty' && backend.removeAt) await backend.removeAt(log, 0);
     else if (since === 'empty' || since === 'continued') await backend.remove(log);
     return since !== 'unknown';
-  }, patience);
+  }, timeLimit);
   if (isSettled) return;
   const detail = 'the answer to its removal was lost, and it has been trimmed since, so it may be a new log';
-  throw patience.errorOf(new LogError('unavailable', { detail }));
+  throw timeLimit.errorOf(new LogError('unavailable', { detail }));
 }
 
 /** What has become of a log since this record was its newest. */

@@ -36,7 +36,7 @@ export async function backOff(attempt: number, bounds: Omit<Bounds, 'timeout'>):
   await bounded(pause(backoffDelay(backoff, attempt), bounds), bounds);
 }
 
-export interface Patience extends Bounds {
+export interface RetryLimits extends Bounds {
   /** Makes a LogError of whatever `work` has thrown. */
   readonly errorOf: (error: unknown) => LogError;
 }
@@ -45,8 +45,11 @@ export interface Patience extends Bounds {
  * Retries `work` while the log store is unavailable, until the timeout. A failed attempt may have had its effect.
  * @throws LogError
  */
-export async function patiently<T>(work: (attempt: number) => Promise<T>, patience: Patience): Promise<T> {
-  const { clock, timeout, errorOf, answers, signals = [] } = patience;
+export async function retryWhileUnavailable<T>(
+  work: (attempt: number) => Promise<T>,
+  timeLimit: RetryLimits,
+): Promise<T> {
+  const { clock, timeout, errorOf, answers, signals = [] } = timeLimit;
   const answered = answers?.count;
   let until = clock.now() + (timeout ?? Infinity);
   let known: LogError | undefined;
@@ -62,7 +65,7 @@ export async function patiently<T>(work: (attempt: number) => Promise<T>, patien
       // The outage begins now: until then, it was queued. Only once, because others may be answered by another server.
       if (attempt === 0 && answered !== answers?.count && isBreak(failure)) until = clock.now() + (timeout ?? Infinity);
       if (clock.now() + backoffDelay(backoff, attempt) >= until) throw known ?? failure;
-      await backOff(attempt, patience);
+      await backOff(attempt, timeLimit);
     }
   }
 }

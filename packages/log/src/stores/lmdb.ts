@@ -214,8 +214,8 @@ class LmdbBackend implements LateBackend {
     database.resetReadTxn();
   }
 
-  keepRoom(bytes: number): () => void {
-    return this.#connection.keepRoom({ entries: 3, bytes });
+  reserveSpace(bytes: number): () => void {
+    return this.#connection.reserveSpace({ entries: 3, bytes });
   }
 
   wake(log: string): void {
@@ -343,17 +343,17 @@ class LmdbBackend implements LateBackend {
     ]);
   }
 
-  #look(step: number): void {
+  #poll(step: number): void {
     this.#watchers.wakeAll();
     this.#settling?.cancel();
-    this.#settling = this.#clock.after(settleMs[step] ?? idleMs, () => this.#look(step + 1));
+    this.#settling = this.#clock.after(settleMs[step] ?? idleMs, () => this.#poll(step + 1));
   }
 
   watch(log: string, wake: () => void): () => void {
     if (this.#files === undefined) {
-      this.#files = watch(this.#connection.path, { persistent: false }, () => this.#look(0));
+      this.#files = watch(this.#connection.path, { persistent: false }, () => this.#poll(0));
       // A write may be under way that has told of itself already.
-      this.#look(0);
+      this.#poll(0);
     }
     const stop = this.#watchers.add(log, wake);
     return () => {

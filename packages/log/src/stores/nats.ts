@@ -13,7 +13,7 @@ import {
   ReplicaCheck,
   lossIn,
   riskOf,
-  roomIn,
+  freeBytesIn,
   type Newest,
   type StoredMessage,
   type WantedStream,
@@ -131,7 +131,7 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
     for (const risk of [riskOf(found, nats.version), wanted.padding.riskOf(found, nats.version)])
       if (risk) report(risk);
     nats.reportOutages(`The log store "${name}"`, report);
-    const { bytes, limit } = roomIn(nats, found, headroom);
+    const { bytes, limit } = freeBytesIn(nats, found, headroom);
     const bound = bytes < 1_000_000 && { maxBytes: bytes, limit };
     const backend = new NatsBackend(nats, found, wanted, options.trustServer ? undefined : lossIn(found.config));
     return new BackedLogs({ ...options, name, reach: 'network', timeout: nats.timeout, ...bound, backend });
@@ -165,7 +165,7 @@ class NatsBackend implements LogBackend {
   /** Those of them for which the server has said so since it could last have lost its data. */
   readonly #claimed: Set<string> = new Set();
   /** Set while polling is active. Reads wait for it, so that a poll finds whatever has changed since any of them. */
-  #firstLook: Promise<void> | undefined;
+  #firstPoll: Promise<void> | undefined;
   #looking: Timer | undefined;
 
   constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream, refusal: string | undefined) {
@@ -223,7 +223,7 @@ class NatsBackend implements LogBackend {
     seen?: Uint8Array,
     signal?: AbortSignal,
   ): AsyncGenerator<readonly Uint8Array[]> {
-    await this.#firstLook;
+    await this.#firstPoll;
     const newest = await this.#newest(log, signal);
     const oldest = newest && (await this.#firstBehind(log, after, newest));
     if (seen !== undefined && !(isBehind(oldest, seen) ?? (await this.#goesOnFrom(log, seen, newest))))
@@ -362,9 +362,9 @@ class NatsBackend implements LogBackend {
       this.#nats.observe({ denied: (error, subject) => void (needed.includes(subject) && refused(error)) }),
       ...subjects.map((subject) => this.#nats.listen(subject, () => wake())),
     ];
-    this.#firstLook ??= this.#info().then(
-      (stream) => this.#lookLater(stream),
-      () => this.#lookLater(undefined),
+    this.#firstPoll ??= this.#info().then(
+      (stream) => this.#pollLater(stream),
+      () => this.#pollLater(undefined),
     );
     // Nobody needs waking: the subscription reaches the server before the follower's first read.
     this.#nats.flush().catch((error: BackendError) => error.retryable || refused(error));
@@ -375,17 +375,17 @@ class NatsBackend implements LogBackend {
    * The notification of an append is lost while the route between two servers is broken, and no client notices. A removal has no
    * notification. So one request for all followers asks now and then whether the stream has changed since `known`.
    */
-  #lookLater(known: Stream | undefined): void {
-    if (this.#firstLook) this.#looking = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(known));
+  #pollLater(known: Stream | undefined): void {
+    if (this.#firstPoll) this.#looking = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#poll(known));
   }
 
-  async #look(known: Stream | undefined): Promise<void> {
-    if (this.#watchers.size === 0) return void (this.#firstLook = undefined);
+  async #poll(known: Stream | undefined): Promise<void> {
+    if (this.#watchers.size === 0) return void (this.#firstPoll = undefined);
     const now = await this.#wakeChanged(known).catch((error: unknown) => {
       if (isAnswer(error, 'noStream')) this.#watchers.wakeAll();
       return known;
     });
-    this.#lookLater(now);
+    this.#pollLater(now);
   }
 
   #info(options?: { readonly subjects_filter: string }): Promise<Stream> {
@@ -419,7 +419,7 @@ class NatsBackend implements LogBackend {
 
   close(): Promise<void> {
     this.#looking?.cancel();
-    this.#firstLook = undefined;
+    this.#firstPoll = undefined;
     return this.#nats.close();
   }
 

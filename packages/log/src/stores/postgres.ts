@@ -52,7 +52,7 @@ const page = { records: 512, bytes: 256 * 1024 };
 /** Rows that one statement trims or lists. */
 const rowsAtOnce = 2_000;
 /** Milliseconds between two polls of the followed logs: short after a change, then longer. */
-const looks = { first: 10, max: 250 };
+const pollIntervals = { first: 10, max: 250 };
 /** The same while their appends come with notices. Only claims have those, and their readers also look when a renewal is late. */
 const noticedMs = 5_000;
 
@@ -80,9 +80,9 @@ class PostgresBackend implements LogBackend {
   readonly #watchers = new Watchers();
   readonly #notices: Notices;
   /** The id of the newest record of each followed log at the last poll. */
-  #looked = new Map<string, Row[number] | undefined>();
+  #polled = new Map<string, Row[number] | undefined>();
   /** The next poll, or the one that is under way. */
-  #look: Timer | undefined;
+  #poll: Timer | undefined;
   #isLooking = false;
   #isClosed = false;
 
@@ -91,7 +91,7 @@ class PostgresBackend implements LogBackend {
     this.#connection = connection;
     this.#table = connection.table;
     this.#clock = clock;
-    this.#notices = new Notices(connection, this.#watchers, () => this.#lookSoon());
+    this.#notices = new Notices(connection, this.#watchers, () => this.#pollSoon());
   }
 
   /**
@@ -140,7 +140,7 @@ class PostgresBackend implements LogBackend {
       const records = rows.flatMap(([, , , record]) => (record === null ? [] : [bytesOf(record)]));
       if (records.length === 0) return;
       // Else a log that comes and goes between two polls would seem unchanged to a follower that has read it.
-      if (this.#looked.get(log) === null) this.#looked.delete(log);
+      if (this.#polled.get(log) === null) this.#polled.delete(log);
       yield records;
       if (rows.length < page.records && records.reduce((sum, { length }) => sum + length, 0) < page.bytes) return;
       [from, before] = [Number(rows.at(-1)?.[0]), records.at(-1)];
@@ -190,31 +190,34 @@ class PostgresBackend implements LogBackend {
     const wasSlow = this.#notices.areEnough;
     const stop = this.#watchers.add(log, wake);
     this.#notices.follow(log);
-    if (this.#look === undefined || (wasSlow && !this.#notices.areEnough)) this.#lookSoon();
+    if (this.#poll === undefined || (wasSlow && !this.#notices.areEnough)) this.#pollSoon();
     return stop;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#look?.cancel();
+    this.#poll?.cancel();
     this.#connection.close();
   }
 
-  #lookSoon(): void {
+  #pollSoon(): void {
     if (this.#isLooking || this.#isClosed) return;
-    this.#look?.cancel();
-    this.#lookLater(0);
+    this.#poll?.cancel();
+    this.#pollLater(0);
   }
 
-  #lookLater(quiet: number): void {
+  #pollLater(quiet: number): void {
     const look = async (): Promise<void> => {
       this.#isLooking = true;
       const hasChanged = await this.#wakeChanged();
       this.#isLooking = false;
-      if (this.#isClosed || this.#watchers.size === 0) this.#look = undefined;
-      else this.#lookLater(hasChanged ? 0 : quiet + 1);
+      if (this.#isClosed || this.#watchers.size === 0) this.#poll = undefined;
+      else this.#pollLater(hasChanged ? 0 : quiet + 1);
     };
-    this.#look = this.#clock.after(this.#notices.areEnough ? noticedMs : backoffDelay(looks, quiet), () => void look());
+    this.#poll = this.#clock.after(
+      this.#notices.areEnough ? noticedMs : backoffDelay(pollIntervals, quiet),
+      () => void look(),
+    );
   }
 
   /** One question for all followed logs. If it fails, the followers read, and meet the cause themselves. */
@@ -225,9 +228,9 @@ class PostgresBackend implements LogBackend {
     const query = { text, isUrgent: logs.some(isLease) };
     const rows = logs.length === 0 ? [] : await this.#connection.query(query).catch(() => []);
     const isNews = (log: string, row: Row | undefined): boolean =>
-      (row === undefined || row[0] !== this.#looked.get(log)) && !this.#notices.hasTold(log, row?.[0]);
+      (row === undefined || row[0] !== this.#polled.get(log)) && !this.#notices.hasTold(log, row?.[0]);
     const changed = logs.filter((log, at) => isNews(log, rows[at]));
-    this.#looked = new Map(logs.map((log, at) => [log, rows[at]?.[0]]));
+    this.#polled = new Map(logs.map((log, at) => [log, rows[at]?.[0]]));
     for (const log of changed) this.#watchers.wake(log);
     return changed.length > 0 && rows.length > 0;
   }

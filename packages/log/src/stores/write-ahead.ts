@@ -27,7 +27,7 @@ export interface LateBackend extends LogBackend {
   /** Stores all of them or none. None: `after` is given, and `taken` is no longer that number. */
   take(frames: readonly Frame[], after?: number): Promise<void>;
   /** Keeps room for a record until the returned function is called. @throws if there is none */
-  keepRoom(bytes: number): () => void;
+  reserveSpace(bytes: number): () => void;
   /** Tells those who watch a log that it has grown. */
   wake(log: string): void;
 }
@@ -173,7 +173,7 @@ export class WriteAhead implements LogBackend {
       return false;
     }
     // Without room for it, the database could neither be read nor emptied.
-    const release = this.#database.keepRoom(record.length);
+    const release = this.#database.reserveSpace(record.length);
     const frame = { number: (this.#number += 1), log, record };
     this.#rooms.set(frame, release);
     this.#ends.set(log, { last, record, number: frame.number });

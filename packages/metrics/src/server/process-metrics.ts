@@ -36,6 +36,6 @@ function openFiles(): number | undefined {
 
 function maxFiles(): number | undefined {
   const limits = orUndefined(() => readFileSync('/proc/self/limits', 'utf8')) ?? '';
-  const [, most] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
-  return most === undefined ? undefined : Number(most);
+  const [, max] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
+  return max === undefined ? undefined : Number(max);
 }

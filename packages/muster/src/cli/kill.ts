@@ -2,7 +2,7 @@ import { badUsage, badValue, defined, option, type Given } from '@muster/base/cl
 import { many } from '@muster/base/text';
 import type { KillOutcome } from '@muster/coordinator';
 import type { KillOrder } from '@muster/rexi';
-import { mostListed, parseRef } from '@muster/rexi';
+import { maxListed, parseRef } from '@muster/rexi';
 import { command, type Terminal } from './command.ts';
 import { looking, lookingFlags, printAnswers } from './looking.ts';
 
@@ -44,7 +44,7 @@ function orderOf({ why, coordinator, words: refs }: Given<typeof flags>): KillOr
     return { coordinator, ...reason };
   }
   for (const ref of refs) parseRef(ref);
-  if (refs.length > mostListed) throw badUsage(`Name at most ${mostListed} references at a time, not ${refs.length}.`);
+  if (refs.length > maxListed) throw badUsage(`Name at most ${maxListed} references at a time, not ${refs.length}.`);
   return { refs, ...reason };
 }
 

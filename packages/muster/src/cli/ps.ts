@@ -1,5 +1,5 @@
 import { option, whole } from '@muster/base/cli';
-import { mostListed } from '@muster/rexi';
+import { maxListed } from '@muster/rexi';
 import { command } from './command.ts';
 import { looking, lookingFlags, printAnswers } from './looking.ts';
 import { jobLines, jobsOf } from './views.ts';
@@ -11,7 +11,7 @@ export const ps = command({
   flags: {
     coordinator: option('HEX', 'only those of this service: 16 digits, from muster sessions'),
     job: option('NAME', 'only jobs of this name'),
-    limit: option('N', `at most N of each node, 1 to ${mostListed} (default 1000)`, whole(1, mostListed)),
+    limit: option('N', `at most N of each node, 1 to ${maxListed} (default 1000)`, whole(1, maxListed)),
     ...lookingFlags,
   },
   async run(args, terminal) {

@@ -12,7 +12,7 @@ import {
   Renames,
   Runner,
 } from '@muster/queue/runner';
-import type { FromRunner, QueueQuestion, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
+import type { FromRunner, QueueRequest, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
 import { Keyring, queuedPart, surelyDeadAfter, workHandler } from '@muster/rexi';
 import { DuplicateQueues } from './doubles.ts';
 import { doubtOf, isUnheard, nodesOf } from './peers.ts';
@@ -137,7 +137,7 @@ export class NodeRunner {
     return this.#isUp && !this.#isRedialling ? this.#link?.cluster : undefined;
   }
 
-  async glance(request: QueueQuestion): Promise<unknown> {
+  async glance(request: QueueRequest): Promise<unknown> {
     if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
     return glanceAt(this.#cluster.queue(request.queue, { timeout: 3_000 }), request);
   }

@@ -1,4 +1,4 @@
-import { Life, rounds } from '@muster/rexi/testing';
+import { LongRun, rounds } from '@muster/rexi/testing';
 import assert from 'node:assert/strict';
 import { it } from 'vitest';
 import type { NewJob, Outcome, Start } from '../protocol.ts';
@@ -55,7 +55,7 @@ function startable(
   );
 }
 
-function newJob(life: Life, id: string): NewJob {
+function newJob(life: LongRun, id: string): NewJob {
   const second = life.pick(['drop', 'after', 'replace'] as const);
   return {
     id,
@@ -70,7 +70,7 @@ function newJob(life: Life, id: string): NewJob {
 }
 
 it('Over a long, mixed life, the queue starts what a look at all jobs would, and its log replays to the same table', () =>
-  Life.run(async (life) => {
+  LongRun.run(async (life) => {
     const bench = new Bench(options);
     const played = [['a'], ['a', 'b']].map((names, at) => ({ names, runner: bench.runner(`n${at}`, names) }));
     const starts: { key: string | undefined; at: number }[] = [];

@@ -1,5 +1,5 @@
 // The order as the guide states it, kept the plain way, against random operations.
-import { Life, rounds, seededEntropy } from '@muster/rexi/testing';
+import { LongRun, rounds, seededEntropy } from '@muster/rexi/testing';
 import assert from 'node:assert/strict';
 import { it } from 'vitest';
 import { settingsOf } from '../actor/declaration.ts';
@@ -30,7 +30,7 @@ const outcomes: readonly Outcome[] = [
 
 class Order {
   readonly story: string[] = [];
-  readonly #life: Life;
+  readonly #life: LongRun;
   readonly #settings: Settings;
   /** No job gets a time, and the clock is set back now and then. */
   readonly #isUnsteady: boolean;
@@ -43,7 +43,7 @@ class Order {
   /** For each key, those that have had a turn while it could have started a job. */
   readonly #passed: Map<string | undefined, Set<string | undefined>> = new Map();
 
-  constructor(life: Life, isUnsteady: boolean) {
+  constructor(life: LongRun, isUnsteady: boolean) {
     this.#life = life;
     this.#isUnsteady = isUnsteady;
     const perKey = life.pick([{}, { concurrency: 1 }, { concurrency: 2 }]);
@@ -191,7 +191,7 @@ it.each([
   ['Jobs that never wait for a time keep their order though the clock is set back', true],
 ])('%s', (_, isUnsteady) => {
   for (let seed = 1; seed <= rounds(100); seed += 1) {
-    const order = new Order(new Life(Math.imul(seed, 0x9e3779b1)), isUnsteady);
+    const order = new Order(new LongRun(Math.imul(seed, 0x9e3779b1)), isUnsteady);
     try {
       for (let step = 0; step < 150; step += 1) order.step(`j${step}`);
     } catch (error) {

@@ -1,6 +1,6 @@
 // What a simulated queue runs in: true time, chance, machines with clocks of their own, and a network.
 import { ClusterError, type Clock, type Timer } from '@muster/base';
-import { Life, virtualClock, type VirtualClock } from '@muster/rexi/testing';
+import { LongRun, virtualClock, type VirtualClock } from '@muster/rexi/testing';
 import type { Bug } from './planted.ts';
 
 const epoch = Date.parse('2027-01-01T00:00:00Z');
@@ -16,12 +16,12 @@ export class World {
   /** The first broken promise. */
   broken: string | undefined;
   readonly story: string[] = [];
-  readonly #dice: Life;
+  readonly #dice: LongRun;
   /** The share of messages that are lost, and of those that are late. */
   readonly #noise: number;
 
   constructor(seed: number, bug: Bug | undefined) {
-    this.#dice = new Life(Math.imul(seed, 0x9e_37_79_b1));
+    this.#dice = new LongRun(Math.imul(seed, 0x9e_37_79_b1));
     this.bug = bug;
     this.isSteady = this.chance(0.5);
     this.#noise = this.pick([0, 0.02, 0.1]);

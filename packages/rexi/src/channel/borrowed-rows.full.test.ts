@@ -75,9 +75,9 @@ interface Peer {
 }
 
 /** The peer reads so many frames. It says so in an ack, or on a new link. */
-function take(peer: Peer, most: number, resumes: boolean): void {
+function take(peer: Peer, max: number, resumes: boolean): void {
   peer.underWay.push(...framesOf(peer.outbox));
-  const frames = peer.underWay.splice(0, most);
+  const frames = peer.underWay.splice(0, max);
   peer.got.push(contentOf(frames));
   peer.acked += frames.length;
   if (!resumes) return peer.outbox.ack(peer.acked, 0);

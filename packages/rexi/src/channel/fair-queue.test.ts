@@ -14,8 +14,8 @@ class Line {
   readonly #queue: FairQueue<Item>;
   #number = 0;
 
-  constructor(turn: number) {
-    this.#queue = new FairQueue(turn);
+  constructor(quantum: number) {
+    this.#queue = new FairQueue(quantum);
   }
 
   push(flow: number, size: number, count = 1): void {
@@ -111,8 +111,8 @@ describe('A fair queue', () => {
       fc.record({ take: fc.nat(4) }),
     );
     fc.assert(
-      fc.property(fc.array(step, { maxLength: 100 }), fc.integer({ min: 1, max: 200 }), (steps, turn) => {
-        const line = new Line(turn);
+      fc.property(fc.array(step, { maxLength: 100 }), fc.integer({ min: 1, max: 200 }), (steps, quantum) => {
+        const line = new Line(quantum);
         const served: Item[] = [];
         let pushed = 0;
         for (const one of steps) {

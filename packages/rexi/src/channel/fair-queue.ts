@@ -38,21 +38,21 @@ export const fairness = {
  */
 export class FairQueue<T extends FlowItem<T>> {
   /** The quantum: bytes that each flow may send in one round. */
-  turn: number;
+  quantum: number;
   readonly #flows: ShortLivedMap<number, Flow<T>> = new ShortLivedMap();
   readonly #fresh: Queue<Flow<T>> = new Queue();
   readonly #busy: Queue<Flow<T>> = new Queue();
   /** The shared turn. Its credit is spent when entries arrive. */
   readonly #shared: Flow<T>;
 
-  constructor(turn: number) {
-    this.turn = turn;
-    this.#shared = { key: 0, first: undefined, last: undefined, credit: turn };
+  constructor(quantum: number) {
+    this.quantum = quantum;
+    this.#shared = { key: 0, first: undefined, last: undefined, credit: quantum };
   }
 
   push(entry: T): void {
     const shared = this.#shared;
-    if (shared.first === undefined) shared.credit = this.turn;
+    if (shared.first === undefined) shared.credit = this.quantum;
     if (this.#flows.size === 0 && entry.size <= shared.credit) {
       shared.credit -= entry.size;
       return append(shared, entry);
@@ -70,7 +70,7 @@ export class FairQueue<T extends FlowItem<T>> {
       if (flow === undefined) return undefined;
       if (flow.first !== undefined && flow.credit > 0) return flow.first;
       list.drop();
-      if (flow.first !== undefined) flow.credit += this.turn;
+      if (flow.first !== undefined) flow.credit += this.quantum;
       else if (list === this.#busy || this.#busy.length === 0) {
         this.#flows.delete(flow.key);
         continue;
@@ -106,7 +106,7 @@ export class FairQueue<T extends FlowItem<T>> {
   }
 
   #open(key: number): Flow<T> {
-    const flow = { key, first: undefined, last: undefined, credit: this.turn };
+    const flow = { key, first: undefined, last: undefined, credit: this.quantum };
     this.#flows.set(key, flow);
     (fairness.favoursFresh ? this.#fresh : this.#busy).push(flow);
     return flow;

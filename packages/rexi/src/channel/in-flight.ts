@@ -13,7 +13,7 @@ interface Sample {
 const smallest = 4_096;
 
 /** Time between two measurements of the delay without a queue, in ms. */
-const lookEvery = 10_000;
+const pollEvery = 10_000;
 
 /**
  * Limits the body bytes that are sent without a session-ack, because nothing can overtake them. They may wait in front
@@ -26,7 +26,7 @@ const lookEvery = 10_000;
  */
 export class InFlightLimit {
   readonly #constants: Constants;
-  readonly #least: number;
+  readonly #min: number;
   readonly #samples: Queue<Sample> = new Queue();
   #bytes: number;
   /** The shortest time from here to the peer, by two clocks that differ. */
@@ -48,7 +48,7 @@ export class InFlightLimit {
   constructor(constants: Constants) {
     this.#constants = constants;
     this.#bytes = Math.max(64, Math.floor(constants.inFlight / 8));
-    this.#least = Math.min(this.#bytes, smallest);
+    this.#min = Math.min(this.#bytes, smallest);
   }
 
   get bytes(): number {
@@ -83,14 +83,14 @@ export class InFlightLimit {
       this.#usual = undefined;
       return;
     }
-    const most = this.#constants.inFlightTime + this.#roundTrip / 4;
+    const max = this.#constants.inFlightTime + this.#roundTrip / 4;
     const queue = way - this.#way;
-    const fitting = (bytes * (roundTrip - queue + most)) / roundTrip;
-    if (queue > most) return this.#lower(fitting, queue, way);
+    const fitting = (bytes * (roundTrip - queue + max)) / roundTrip;
+    if (queue > max) return this.#lower(fitting, queue, way);
     this.#lowered = 0;
     if (this.#isStarting && 2 * bytes >= this.#bytes) this.#set(2 * this.#bytes);
     else if (fitting > this.#bytes) this.#set(Math.min(fitting, 2 * this.#bytes));
-    else if (queue > most / 2) this.#look(now);
+    else if (queue > max / 2) this.#look(now);
   }
 
   #lower(fitting: number, queue: number, way: number): void {
@@ -106,16 +106,16 @@ export class InFlightLimit {
   }
 
   #look(now: number): void {
-    this.#lookAt ??= now + lookEvery;
+    this.#lookAt ??= now + pollEvery;
     if (now < this.#lookAt) return;
-    this.#lookAt = now + lookEvery;
+    this.#lookAt = now + pollEvery;
     this.#usual = this.#bytes;
     this.#set(this.#bytes / 4);
   }
 
   #set(bytes: number): void {
     const { inFlightMax } = this.#constants;
-    this.#bytes = Math.floor(Math.min(Math.max(inFlightMax, this.#least), Math.max(this.#least, bytes)));
+    this.#bytes = Math.floor(Math.min(Math.max(inFlightMax, this.#min), Math.max(this.#min, bytes)));
     this.#before = this.#last;
   }
 }

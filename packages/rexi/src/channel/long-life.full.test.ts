@@ -7,13 +7,13 @@ import type { Message } from '../message/message.ts';
 import { writeMessage } from '../../test/spoken.ts';
 import { formatRef } from '../ref.ts';
 import { SerialMap } from '@muster/base';
-import { Life } from '../testing/life.ts';
+import { LongRun } from '../testing/life.ts';
 import { FrameBuffers } from '../transport/fast/frame-buffers.ts';
 import { WsReader } from '../transport/fast/ws-reader.ts';
 import { Inbox } from './inbox.ts';
 import { Outbox } from './outbox.ts';
 
-function messageOf(life: Life, counter: number): Message {
+function messageOf(life: LongRun, counter: number): Message {
   const kind = life.int(3);
   if (kind === 0) return { type: 'reply', counter, value: life.bytes() };
   if (kind === 1) return { type: 'rows', counter, first: life.int(2 ** 40), count: 1, batch: life.bytes() };
@@ -41,7 +41,7 @@ class Wire {
 
 describe('Over a long life', { timeout: 60_000 }, () => {
   it('messages are written and read as their layouts say, and keep their bytes', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const plain = new Codec(layouts);
       for (let n = 1; n <= 20_000; n++) {
         const message = messageOf(life, n);
@@ -52,7 +52,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('messages in borrowed memory reach their own peers unchanged', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const wires = life.list(2, () => new Wire());
       let messages: Buffer[] = [];
       const pass = (chunk: Buffer): void => {
@@ -79,7 +79,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('WebSocket frames from reused buffers arrive unchanged, although the kernel takes them late', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const links = life.list(2, () => {
         const expected: Buffer[] = [];
         const frame = (bytes: Buffer): void => assert.ok(bytes.equals(expected.shift()!), 'Another frame has arrived.');
@@ -107,7 +107,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('the tables and the references of jobs agree with a Map and with toString', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const [fast, plain] = [new SerialMap<object>(), new Map<number, object>()];
       for (let n = 0, counter = 1; n < 50_000; n++) {
         counter += life.int(300) === 0 ? life.int(1_000) : 1;

@@ -184,7 +184,7 @@ export class Outbox {
     if (this.#waiting.body === 0) return 0;
     const { bytes } = this.#limit;
     const largest = this.#largestFrame();
-    this.#body.turn = largest;
+    this.#body.quantum = largest;
     const free = Math.min(largest, bytes - this.#inFlight);
     const wanted = Math.min(largest, bytes, frameHead + pieceHead + this.#waiting.body);
     return free < wanted ? 0 : Math.floor(free);

@@ -126,10 +126,10 @@ describe('rule 12: answers overtake rows, and the link is always busy', () => {
     [12_000, 10, 100],
     [12_000, 40, 400],
     [50, 10, 250],
-  ])('with %i bytes a millisecond and %i ms each way, a call takes at most %i ms', (rate, latency, most) => {
+  ])('with %i bytes a millisecond and %i ms each way, a call takes at most %i ms', (rate, latency, max) => {
     const { use, calls } = busy({ rate, latency });
     expect(calls.length).toBeGreaterThan(40);
-    expect(calls.at(-1)).toBeLessThan(most);
+    expect(calls.at(-1)).toBeLessThan(max);
     expect(use).toBeGreaterThan(0.85);
   });
 });

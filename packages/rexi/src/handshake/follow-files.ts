@@ -1,16 +1,16 @@
 import type { Clock, ClusterError, Timer } from '@muster/base';
 
-type Complain = (why: ClusterError) => void;
+type ReportProblem = (why: ClusterError) => void;
 
 /**
  * Polls key and certificate files: calls `look` every `ms` until the returned function is called. Tools that renew keys only
  * write files, and send no signal. `failed` is called once for each distinct error.
  */
-export function followFiles(clock: Clock, ms: number, look: () => unknown, failed?: Complain): () => void {
+export function followFiles(clock: Clock, ms: number, poll: () => unknown, failed?: ReportProblem): () => void {
   let last: ClusterError | undefined;
   const again = async (): Promise<void> => {
     try {
-      await look();
+      await poll();
       last = undefined;
     } catch (error) {
       if ((error as Error).message !== last?.message) failed?.((last = error as ClusterError));

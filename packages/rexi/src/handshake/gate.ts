@@ -59,8 +59,8 @@ export class HandshakeAcceptor {
 
   constructor(options: HandshakeAcceptorOptions) {
     this.#options = options;
-    const { clock, entropy, nonceLifetime: lifetime, usedNonces: most } = options;
-    this.#nonces = new Nonces({ clock, entropy, lifetime, max: most });
+    const { clock, entropy, nonceLifetime: lifetime, usedNonces: max } = options;
+    this.#nonces = new Nonces({ clock, entropy, lifetime, max });
   }
 
   /** Number of remembered used nonces. */

@@ -88,7 +88,7 @@ export class Keyring<Key extends Credential = Uint8Array> {
   /** Looks at the file now. Returns why it is not used, if it is not. */
   check(): string | undefined {
     try {
-      this.#look();
+      this.#poll();
       return undefined;
     } catch (error) {
       return messageOf(error);
@@ -119,7 +119,7 @@ export class Keyring<Key extends Credential = Uint8Array> {
 
   /** Follows the file until the returned function is called. `complain` hears once of each reason why it cannot. */
   follow(complain?: (error: Error) => void): () => void {
-    return this.#read ? followFiles(systemClock, interval, () => this.#look(), complain) : () => undefined;
+    return this.#read ? followFiles(systemClock, interval, () => this.#poll(), complain) : () => undefined;
   }
 
   /** For a listener: the key with which a client has proved itself, or else the first. */
@@ -147,7 +147,7 @@ export class Keyring<Key extends Credential = Uint8Array> {
   }
 
   /** @throws ClusterError `bad_options` if the file is not used */
-  #look(): void {
+  #poll(): void {
     this.#pending = this.#inFile();
     if (this.#pending.some((key) => this.has(key))) return this.set(this.#pending);
     throw badOptions('The file has none of the secrets in use, so it waits for a reload, or a peer that has it.');

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { rounds } from '../testing/rounds.ts';
 import { CloseCode } from '../close-code.ts';
 import { decodeMessage, encodeMessage } from './codec.ts';
-import { mostListed } from './layout.ts';
+import { maxListed } from './layout.ts';
 import { layouts } from './layouts.ts';
 import type { Message, MessageType } from './message.ts';
 import { anyMessage, anyOf, spoken, writeMessage } from '../../test/spoken.ts';
@@ -19,7 +19,7 @@ const endsInRest = (type: MessageType): boolean =>
   spoken.find((one) => one.type === type)?.fields.at(-1)?.[1].is === 'rest';
 
 /** The shortest form of a message, with empty lists, strings and payloads. */
-function least(type: MessageType): number {
+function min(type: MessageType): number {
   const sizes = { uint: 0, flag: 1, text: 2, bytes: 4, rest: 0, fixed: 0, optional: 1, added: 0, list: 4, group: 0 };
   const { fields } = spoken.find((one) => one.type === type)!;
   return fields.reduce((sum, [, shape]) => sum + (shape.is === 'uint' ? shape.bytes : sizes[shape.is]), 1);
@@ -41,7 +41,7 @@ describe.each(spoken.map(({ type }) => type))('%s', (type) => {
     fc.assert(
       fc.property(anyOf(type), (message) => {
         const bytes = encoded(message);
-        const end = endsInRest(type) ? least(type) : bytes.length;
+        const end = endsInRest(type) ? min(type) : bytes.length;
         // For a long string, the first and last bytes are enough.
         for (let at = 0; at < end; at += at > 60 && at < end - 60 ? 97 : 1) {
           expect(() => decodeMessage(bytes.subarray(0, at))).toThrow(badMessage);
@@ -83,14 +83,14 @@ describe('An invalid message', () => {
             args: Buffer.alloc(0),
             parts: Array.from({ length: count }, (_, i) => ({ counter: i, shard: Buffer.alloc(0) })),
           };
-    const most = Buffer.concat(encodeMessage(message(mostListed)));
-    expect(decodeMessage(most)).toEqual(message(mostListed));
-    const at = most.lastIndexOf(Buffer.from([0, 0, mostListed >> 8, mostListed & 0xff]));
+    const max = Buffer.concat(encodeMessage(message(maxListed)));
+    expect(decodeMessage(max)).toEqual(message(maxListed));
+    const at = max.lastIndexOf(Buffer.from([0, 0, maxListed >> 8, maxListed & 0xff]));
     const item = Buffer.alloc(type === 'kill' ? 6 : 10);
-    const more = Buffer.concat([most, item]);
-    more.writeUInt32BE(mostListed + 1, at);
+    const more = Buffer.concat([max, item]);
+    more.writeUInt32BE(maxListed + 1, at);
     expect(() => decodeMessage(more)).toThrow(badMessage);
-    expect(() => encodeMessage(message(mostListed + 1))).toThrow('exceeds the limit of 4096');
+    expect(() => encodeMessage(message(maxListed + 1))).toThrow('exceeds the limit of 4096');
   });
 
   it('has a list that counts more items than it has bytes for, which is detected before memory is allocated', () => {

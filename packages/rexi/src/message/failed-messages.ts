@@ -16,7 +16,7 @@ export interface FailedMessage {
 }
 
 /** What an operator decides about failed messages of one actor. */
-export interface FailedOrder {
+export interface FailedMessageCommand {
   readonly do: 'repeat' | 'discard';
   /** Default: all. */
   readonly number?: number | undefined;

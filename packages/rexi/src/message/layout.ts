@@ -142,13 +142,13 @@ export const flag: Field<boolean> = {
 const names = new StringCache();
 
 /** UTF-8 after its length. Invalid UTF-8 is rejected. */
-export function text(most: number): Field<string> {
+export function text(max: number): Field<string> {
   return {
-    says: `u16 length of at most ${most}, then UTF-8`,
+    says: `u16 length of at most ${max}, then UTF-8`,
     write(writer, value) {
       const isShort = isShortAscii(value);
       const size = isShort ? value.length : Buffer.byteLength(value);
-      if (size > most) throw new RangeError(`a text of ${size} bytes exceeds the limit of ${most}`);
+      if (size > max) throw new RangeError(`a text of ${size} bytes exceeds the limit of ${max}`);
       u16.write(writer, size);
       const at = writer.reserve(size);
       if (isShort) writeAscii(writer.bytes, at, value);
@@ -156,7 +156,7 @@ export function text(most: number): Field<string> {
     },
     read(reader) {
       const size = u16.read(reader);
-      if (size > most) throw malformed(`has a text of ${size} bytes, more than ${most}`);
+      if (size > max) throw malformed(`has a text of ${size} bytes, more than ${max}`);
       const start = reader.take(size);
       return names.read(reader.bytes, start, start + size) ?? strictText(reader.bytes.subarray(start, start + size));
     },
@@ -253,30 +253,30 @@ export const rest: Field<Uint8Array> = {
 };
 
 /** Maximum length of a list, so that reading a message takes at most some milliseconds. */
-export const mostListed = 4_096;
+export const maxListed = 4_096;
 
 /**
  * Maximum number of kills in a session that may arrive before their casts. The node remembers each until it has read
  * the cast.
  */
-export const mostTombstones = 65_536;
+export const maxTombstones = 65_536;
 
 /**
  * A count, then the items. The count is checked against the limit and the remaining bytes before memory is allocated.
  */
-export function list<T>(item: Field<T>, least: number): Field<readonly T[]> {
+export function list<T>(item: Field<T>, min: number): Field<readonly T[]> {
   return {
-    says: `u32 count of at most ${mostListed}, then each: ${item.says}`,
+    says: `u32 count of at most ${maxListed}, then each: ${item.says}`,
     write(writer, values) {
-      if (values.length > mostListed)
-        throw new RangeError(`a list of ${values.length} items exceeds the limit of ${mostListed}`);
+      if (values.length > maxListed)
+        throw new RangeError(`a list of ${values.length} items exceeds the limit of ${maxListed}`);
       u32.write(writer, values.length);
       for (const value of values) item.write(writer, value);
     },
     read(reader) {
       const count = u32.read(reader);
-      if (count > mostListed) throw malformed(`counts ${count} items, more than ${mostListed}`);
-      if (count * least > reader.left) throw malformed(`counts ${count} items, more than it has bytes for`);
+      if (count > maxListed) throw malformed(`counts ${count} items, more than ${maxListed}`);
+      if (count * min > reader.left) throw malformed(`counts ${count} items, more than it has bytes for`);
       // Most lists have one item, and a list that grows reserves room for many.
       const items: T[] = count === 0 ? [] : [item.read(reader)];
       while (items.length < count) items.push(item.read(reader));

@@ -11,7 +11,7 @@ export interface SessionOpen {
 }
 
 /** What a job declares about itself. */
-export interface JobManner {
+export interface JobTraits {
   readonly name: string;
   /** A generator that yields rows, or a function with one value. */
   readonly stream: boolean;
@@ -33,7 +33,7 @@ export interface SessionAccepted {
   readonly lease: number;
   readonly kill: number;
   /** The jobs that the node runs, and what each declares. */
-  readonly jobs: readonly JobManner[];
+  readonly jobs: readonly JobTraits[];
   /** The node's labels, such as its zone. */
   readonly labels: readonly { readonly name: string; readonly value: string }[];
   /** `start`. Absent: a node of 0.6 that has other defaults than `Cluster.start`. */
@@ -392,7 +392,7 @@ export interface SessionResumed {
 /** The node has reloaded its jobs module, and runs these jobs from now on. */
 export interface JobsChanged {
   readonly type: 'jobs-changed';
-  readonly jobs: readonly JobManner[];
+  readonly jobs: readonly JobTraits[];
   /** The jobs that change their shard. Absent: none. */
   readonly writers?: readonly string[] | undefined;
   /** The release of its jobs. Absent: unknown. */

@@ -3,7 +3,7 @@
  * packed like those of users.
  */
 import type { Trace } from '@muster/base';
-import type { FailedMessage, FailedOrder } from './failed-messages.ts';
+import type { FailedMessage, FailedMessageCommand } from './failed-messages.ts';
 import type { Role } from '../seams.ts';
 import type { ActorFacts, ExecutorFacts, FailureGroup, NodeEvents, ObjectFacts, PartFacts } from './observations.ts';
 
@@ -232,9 +232,9 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
 };
 
 /** What a coordinator may ask about itself, or say. */
-type OwnQuestion =
+type BuiltinRequest =
   'stats' | 'jobs' | 'errors' | 'circuit' | 'actors-due' | 'object-forget' | 'shard-map' | 'shard-order';
-export type OperationName = OwnQuestion | keyof OperationTakes;
+export type OperationName = BuiltinRequest | keyof OperationTakes;
 
 /** Whether there is such an operation, and the role may ask it. */
 export function mayAsk(role: Role, name: string): name is OperationName {
@@ -422,7 +422,7 @@ export interface OperationTakes {
   'node-queue': { readonly queue: string; readonly id?: string | undefined; readonly state?: string | undefined };
   'node-tree': undefined;
   kill: KillOrder;
-  'resolve-failed': FailedOrder & { readonly kind: string; readonly key: string };
+  'resolve-failed': FailedMessageCommand & { readonly kind: string; readonly key: string };
   drain: { readonly ms?: number } | undefined;
   reload: undefined;
   'log-level': { readonly level: LogLevel };

@@ -39,7 +39,7 @@ export interface WakeArgs {
 }
 
 /** How far a subscriber has read. */
-export interface SubscriptionPlace {
+export interface SubscriptionPosition {
   /** Messages are numbered within it. Empty for a durable actor, whose runs all share one. */
   readonly series: string;
   readonly seen: number;
@@ -49,4 +49,4 @@ export interface SubscriptionPlace {
  * A row of the stream `$subscribe`, whose arguments are the position at which it resumes, if any. It is the next message, packed,
  * or says where the stream begins or continues. `first` is from `onSubscribe`.
  */
-export type SubscriptionRow = Uint8Array | (SubscriptionPlace & { readonly first: readonly unknown[] });
+export type SubscriptionRow = Uint8Array | (SubscriptionPosition & { readonly first: readonly unknown[] });

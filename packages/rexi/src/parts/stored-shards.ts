@@ -41,7 +41,7 @@ export interface Holdings {
 export const holdingsFileName = 'muster-shards';
 
 /** What a mover tells a node. */
-export type ShardOrder =
+export type ShardCommand =
   | { readonly do: 'claim' | 'release' | 'readers' }
   | { readonly do: 'hold' | 'retire' | 'forget' | 'freeze' | 'thaw'; readonly shards: readonly string[] }
   | { readonly do: 'store'; readonly map: Uint8Array };

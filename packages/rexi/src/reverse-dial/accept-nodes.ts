@@ -8,7 +8,7 @@ import { listenFailed } from '../transport/failure.ts';
 import { wsDefaults, type WsLimits } from '../transport/ws-limits.ts';
 import { UnauthenticatedSockets } from '../transport/ws-lobby.ts';
 import { hereLine, readAnswer, readLines, useLine, waitLine, writeGreeting, writeRefusal } from './greeting.ts';
-import { passOperator, type Question, readQuestion } from './operator-lines.ts';
+import { passOperator, type OperatorRequest, readQuestion } from './operator-lines.ts';
 import { WaitingConnections, type WaitingConnection } from './waiting-connections.ts';
 import { waitingAddress, waitingName } from './waiting-name.ts';
 
@@ -37,7 +37,7 @@ export interface AcceptOptions {
 export type OpenWaiting = (name: string, lost: AbortSignal, urgent?: boolean) => Promise<Socket>;
 
 /** Where nodes that nobody can dial connect to this process. */
-export interface Entrance {
+export interface NodeListener {
   /** Its `host:port`. */
   readonly address: string;
   /** The addresses under which this process can dial them. */
@@ -63,7 +63,7 @@ export const probeAfter = 5_000;
  * Listens for nodes that dial this service because it cannot dial them, and keeps their connections until a link is needed.
  * @throws ClusterError `bad_options` if the address cannot be used
  */
-export async function acceptNodes(options: AcceptOptions): Promise<Entrance> {
+export async function acceptNodes(options: AcceptOptions): Promise<NodeListener> {
   const { clock, limits } = options;
   const { unauthenticated: max, handshake: timeout, connections } = { ...wsDefaults, ...limits };
   const wanted = hostAndPort(options.listen);
@@ -145,7 +145,7 @@ class ReverseListener {
   }
 
   /** An operator has proved its role. */
-  #pass(socket: Socket, question: Question): void {
+  #pass(socket: Socket, question: OperatorRequest): void {
     this.#unauthenticated.leave(socket);
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));

@@ -27,7 +27,7 @@ export class DialledService implements ServiceDial {
   constructor(to: string, options: StandbyConnectionOptions) {
     this.#to = to;
     this.#options = options;
-    void this.#look();
+    void this.#poll();
   }
 
   hurry(): void {
@@ -40,18 +40,18 @@ export class DialledService implements ServiceDial {
     for (const standby of this.#standbys.values()) standby.close();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, entropy, report } = this.#options;
     const found = await this.#find();
     if (this.#isOver) return;
     if (found instanceof Error) {
       // Addresses that were found earlier stay in use.
       if (this.#standbys.size === 0) report?.({ address: this.#to, trouble: dialFailed(this.#to, found) });
-      this.#next = clock.after(backoff((this.#failures += 1), entropy), () => void this.#look());
+      this.#next = clock.after(backoff((this.#failures += 1), entropy), () => void this.#poll());
     } else {
       this.#failures = 0;
       this.#take(new Set(found));
-      this.#next = clock.after(interval, () => void this.#look());
+      this.#next = clock.after(interval, () => void this.#poll());
     }
   }
 

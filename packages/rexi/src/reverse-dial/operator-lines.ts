@@ -24,12 +24,12 @@ const domain = 'rexi reach';
 export const endLine = 'end';
 
 /** An operator wants a connection to a node, or without an id the list of all. */
-export interface Question {
+export interface OperatorRequest {
   readonly role: Role;
   readonly id?: string | undefined;
 }
 
-export function writeQuestion(question: Question, greeting: Greeting, credential: Credential): string {
+export function writeQuestion(question: OperatorRequest, greeting: Greeting, credential: Credential): string {
   const { role, id } = question;
   const proof = writeBytes(proofOf(question, greeting, credential));
   return `${id === undefined ? 'list' : `reach ${writeText(id)}`} ${role} ${proof}`;
@@ -40,7 +40,7 @@ export function readQuestion(
   line: string,
   greeting: Greeting,
   secret: Uint8Array,
-): Question | { readonly refused: 'proof' } | undefined {
+): OperatorRequest | { readonly refused: 'proof' } | undefined {
   const [, text, name, printed] = /^(?:list|reach (\S+)) (\S+) (\S+)$/.exec(line) ?? [];
   const role = keyedRoles.find((known) => known === name);
   const [id, proof] = [readText(text), readBytes(printed, proofBytes)];
@@ -49,7 +49,7 @@ export function readQuestion(
   return same(proof, proofOf(question, greeting, secret)) ? question : { refused: 'proof' };
 }
 
-function proofOf({ role, id = '' }: Question, { secure, nonce }: Greeting, credential: Credential): Uint8Array {
+function proofOf({ role, id = '' }: OperatorRequest, { secure, nonce }: Greeting, credential: Credential): Uint8Array {
   const fields = [domain, nonce, id, secure ? 'tls' : 'plain'];
   return createHmac('sha256', roleKey(credential, role))
     .update(Buffer.concat(fields.flatMap(fieldBytes)))
@@ -74,7 +74,7 @@ export interface KnownNodes {
 }
 
 /** Answers an operator whose role is proven: with the list of nodes, or with a connection to one, which checks the role again. */
-export async function passOperator(socket: Socket, { id }: Question, nodes: KnownNodes): Promise<void> {
+export async function passOperator(socket: Socket, { id }: OperatorRequest, nodes: KnownNodes): Promise<void> {
   const say = (...lines: string[]): string => lines.map((line) => `${line}\n`).join('');
   if (id === undefined) return void socket.end(say(...nodes.ids.map(writeNode), endLine));
   if (!nodes.ids.includes(id))

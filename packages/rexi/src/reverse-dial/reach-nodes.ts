@@ -6,7 +6,7 @@ import { dialFailed } from '../transport/failure.ts';
 import { openTcp, AddressCache } from '../transport/open-tcp.ts';
 import type { OpenWaiting } from './accept-nodes.ts';
 import { hereLine, readGreeting, readLines, readRefusal } from './greeting.ts';
-import { endLine, readNode, writeQuestion, type Question } from './operator-lines.ts';
+import { endLine, readNode, writeQuestion, type OperatorRequest } from './operator-lines.ts';
 import { waitingAddress, waitingName } from './waiting-name.ts';
 
 export interface ReachOptions {
@@ -57,7 +57,7 @@ export class ReachedNodes {
     return keyring.attempt((key) => this.#askWith(key, id, lost, isLast));
   }
 
-  async #askWith(key: Credential, id: Question['id'], lost: AbortSignal, isLast: (line: string) => boolean) {
+  async #askWith(key: Credential, id: OperatorRequest['id'], lost: AbortSignal, isLast: (line: string) => boolean) {
     const { clock, service, role } = this.#options;
     const socket = await openTcp(service, { clock, addressCache: this.#addressCache, lost, urgent: false }).catch(
       (error: Error) => {
@@ -84,7 +84,7 @@ export class ReachedNodes {
     return socket;
   }
 
-  #questionTo(line: string, question: Question, credential: Credential): string {
+  #questionTo(line: string, question: OperatorRequest, credential: Credential): string {
     const { service, secure } = this.#options;
     const greeting = readGreeting(line);
     if (greeting === undefined) throw refusal(service, 'no-service', 'no service accepts nodes there; check the port');

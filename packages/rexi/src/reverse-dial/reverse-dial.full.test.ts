@@ -9,7 +9,7 @@ import { certificates } from '../../test/certificates.ts';
 import { wsTransport } from '../transport/ws.ts';
 import { newIdentity } from '../handshake/identity.ts';
 import { formatRoleKey, parseRoleKey } from '../handshake/role-key.ts';
-import { acceptNodes, type AcceptOptions, type Entrance } from './accept-nodes.ts';
+import { acceptNodes, type AcceptOptions, type NodeListener } from './accept-nodes.ts';
 import { writeGreeting } from './greeting.ts';
 import { ReachedNodes, type ReachOptions } from './reach-nodes.ts';
 import { waitingAddress } from './waiting-name.ts';
@@ -21,7 +21,7 @@ afterEach(() => closing.splice(0).forEach((close) => close()));
 type Report = Parameters<NonNullable<ServiceDialOptions['report']>>[0];
 
 interface Scene extends WsBench {
-  readonly entrance: Entrance;
+  readonly entrance: NodeListener;
   readonly reports: Report[];
   readonly refusals: Refusal[];
 }

@@ -1,10 +1,10 @@
 export { memoryNetwork, type MemoryNetwork, type MemoryOptions } from '../transport/memory.ts';
-export { Recorder, type Expectation, type LinkBench, type MakeBench, type TestWords } from './link-bench.ts';
+export { Recorder, type Expectation, type LinkBench, type MakeBench, type TestFunctions } from './link-bench.ts';
 export { readFrame } from '../channel/frame.ts';
 export { fairness } from '../channel/fair-queue.ts';
 export { resending } from '../channel/outbox.ts';
 export { linkSuite } from './link-suite.ts';
-export { Life } from './life.ts';
+export { LongRun } from './life.ts';
 export { rounds } from './rounds.ts';
 export { seededEntropy } from './seeded-entropy.ts';
 export { Stoppable } from './stoppable.ts';

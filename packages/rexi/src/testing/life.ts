@@ -7,7 +7,7 @@ const edges = [32, 256, 512, 1_024, 4_096, 8_192, 16_384, 32_768, 65_536];
  * A long-running test of an object that keeps state between values. It draws more shapes, keys and sizes than any table holds,
  * and repeats its checks later, when tables and buffers have been used for other values.
  */
-export class Life {
+export class LongRun {
   #state: number;
   #values = 0;
   readonly #waiting: (() => void)[] = [];
@@ -18,9 +18,9 @@ export class Life {
   }
 
   /** Runs one long test. A failure names its seed. */
-  static async run(live: (life: Life) => unknown): Promise<void> {
-    const seed = Life.seed();
-    const life = new Life(seed);
+  static async run(live: (life: LongRun) => unknown): Promise<void> {
+    const seed = LongRun.seed();
+    const life = new LongRun(seed);
     try {
       await live(life);
       for (const check of life.#waiting) check();

@@ -35,7 +35,7 @@ export interface LinkBench {
 export type MakeBench = () => LinkBench | Promise<LinkBench>;
 
 /** The parts of vitest that the suite uses. Other test runners with the same functions work too. */
-export interface TestWords {
+export interface TestFunctions {
   readonly describe: (name: string, body: () => void) => unknown;
   readonly it: (name: string, body: () => Promise<void>) => unknown;
   readonly expect: (value: unknown) => Expectation;

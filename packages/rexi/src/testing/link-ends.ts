@@ -9,7 +9,7 @@ import {
   pair,
   Recorder,
   type MakeBench,
-  type TestWords,
+  type TestFunctions,
 } from './link-bench.ts';
 
 /** Not every transport can tell a reset from a close. */
@@ -18,7 +18,7 @@ function withoutResets({ by, ...end }: LinkEnd): LinkEnd {
 }
 
 /** Tests that both sides of a link are informed of every end exactly once. */
-export function endsSuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
+export function endsSuite(makeBench: MakeBench, { describe, it, expect }: TestFunctions): void {
   describe('the end', () => {
     it('by close reports code and reason to both sides, after the frames before it', async () => {
       const bench = await makeBench();

@@ -1,7 +1,7 @@
-import { bytes, deaf, dial, listen, pair, type MakeBench, type TestWords } from './link-bench.ts';
+import { bytes, deaf, dial, listen, pair, type MakeBench, type TestFunctions } from './link-bench.ts';
 
 /** Tests that frames arrive as they were sent. */
-export function framesSuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
+export function framesSuite(makeBench: MakeBench, { describe, it, expect }: TestFunctions): void {
   describe('frames', () => {
     it('arrive complete, in order and once, in both directions', async () => {
       const bench = await makeBench();
@@ -60,7 +60,7 @@ export function framesSuite(makeBench: MakeBench, { describe, it, expect }: Test
 }
 
 /** A peer that does not read causes back-pressure. */
-export function pressureSuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
+export function pressureSuite(makeBench: MakeBench, { describe, it, expect }: TestFunctions): void {
   describe('pressure', () => {
     it('delivers no frames while it is paused, and all of them afterwards', async () => {
       const bench = await makeBench();

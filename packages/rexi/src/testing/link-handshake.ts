@@ -13,11 +13,11 @@ import {
   secret,
   type LinkBench,
   type MakeBench,
-  type TestWords,
+  type TestFunctions,
 } from './link-bench.ts';
 
 /** Tests that a transport accepts only peers that have proved their identity, and gives all others a reason. */
-export function handshakeSuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
+export function handshakeSuite(makeBench: MakeBench, { describe, it, expect }: TestFunctions): void {
   describe('the handshake', () => {
     it('tells both sides the identity of the other', async () => {
       const bench = await makeBench();
@@ -109,7 +109,7 @@ export function handshakeSuite(makeBench: MakeBench, { describe, it, expect }: T
 }
 
 /** A handshake cannot be replayed or changed. */
-export function forgerySuite(makeBench: MakeBench, { describe, it, expect }: TestWords): void {
+export function forgerySuite(makeBench: MakeBench, { describe, it, expect }: TestFunctions): void {
   describe('a forged handshake', () => {
     /** A listener, and a function that sends a second valid request to it. */
     async function ready(): Promise<{ bench: LinkBench; address: string; answer: (underlay: Underlay) => Reply }> {

@@ -1,4 +1,4 @@
-import type { MakeBench, TestWords } from './link-bench.ts';
+import type { MakeBench, TestFunctions } from './link-bench.ts';
 import { endsSuite } from './link-ends.ts';
 import { framesSuite, pressureSuite } from './link-frames.ts';
 import { forgerySuite, handshakeSuite } from './link-handshake.ts';
@@ -10,7 +10,7 @@ import { forgerySuite, handshakeSuite } from './link-handshake.ts';
  *
  * `makeBench` is called once per test, and creates a separate network.
  */
-export function linkSuite(name: string, makeBench: MakeBench, words: TestWords): void {
+export function linkSuite(name: string, makeBench: MakeBench, words: TestFunctions): void {
   words.describe(`${name} as a transport`, () => {
     framesSuite(makeBench, words);
     pressureSuite(makeBench, words);

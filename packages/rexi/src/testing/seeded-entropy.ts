@@ -3,14 +3,14 @@ import { privateKey, publicKey, publicKeyOf } from '../handshake/identity.ts';
 import type { Entropy, Keys } from '../seams.ts';
 
 const blockBytes = 32;
-const mostKeys = 1_000;
+const maxKeys = 1_000;
 
 /** Keeps what `read` has made of a key. OpenSSL takes longer to read one than a test takes for the rest of a handshake. */
 function remembering<T>(read: (key: Uint8Array) => T): (key: Uint8Array) => T {
   const known: Map<string, T> = new Map();
   return (key) => {
     const name = Buffer.from(key).toString('latin1');
-    if (known.size >= mostKeys) known.clear();
+    if (known.size >= maxKeys) known.clear();
     if (!known.has(name)) known.set(name, read(key));
     return known.get(name) as T;
   };
@@ -31,7 +31,7 @@ const keys: Keys = {
   sign(seed, bytes) {
     const name = textOf(publicKeys(seed), bytes);
     const signature = signatures.get(name) ?? sign(null, bytes, signers(seed));
-    if (signatures.size >= mostKeys) signatures.clear();
+    if (signatures.size >= maxKeys) signatures.clear();
     signatures.set(name, signature);
     return Buffer.from(signature);
   },

@@ -21,10 +21,10 @@ it.each(['ws://127.0.0.1:0', `unix:muster-turns-${process.pid}`])(
     const { link } = await dial(bench, listener.address);
     for (let i = 0; i < count; i += 1) link.send([new Uint8Array(16_384)]);
     let before = 0;
-    let most = 0;
+    let max = 0;
     let isOver = false;
     const look = (): void => {
-      most = Math.max(most, handled - before);
+      max = Math.max(max, handled - before);
       before = handled;
       if (!isOver) setImmediate(look);
     };
@@ -32,7 +32,7 @@ it.each(['ws://127.0.0.1:0', `unix:muster-turns-${process.pid}`])(
     await bench.until(() => handled === count);
     isOver = true;
     // Data from one read is handled completely.
-    expect(most).toBeLessThan(10);
+    expect(max).toBeLessThan(10);
     link.abort('over');
     await listener.close();
   },

@@ -13,7 +13,7 @@ import type { AddressCache } from './open-tcp.ts';
 import { openPlain, openTls, type Connection, type DialRun } from './tls-connection.ts';
 import type { TlsSource } from './tls-source.ts';
 import { answerOf, headersOf, maxHeaderSize, socketOptions } from './ws-options.ts';
-import { knock } from './ws-knock.ts';
+import { requestChallenge } from './ws-knock.ts';
 import { WsLink } from './ws-link.ts';
 import type { WsLimits } from './ws-limits.ts';
 
@@ -39,7 +39,7 @@ export function wsDial(address: string, options: DialOptions, tools: WsTools): P
   return race(clock, address, options, async (lost, step) => {
     const open = await connector(address, options, tools, { clock, addressCache, openWaiting, urgent, lost, step });
     const first = await open();
-    const { answer, isOpen } = await knock(address, first, tools.entropy);
+    const { answer, isOpen } = await requestChallenge(address, first, tools.entropy);
     step();
     const connection = isOpen ? first : await open();
     const shown = reply(address, options, tools.entropy, answer, connection.underlay);

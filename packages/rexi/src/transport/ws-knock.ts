@@ -8,14 +8,18 @@ import type { Connection } from './tls-connection.ts';
 import { answerOf, maxHeaderSize } from './ws-options.ts';
 
 /** A listener's first answer. */
-export interface Knocked {
+export interface ChallengeResponse {
   readonly answer: HandshakeAnswer;
   /** Whether the next request may use the same connection. A proxy may close it. */
   readonly isOpen: boolean;
 }
 
 /** Asks a listener for its challenge. */
-export function knock(address: string, { socket, tcp }: Connection, entropy: Entropy): Promise<Knocked> {
+export function requestChallenge(
+  address: string,
+  { socket, tcp }: Connection,
+  entropy: Entropy,
+): Promise<ChallengeResponse> {
   const headers = {
     Host: authorityOf(address),
     Connection: 'Upgrade',

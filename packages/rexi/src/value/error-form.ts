@@ -12,7 +12,7 @@ const names: ReadonlyMap<object, string> = new Map(Array.from(prototypes, ([name
 const realms = new Realms(prototypes.values());
 
 /** Limits the search, because a Proxy can have endless ancestors. */
-const MOST_ANCESTORS = 64;
+const MAX_ANCESTORS = 64;
 
 /** Returns the built-in class of an error, or its nearest built-in ancestor. Undefined: `value` is no error. */
 export function errorClass(value: object): string | undefined {
@@ -27,7 +27,7 @@ function foreignClass(value: object): string | undefined {
 
 function classAmongAncestors(value: object, ownOf: (prototype: object) => object | undefined): string | undefined {
   let prototype = Object.getPrototypeOf(value) as object | null;
-  for (let step = 0; prototype !== null && step < MOST_ANCESTORS; step++) {
+  for (let step = 0; prototype !== null && step < MAX_ANCESTORS; step++) {
     const own = ownOf(prototype);
     const name = own && names.get(own);
     if (name !== undefined) return name;

@@ -143,8 +143,8 @@ class Scan {
 
   #hash(entries: number): void {
     this.#entries += entries;
-    const { entries: most = Infinity } = this.#limits;
-    if (this.#entries > most) refuse(`more than ${most} entries of Maps and Sets`);
+    const { entries: max = Infinity } = this.#limits;
+    if (this.#entries > max) refuse(`more than ${max} entries of Maps and Sets`);
   }
 
   #leave(): boolean {

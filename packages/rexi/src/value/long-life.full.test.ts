@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
-import { Life } from '../testing/life.ts';
+import { LongRun } from '../testing/life.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { StringCache } from './fast/known-texts.ts';
 import { largeMemory } from '../large-memory.ts';
@@ -13,7 +13,7 @@ const plainly = (bytes: Uint8Array): unknown => naiveDecode(bytes, valueLimits).
 
 describe('Over a long life', { timeout: 60_000 }, () => {
   it('a codec writes plain values as it writes all others, and leaves earlier ones alone', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const codec = new ValueCodec();
       for (let n = 0; n < 20_000; n++) {
         const value = life.value();
@@ -24,7 +24,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('a codec packs large values into memory that is used again, as another one does without it', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const [codec, plain] = [new ValueCodec().large(), new ValueCodec()];
       const kept: (readonly [packed: Buffer, expected: Buffer])[] = [];
       for (let n = 0; n < 600; n++) {
@@ -49,7 +49,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('a codec reads what the naive decoder reads, and its values share no memory with their bytes', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const codec = new ValueCodec();
       for (let n = 0; n < 20_000; n++) {
         const value = life.value();
@@ -62,7 +62,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('snapshots make the right batch, also if their codec has forgotten their shapes meanwhile', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const codec = new ValueCodec();
       const waiting: [unknown, Snapshot][] = [];
       for (let n = 0; n < 20_000; n++) {
@@ -79,7 +79,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('batch writers that share their buffers write exactly the rows that they have accepted', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const codec = new ValueCodec();
       const streams = life.list(3, () => ({ writer: new BatchWriter(valueLimits), rows: [] as unknown[] }));
       const thrower = {
@@ -103,7 +103,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('known texts are the texts of their bytes', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const texts = new StringCache();
       for (let n = 0; n < 50_000; n++) {
         const text = life.key();

@@ -3,7 +3,7 @@ import { MAX_FIELDS, needsEscape } from './wire.ts';
 /**
  * Maximum number of remembered shapes. Objects with more shapes are used as dictionaries, which gain nothing from this.
  */
-const MOST_NODES = 4_096;
+const MAX_NODES = 4_096;
 
 /** The encoder uses this name for its own list, and would confuse it with a user's key. */
 const RESERVED = '__keys__';
@@ -72,7 +72,7 @@ export class Shapes {
   /** Adds a checked key to a shape. */
   grow(shape: Shape, key: string): Shape {
     if (shape.size >= MAX_FIELDS) return this.#wide;
-    if (++this.#nodes > MOST_NODES) this.#forget();
+    if (++this.#nodes > MAX_NODES) this.#forget();
     const child = new Shape(shape.size + 1, shape.record && fitsRecord(key));
     shape.add(key, child);
     return child;

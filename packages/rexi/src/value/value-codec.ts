@@ -240,8 +240,8 @@ function refuse(what: string): never {
   throw new ClusterError('not_serializable', `The values cannot be sent together: ${what}.`);
 }
 
-function refuseShapes(items: number, most: number): never {
-  const why = `its objects have more than ${MAX_RECORDS} different sets of keys, so it counts as ${items} items, more than ${most}`;
+function refuseShapes(items: number, max: number): never {
+  const why = `its objects have more than ${MAX_RECORDS} different sets of keys, so it counts as ${items} items, more than ${max}`;
   const todo = 'Give the objects the same keys, with undefined where a field is missing, or send them as rows';
   throw new ClusterError('not_serializable', `The value is not serializable: ${why}. ${todo}.`);
 }

@@ -126,8 +126,8 @@ describe('the limits hold at the sender', () => {
     ],
     ['text that only its bytes make too long', ['é'.repeat(40)], ['é'.repeat(60)]],
     ['binaries', Buffer.alloc(90), Buffer.alloc(100)],
-  ])('for %s', (_, most, more) => {
-    expect(isIn(most)).toEqual(most);
+  ])('for %s', (_, max, more) => {
+    expect(isIn(max)).toEqual(max);
     expect(() => isIn(more)).toThrow(expect.objectContaining({ code: 'not_serializable' }));
   });
 

@@ -142,10 +142,10 @@ export class Walk implements Snapshot {
 
   /** A marked map for a value that is no container. It still takes one level of nesting. */
   #markedLeaf(kind: Kind, fields: readonly (readonly [string, unknown])[], step: Step, depth: number): unknown {
-    const { depth: most } = this.#context.limits;
+    const { depth: max } = this.#context.limits;
     if (depth >= this.#deepest) this.#deepest = depth + 1;
-    if (depth >= most)
-      this.refuse(`${kind} needs a level of its own, which exceeds the maximum depth of ${most}`, step, depth);
+    if (depth >= max)
+      this.refuse(`${kind} needs a level of its own, which exceeds the maximum depth of ${max}`, step, depth);
     this.weigh(fields.length * (HEAVY - 1), 0, depth);
     return this.marked(kind, fields, depth);
   }

@@ -119,7 +119,7 @@ export function unfitField(key: string, keyBytes: number): string | undefined {
 export function unfitKey(key: string, keyBytes: number): string | undefined {
   if (!isWellFormed(key)) return 'the key is not well-formed Unicode';
   // One byte is reserved for an escape, so that the limit does not depend on the form of the object.
-  const most = escapeKey(key) === key ? keyBytes : keyBytes - 1;
-  const fits = 3 * key.length <= most || (key.length <= most && Buffer.byteLength(key) <= most);
+  const max = escapeKey(key) === key ? keyBytes : keyBytes - 1;
+  const fits = 3 * key.length <= max || (key.length <= max && Buffer.byteLength(key) <= max);
   return fits ? undefined : `the key is longer than ${keyBytes} bytes`;
 }

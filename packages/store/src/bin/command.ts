@@ -5,7 +5,7 @@ import { ownBuild } from '@muster/rexi';
 import type { ObjectServer } from '../server/object-server.ts';
 import { objectServer } from '../connectors/serve.ts';
 import type { ServerSettings } from '../server/settings.ts';
-import type { FirstWord } from '../server/start.ts';
+import type { StartMessage } from '../server/start.ts';
 import { readOptions, usage } from './options.ts';
 
 /**
@@ -66,12 +66,12 @@ async function serveOwner(onSignal: OnSignal): Promise<void> {
   }
 }
 
-function refusal(error: unknown): FirstWord {
+function refusal(error: unknown): StartMessage {
   const { message, detail } = error instanceof ClusterError ? error : { message: String(error), detail: undefined };
   return detail === 'EADDRINUSE' && message.includes('unix:') ? { is: 'taken' } : { is: 'failed', message, detail };
 }
 
-function say(word: FirstWord, said: () => void = () => {}): void {
+function say(word: StartMessage, said: () => void = () => {}): void {
   process.send?.(word, said);
 }
 

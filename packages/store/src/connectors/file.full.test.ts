@@ -253,15 +253,15 @@ describe('a file connector', () => {
   it('writes and reads thousands of objects at once with few open files', async () => {
     const connector = await fileConnector({ directory: fresh() });
     const before = openFiles();
-    let most = 0;
-    const count = (): void => void (most = Math.max(most, openFiles() - before));
+    let max = 0;
+    const count = (): void => void (max = Math.max(max, openFiles() - before));
     const watch = setInterval(count, 1);
     const all = Array.from({ length: 2_000 }, (_, at) => pattern(at % 50));
     const keys = await Promise.all(all.map((bytes) => connector.put(bytes)));
     const found = await Promise.all(keys.map((key) => connector.get(key)));
     clearInterval(watch);
     expect(found.every((bytes, at) => same(bytes, pattern(at % 50)))).toBe(true);
-    expect(most).toBeLessThan(100);
+    expect(max).toBeLessThan(100);
     await connector.close();
   });
 });

@@ -53,7 +53,7 @@ export async function lmdbConnector(options: LmdbConnectorOptions): Promise<Conn
 }
 
 /** Milliseconds between two checks of whether the database was removed, while reads find their objects. */
-const lookEvery = 1_000;
+const pollEvery = 1_000;
 
 interface LmdbBackendOptions {
   readonly name: string;
@@ -71,7 +71,7 @@ class LmdbBackend implements Backend {
   readonly #options: LmdbBackendOptions;
   #connection: LmdbConnection;
   readonly #budget: number | undefined;
-  #nextLook = 0;
+  #nextPoll = 0;
   #isRemoved = false;
   #reopening: Promise<void> | undefined;
   /** Bytes handed over and not committed yet. */
@@ -131,7 +131,7 @@ class LmdbBackend implements Backend {
 
   #checkThere(): void {
     if (this.#isGone()) throw new Error(`the directory ${this.#options.directory} was removed, or a file in it`);
-    this.#nextLook = this.#options.clock.now() + lookEvery;
+    this.#nextPoll = this.#options.clock.now() + pollEvery;
   }
 
   /** A database that has taken the place of this one may have the object. */
@@ -141,7 +141,7 @@ class LmdbBackend implements Backend {
 
   /** The database with all that other processes have committed. By itself, lmdb shows that only after a timer. */
   #current(): LmdbConnection['database'] {
-    if (this.#isRemoved || this.#options.clock.now() >= this.#nextLook) this.#checkThere();
+    if (this.#isRemoved || this.#options.clock.now() >= this.#nextPoll) this.#checkThere();
     this.#connection.database.resetReadTxn();
     return this.#connection.database;
   }

@@ -10,7 +10,7 @@ import {
   natsRules,
   Padding,
   ReplicaCheck,
-  roomIn,
+  freeBytesIn,
   type StoredMessage,
   type WantedStream,
 } from '@muster/backends/nats';
@@ -76,7 +76,7 @@ export async function natsConnector(options: NatsConnectorOptions = {}): Promise
     const found = await haveStream(nats, wanted);
     const risk = wanted.padding.riskOf(found, nats.version);
     if (risk) report(risk);
-    const chunk = Math.min(messageBytes - headerBytes, roomIn(nats, found, headerBytes).bytes);
+    const chunk = Math.min(messageBytes - headerBytes, freeBytesIn(nats, found, headerBytes).bytes);
     const backend = new NatsBackend(nats, new Messages(nats, found), wanted, chunk);
     const { servers, timeout } = nats;
     const given = Object.entries({ ...options, ...nats.files }).filter(

@@ -161,7 +161,7 @@ describe('On an S3 server that checks signatures and parts', () => {
   it('opens few connections for many simultaneous calls', async () => {
     const connector = await open();
     await Promise.all(Array.from({ length: 400 }, (_, n) => connector.put(pattern(n % 50))));
-    expect(server.mostSockets).toBeLessThan(200);
+    expect(server.maxSockets).toBeLessThan(200);
     expect(server.objects.size).toBe(400);
     server.objects.clear();
   });

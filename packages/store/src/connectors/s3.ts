@@ -44,7 +44,7 @@ const rules: Rules<Omit<S3ConnectorOptions, 'name' | keyof ConnectorSeams>> = {
 const partBytes = 8 * 2 ** 20;
 /** Parts of one object that are under way at a time, and most that it may have. */
 const width = 4;
-const mostParts = 10_000;
+const maxParts = 10_000;
 const patient = new AbortController().signal;
 
 /**
@@ -69,7 +69,7 @@ export async function s3Connector(options: S3ConnectorOptions): Promise<Connecto
     timeout,
     backend: new S3Backend(new S3Requests({ client, address, clock, entropy })),
     config: { kind: 's3', name, endpoint, bucket, ...access, region, prefix, timeout },
-    capabilities: { reach: 'network', durable: true, largest: partBytes * mostParts },
+    capabilities: { reach: 'network', durable: true, largest: partBytes * maxParts },
   });
 }
 

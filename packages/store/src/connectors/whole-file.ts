@@ -81,20 +81,20 @@ export function statsOf(descriptor: number): Stats {
  */
 export async function readStart(
   descriptor: number,
-  { least, most, take }: { readonly least: number; readonly most: number; readonly take?: Take },
+  { least: min, most: max, take }: { readonly least: number; readonly most: number; readonly take?: Take },
 ): Promise<Uint8Array> {
-  const bytes = readMemory(most);
+  const bytes = readMemory(max);
   let [taken, end] = [0, 0];
   // Also reads once if `least` is 0, because there may be more.
   do {
     const from = end;
-    const length = most - from > 2 * pieceBytes ? pieceBytes : most - from;
+    const length = max - from > 2 * pieceBytes ? pieceBytes : max - from;
     const reading = called<number>((done) => read(descriptor, bytes, from, length, from, done));
     if (taken < from) take?.(bytes.subarray(taken, from));
     taken = from;
     end += await reading;
     if (end === from) break;
-  } while (end < least);
+  } while (end < min);
   take?.(bytes.subarray(taken, end));
   return bytes.subarray(0, end);
 }

@@ -13,12 +13,12 @@ import { StoreError, type StoreErrorCode } from '../errors.ts';
  *       | <------------- Atomics.add, Atomics.notify |
  */
 
-interface Question<Ask> {
+interface BlockingRequest<Ask> {
   readonly number: number;
   readonly ask: Ask;
 }
 
-type Told =
+type BlockingReply =
   | { readonly number: number; readonly bytes: Uint8Array }
   | { readonly number: number; readonly code: StoreErrorCode; readonly detail: string | undefined };
 
@@ -46,7 +46,7 @@ export class BlockingReader<Ask> {
     const { port, signal } = this.#link;
     const number = ++this.#last;
     const end = this.#clock.now() + ms;
-    port.postMessage({ number, ask } satisfies Question<Ask>);
+    port.postMessage({ number, ask } satisfies BlockingRequest<Ask>);
     for (;;) {
       // Read before the port is checked, so that an answer in between is not missed.
       const seen = Atomics.load(signal, 0);
@@ -59,9 +59,9 @@ export class BlockingReader<Ask> {
   }
 
   /** Late answers are ignored. */
-  #told(number: number): Told | undefined {
+  #told(number: number): BlockingReply | undefined {
     for (;;) {
-      const { message } = (receiveMessageOnPort(this.#link.port) ?? {}) as { message?: Told };
+      const { message } = (receiveMessageOnPort(this.#link.port) ?? {}) as { message?: BlockingReply };
       if (message === undefined || message.number === number) return message;
     }
   }
@@ -69,12 +69,12 @@ export class BlockingReader<Ask> {
 
 /** Answers a `BlockingReader` from a thread with a running event loop. */
 export function serveBlocking<Ask>({ port, signal }: BlockingLink, read: (ask: Ask) => Promise<Uint8Array>): void {
-  const tell = (told: Told): void => {
+  const tell = (told: BlockingReply): void => {
     port.postMessage(told, 'bytes' in told ? [told.bytes.buffer as ArrayBuffer] : []);
     Atomics.add(signal, 0, 1);
     Atomics.notify(signal, 0);
   };
-  port.on('message', ({ number, ask }: Question<Ask>) => {
+  port.on('message', ({ number, ask }: BlockingRequest<Ask>) => {
     read(ask).then(
       // A copy, because a transferred buffer is lost here, and may contain more than the object.
       (bytes) => tell({ number, bytes: new Uint8Array(bytes) }),
@@ -83,7 +83,7 @@ export function serveBlocking<Ask>({ port, signal }: BlockingLink, read: (ask: A
   });
 }
 
-function bytesOf(told: Told, key: string): Uint8Array {
+function bytesOf(told: BlockingReply, key: string): Uint8Array {
   if ('bytes' in told) return told.bytes;
   throw new StoreError(told.code, { key, detail: told.detail });
 }

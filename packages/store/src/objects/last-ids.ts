@@ -3,11 +3,11 @@ export class LastIds {
   readonly #known = new Set<string>();
   /** A ring buffer. The oldest entry is at `#next`. */
   readonly #order: string[] = [];
-  readonly #most: number;
+  readonly #max: number;
   #next = 0;
 
-  constructor(most: number) {
-    this.#most = most;
+  constructor(max: number) {
+    this.#max = max;
   }
 
   has(id: string): boolean {
@@ -20,6 +20,6 @@ export class LastIds {
     if (oldest !== undefined) this.#known.delete(oldest);
     this.#order[this.#next] = id;
     this.#known.add(id);
-    this.#next = (this.#next + 1) % this.#most;
+    this.#next = (this.#next + 1) % this.#max;
   }
 }

@@ -113,12 +113,12 @@ export class ObjectClient {
     }
   }
 
-  async #probe(key: string, options: CallOptions, wish: 'exists' | 'drop'): Promise<boolean> {
+  async #probe(key: string, options: CallOptions, intent: 'exists' | 'drop'): Promise<boolean> {
     const parsed = parseObjectKey(key);
     const about = aboutKey(key, parsed);
     const object = formatObjectName(parsed);
     return bounded(options, { clock: this.#clock, about }, ({ signal }) =>
-      this.#ask((id) => new ObjectProbe({ id, object, wish, about }), about, signal),
+      this.#ask((id) => new ObjectProbe({ id, object, intent, about }), about, signal),
     );
   }
 

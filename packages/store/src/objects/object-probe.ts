@@ -8,7 +8,7 @@ export interface ProbeOptions {
   /** The object's name, as `formatObjectName` makes it. */
   readonly object: string;
   /** `exists` returns whether the object exists, and `drop` whether it existed until now. */
-  readonly wish: 'exists' | 'drop';
+  readonly intent: 'exists' | 'drop';
   /** For error messages. */
   readonly about?: StoreErrorContext;
 }
@@ -23,17 +23,17 @@ export class ObjectProbe implements AskingMachine<boolean> {
   }
 
   open(): Step<boolean> {
-    const { id, object, wish } = this.#options;
+    const { id, object, intent } = this.#options;
     const get: ObjectAsk = { type: 'object-get', id, object, credit: 0 };
-    return { send: wish === 'drop' ? [get, { type: 'object-end', id, code: 'drop' }] : [get] };
+    return { send: intent === 'drop' ? [get, { type: 'object-end', id, code: 'drop' }] : [get] };
   }
 
   on(event: AskEvent): Step<boolean> {
     if (this.#over) return nothing;
-    const { id, wish, about } = this.#options;
+    const { id, intent, about } = this.#options;
     switch (event.type) {
       case 'object-head':
-        return wish === 'drop' ? nothing : this.#end([cancel(id)], { ok: true, value: true });
+        return intent === 'drop' ? nothing : this.#end([cancel(id)], { ok: true, value: true });
       case 'object-end':
         return this.#end([], answer(event.code, about));
       case 'object-chunk':

@@ -8,7 +8,7 @@ import { ownBytes } from '../own-bytes.ts';
 export const objectOverhead = 256;
 
 /** Maximum number of bytes reserved per job. The reservations of all jobs are limited to a part of the free memory. */
-const mostAside = 65_536;
+const maxAside = 65_536;
 const partAside = 1 / 16;
 
 /** The job that created an object, and its session. */
@@ -106,8 +106,8 @@ export class ObjectTable {
    */
   setAside(job: number): number {
     const room = this.#rooms.get(job) ?? 0;
-    const most = Math.floor((this.#budget - this.#used + this.#aside) * partAside);
-    const more = Math.min(mostAside - room, most - this.#aside);
+    const max = Math.floor((this.#budget - this.#used + this.#aside) * partAside);
+    const more = Math.min(maxAside - room, max - this.#aside);
     if (more <= 0) return 0;
     this.#rooms.set(job, room + more);
     this.#aside += more;

@@ -62,7 +62,7 @@ export class PeerResolver {
    * @throws StoreError `missing`, `evicted`, `lost`, `full`, `timeout`, `cancelled`, `bad_key`, `corrupt` or `closed`.
    */
   async get(key: string, options: CallOptions = {}): Promise<Uint8Array> {
-    const { parsed, about } = this.#look(key);
+    const { parsed, about } = this.#poll(key);
     if (this.#isLocal(parsed)) return this.#read(parsed, about);
     const cached = this.#cache.get(key);
     if (cached) return cached;
@@ -73,7 +73,7 @@ export class PeerResolver {
 
   /** Asks the holding node, never the cache. */
   async exists(key: string, options: CallOptions = {}): Promise<boolean> {
-    const { parsed, about } = this.#look(key);
+    const { parsed, about } = this.#poll(key);
     if (this.#isLocal(parsed)) return this.#options.local?.table.find(parsed).is === 'here';
     return bounded(options, { clock: this.#clock, about }, (leaving) =>
       this.#use(parsed, about, (client) => client.exists(key, leaving)),
@@ -86,7 +86,7 @@ export class PeerResolver {
    * @throws StoreError `foreign`, `lost`, `timeout`, `cancelled`, `bad_key` or `closed`.
    */
   async drop(key: string, session: string | undefined, options: CallOptions = {}): Promise<boolean> {
-    const { parsed, about } = this.#look(key);
+    const { parsed, about } = this.#poll(key);
     if (this.#isLocal(parsed)) return this.#dropHere(parsed, session, about);
     return bounded(options, { clock: this.#clock, about }, (leaving) =>
       this.#use(parsed, about, (client) => client.drop(key, leaving)),
@@ -100,7 +100,7 @@ export class PeerResolver {
     for (const [name, link] of this.#links) this.#hangUp(name, link);
   }
 
-  #look(key: string): { parsed: ObjectKey; about: StoreErrorContext } {
+  #poll(key: string): { parsed: ObjectKey; about: StoreErrorContext } {
     const parsed = parseObjectKey(key);
     const about = { key, store: parsed.node };
     if (this.#closed) throw new StoreError('closed', { ...about, detail: 'it was closed' });

@@ -25,7 +25,7 @@ export function ownHeld(held: Held): Held {
 }
 
 /** Smaller pieces than this number of bytes are combined, because each one has an overhead. */
-const least = 65_536;
+const min = 65_536;
 
 /** Collects the pieces of an object in order. */
 export class ChunkCollector {
@@ -37,14 +37,14 @@ export class ChunkCollector {
 
   add(bytes: Uint8Array): void {
     this.#length += bytes.length;
-    if (bytes.length >= least) {
+    if (bytes.length >= min) {
       this.#shut();
       this.#pieces.push(ownBytes(bytes));
       return;
     }
     if (this.#taken + bytes.length > this.#open.length) {
       this.#shut();
-      this.#open = Buffer.allocUnsafeSlow(least);
+      this.#open = Buffer.allocUnsafeSlow(min);
     }
     this.#open.set(bytes, this.#taken);
     this.#taken += bytes.length;

@@ -7,7 +7,7 @@ import { looksLikeObjectKey, maxKeyBytes, soleMark } from './object-key.ts';
 const maxPacked = maxKeyBytes + 32;
 
 /** Hears what becomes of references. Each is exposed or collected at most once. */
-interface SoleListener {
+interface FinalizedRefListener {
   made?(key: string): void;
   exposed?(key: string): void;
   /** Replaces the resolver's `drop`. */
@@ -35,11 +35,11 @@ export class FinalizedRefs {
   readonly #registry: FinalizationRegistry<string> | undefined;
   /** A reference must outlive its calls, also if its holder awaits only them. */
   readonly #calling: Map<Promise<unknown>, Resolver> = new Map();
-  readonly #listener: SoleListener | undefined;
+  readonly #listener: FinalizedRefListener | undefined;
   readonly #dropping: ValueCodec;
 
   /** `collects`: false under virtual time, where the garbage collector would make runs differ. */
-  constructor(resolver: Resolver, collects: boolean, listener?: SoleListener) {
+  constructor(resolver: Resolver, collects: boolean, listener?: FinalizedRefListener) {
     const refs = refHook(resolver);
     // If that fails, the object ends with its session.
     const drop = (key: string): void => void resolver.drop(key, {}).catch(() => {});

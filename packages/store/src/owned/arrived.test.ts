@@ -8,9 +8,9 @@ import { memoryPorts } from '../../test/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { openStore, type RegisteredStore } from '../store-registry.ts';
 import { Store } from '../store.ts';
-import { holdingHook } from './arrived.ts';
+import { holdTokenHook } from './arrived.ts';
 import { Borrowed } from './borrowed.ts';
-import { escortOf, handOver, takeBack } from './handover.ts';
+import { pinOf, handOver, takeBack } from './handover.ts';
 import { Owned } from './owned.ts';
 import { Owners } from './owners.ts';
 
@@ -34,7 +34,7 @@ async function setup() {
     ports,
   });
   store = await openStore({ name: 'shared', connector, clock });
-  const codec = new ValueCodec({ refs: holdingHook(refHook(store)) });
+  const codec = new ValueCodec({ refs: holdTokenHook(refHook(store)) });
   const travels = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
   return { clock, codec, travels, owners: new Owners(store), objects: () => callHandler.stats().objects };
 }
@@ -124,7 +124,7 @@ describe('a message of an open request', () => {
     const { codec, owners, objects, clock } = await setup();
     const [owned, lender] = [await owners.put(1, { ms }), await owners.put(2)];
     const lent = await lender.borrow();
-    const pin = escortOf(handOver(() => codec.pack([owned, lent])));
+    const pin = pinOf(handOver(() => codec.pack([owned, lent])));
     pin?.open();
     await clock.pass(600_000);
     expect(objects()).toBe(2);

@@ -5,14 +5,14 @@ import { Borrowed } from './borrowed.ts';
 import { parseCarried, type Carried } from './carried.ts';
 import { carry, received } from './handover.ts';
 import { soleHolder } from './holders.ts';
-import { HoldToken, serverOf, type Ground } from './holding.ts';
+import { HoldToken, serverOf, type HoldContext } from './holding.ts';
 import { Owned } from './owned.ts';
 
 /**
  * The hook of a codec that also transfers ownership and borrows. Encoding an `Owned` or `Borrowed` gives it away, and
  * decoding creates it in the store with that name in the receiving process. `told` is called for each received one.
  */
-export function holdingHook(
+export function holdTokenHook(
   refs: RefHook,
   told?: (held: Disposable & { disposed(): Promise<void>; refused(): Promise<void>; left(): Promise<void> }) => void,
 ): RefHook {
@@ -49,7 +49,7 @@ function arrived({ held, key, token, ms }: Carried): HoldToken<unknown> {
   return held === 'owned' ? new Owned(ground, key, token, ms) : new Borrowed(ground, key, token, ms);
 }
 
-async function groundOf(key: string): Promise<Ground> {
+async function groundOf(key: string): Promise<HoldContext> {
   const store = await findStore(storeNameOf(key) ?? '');
   return { store, server: serverOf(store.connector), clock: store.clock };
 }

@@ -1,7 +1,7 @@
 import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions } from '../connector.ts';
 import type { ObjectRef } from '../object-ref.ts';
-import type { Ground } from './holding.ts';
+import type { HoldContext } from './holding.ts';
 
 /**
  * An object that will be stored later. Its reference can be sent before. `get` waits at the server until the value
@@ -9,10 +9,10 @@ import type { Ground } from './holding.ts';
  */
 export class Future<T> {
   readonly ref: ObjectRef<T>;
-  readonly #ground: Ground;
+  readonly #ground: HoldContext;
 
   /** @internal */
-  constructor(ground: Ground, ref: ObjectRef<T>) {
+  constructor(ground: HoldContext, ref: ObjectRef<T>) {
     this.#ground = ground;
     this.ref = ref;
   }

@@ -68,7 +68,7 @@ export function takeBack(message: object, fate: Fate = 'keep'): void {
 export function repeatable<T extends object>(encode: () => T): T | undefined {
   try {
     const message = handOver(encode);
-    if (escortOf(message) === undefined) return message;
+    if (pinOf(message) === undefined) return message;
     takeBack(message);
   } catch {
     // The sender gets the same error.
@@ -77,7 +77,7 @@ export function repeatable<T extends object>(encode: () => T): T | undefined {
 }
 
 /** The pin of a result of `handOver`. Undefined: it has no owned or borrowed object. @internal */
-export function escortOf(message: object): TransferPin | undefined {
+export function pinOf(message: object): TransferPin | undefined {
   return inMessages?.get(message)?.pin;
 }
 
@@ -87,7 +87,7 @@ export function forwardHolds(message: object, texts: readonly string[]): void {
   (inMessages ??= new WeakMap()).set(message, { all: [], pin: new TransferPin(texts) });
 }
 
-/** Decodes a message and encodes it anew. The result stands for it in `takeBack` and `escortOf`. @internal */
+/** Decodes a message and encodes it anew. The result stands for it in `takeBack` and `pinOf`. @internal */
 export function repack<T extends object>(message: object, recode: () => T): T {
   const known = inMessages?.get(message);
   if (known === undefined) return recode();

@@ -10,7 +10,7 @@ import { Renewal } from './renewal.ts';
 import { formatCarried, type Held } from './carried.ts';
 
 /** The store of a held object, and the server that knows its holders. */
-export interface Ground {
+export interface HoldContext {
   readonly store: Store;
   readonly server: ServerConnector;
   readonly clock: Clock;
@@ -30,15 +30,15 @@ const leaks = new FinalizationRegistry<string>(warnOfLeak);
 const forgotten = new FinalizationRegistry<() => void>((expire) => expire());
 
 /** Default time in ms for which an object is owned without a renewal. */
-export const usualOwner = 30_000;
+export const defaultOwner = 30_000;
 /** Time in ms in which a moved or transferred object must be taken over. */
-export const usualMove = 60_000;
+export const defaultMove = 60_000;
 
 /** Holds an object with a secret token, until it is released once. */
 export abstract class HoldToken<T> implements Disposable {
   /** Everyone can read the object with this key. */
   readonly key: string;
-  readonly #ground: Ground | Promise<Ground>;
+  readonly #ground: HoldContext | Promise<HoldContext>;
   readonly #token: string;
   /** How long the object is held without a renewal, in ms. Undefined: until it is released. */
   protected readonly ms: number | undefined;
@@ -50,7 +50,7 @@ export abstract class HoldToken<T> implements Disposable {
   #goneTo: 'reply' | 'job' | undefined;
 
   /** `ground` is a promise if the store must be opened first, because the object arrived in a message. */
-  constructor(ground: Ground | Promise<Ground>, key: string, token: string, ms: number | undefined) {
+  constructor(ground: HoldContext | Promise<HoldContext>, key: string, token: string, ms: number | undefined) {
     this.key = key;
     this.#token = token;
     this.ms = ms;
@@ -99,7 +99,7 @@ export abstract class HoldToken<T> implements Disposable {
 
   /** Gives the receiver a minute from now. If the server does not hear this, the time that it has runs out. @internal */
   async renewSent(): Promise<void> {
-    const ms = Math.max(usualMove, this.ms ?? 0);
+    const ms = Math.max(defaultMove, this.ms ?? 0);
     await this.at(({ server }, inner) => server.renew(inner, this.#token, { ms })).catch(() => {});
   }
 
@@ -108,7 +108,7 @@ export abstract class HoldToken<T> implements Disposable {
     let renewal: Renewal | undefined;
     let isOver = false;
     this.at(async ({ clock }) => {
-      if (!isOver) renewal = new Renewal(clock, usualMove, () => this.renewSent());
+      if (!isOver) renewal = new Renewal(clock, defaultMove, () => this.renewSent());
     }).catch(() => {}); // This process does not know the store, and only passes the object on.
     return () => {
       isOver = true;
@@ -138,7 +138,7 @@ export abstract class HoldToken<T> implements Disposable {
     const { token } = this;
     void this.renewSent();
     this.letGo('it was sent');
-    const text = formatCarried({ held: this.held, token, ms: this.ms ?? usualOwner, key: this.key });
+    const text = formatCarried({ held: this.held, token, ms: this.ms ?? defaultOwner, key: this.key });
     this.#sent = { text, messages: 1, isDropped: false };
     return text;
   }
@@ -175,8 +175,8 @@ export abstract class HoldToken<T> implements Disposable {
   protected abstract end(): Promise<void>;
 
   /** Calls `work` with the store, synchronously if it is known. `inner` is the connector's key. */
-  protected at<R>(work: (ground: Ground, inner: string) => Promise<R>): Promise<R> {
-    const begin = (ground: Ground): Promise<R> => work(ground, ground.store.innerKey(this.key));
+  protected at<R>(work: (ground: HoldContext, inner: string) => Promise<R>): Promise<R> {
+    const begin = (ground: HoldContext): Promise<R> => work(ground, ground.store.innerKey(this.key));
     return this.#ground instanceof Promise ? this.#ground.then(begin) : begin(this.#ground);
   }
 
@@ -205,7 +205,7 @@ export abstract class HoldToken<T> implements Disposable {
     forgotten.unregister(this);
   }
 
-  async #takeUp(arriving: Promise<Ground>): Promise<Ground> {
+  async #takeUp(arriving: Promise<HoldContext>): Promise<HoldContext> {
     const ground = await arriving;
     // If it was passed on at the same moment, the receiver takes it over.
     if (this.isOver) return ground;
@@ -215,7 +215,7 @@ export abstract class HoldToken<T> implements Disposable {
   }
 
   /** Has no reference to this object, so that it can be garbage-collected and reported. */
-  #keepUp({ store, server, clock }: Ground): void {
+  #keepUp({ store, server, clock }: HoldContext): void {
     const ms = this.ms;
     if (ms === undefined) return;
     this.#renewal?.stop();
@@ -225,10 +225,10 @@ export abstract class HoldToken<T> implements Disposable {
 }
 
 /** Has no reference to the holder, which could not be garbage-collected otherwise. */
-function expiry({ server }: Ground, inner: string, token: string, renewal: Renewal | undefined): () => void {
+function expiry({ server }: HoldContext, inner: string, token: string, renewal: Renewal | undefined): () => void {
   return () => {
     renewal?.stop();
-    server.renew(inner, token, { ms: usualMove }).catch(() => {});
+    server.renew(inner, token, { ms: defaultMove }).catch(() => {});
   };
 }
 

@@ -4,7 +4,7 @@ import { StoreError } from '../errors.ts';
 import type { ObjectRef } from '../object-ref.ts';
 import type { Store } from '../store.ts';
 import { calls, checkedMs } from './owned.ts';
-import type { Ground } from './holding.ts';
+import type { HoldContext } from './holding.ts';
 
 /**
  * Drops several objects together at the end of a block: `await using scope = new Scope(store)`. Works with any
@@ -75,10 +75,10 @@ export class Scope implements AsyncDisposable, Disposable {
 export class Lease implements AsyncDisposable, Disposable {
   /** Any process with this ID can extend, fill and end the lease, see `Owners.joinLease`. */
   readonly id: string;
-  readonly #ground: Ground;
+  readonly #ground: HoldContext;
 
   /** @internal */
-  constructor(ground: Ground, id: string) {
+  constructor(ground: HoldContext, id: string) {
     this.#ground = ground;
     this.id = id;
   }

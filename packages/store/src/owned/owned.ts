@@ -2,7 +2,7 @@ import { ClusterError, isInteger, refuseUnknown } from '@muster/base';
 import { ofCalls, ofHolds, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { Borrowed } from './borrowed.ts';
-import { formatTicket, HoldToken, usualMove, usualOwner } from './holding.ts';
+import { formatTicket, HoldToken, defaultMove, defaultOwner } from './holding.ts';
 
 /** How long an object is held after the death of its holder's process. */
 export interface OwnOptions extends CallOptions {
@@ -18,7 +18,7 @@ export interface BorrowOptions extends CallOptions {
   readonly ms?: number | undefined;
 }
 
-export const usualBorrow = 10_000;
+export const defaultBorrow = 10_000;
 
 /**
  * The single owner of an object, which is removed when the owner drops it or its process dies.
@@ -79,7 +79,7 @@ export class Owned<T> extends HoldToken<T> implements AsyncDisposable {
    */
   async move(options: BorrowOptions = {}): Promise<string> {
     refuseUnknown(options, ofHolds, 'move');
-    const { ms = usualMove } = options;
+    const { ms = defaultMove } = options;
     const { token } = this;
     const terms = { ...options, ms: checkedMs(ms), back: this.ms };
     return this.at(async ({ server }, inner) => {
@@ -133,7 +133,7 @@ export class Owned<T> extends HoldToken<T> implements AsyncDisposable {
 
   async #lend(options: BorrowOptions, mutable: boolean): Promise<Borrowed<T>> {
     refuseUnknown(options, ofHolds, 'borrow');
-    const { ms = usualBorrow } = options;
+    const { ms = defaultBorrow } = options;
     const { token } = this;
     const terms = { ...options, ms: checkedMs(ms), mutable };
     return this.at(async (ground, inner) => {
@@ -144,7 +144,7 @@ export class Owned<T> extends HoldToken<T> implements AsyncDisposable {
 }
 
 /** The time for the server. Undefined: forever. @throws ClusterError `bad_options` */
-export function held(ms: number = usualOwner): number | undefined {
+export function held(ms: number = defaultOwner): number | undefined {
   return ms === Infinity ? undefined : checkedMs(ms);
 }
 

@@ -6,17 +6,17 @@ import { keyOf, type KeyLike } from '../object-ref.ts';
 import type { Store } from '../store.ts';
 import { Borrowed } from './borrowed.ts';
 import { Future } from './future.ts';
-import { parseTicket, serverOf, usualMove, type Ground } from './holding.ts';
+import { parseTicket, serverOf, defaultMove, type HoldContext } from './holding.ts';
 import { Lease } from './lifetimes.ts';
 import { followTopic, openTopic, type FollowOptions, type Topic, type TopicOptions } from './topic.ts';
-import { calls, checkedMs, held, Owned, usualBorrow, type BorrowOptions, type OwnOptions } from './owned.ts';
+import { calls, checkedMs, held, Owned, defaultBorrow, type BorrowOptions, type OwnOptions } from './owned.ts';
 
 /**
  * Objects with owners, borrowers, leases and futures. The object server tracks them, so everything that a process held
  * ends after its death. Requires a store with an object server as connector.
  */
 export class Owners {
-  readonly #ground: Ground;
+  readonly #ground: HoldContext;
 
   /** @throws ClusterError `bad_options` if the store's connector does not support owners */
   constructor(store: Store) {
@@ -55,14 +55,14 @@ export class Owners {
     const { key, token } = parseTicket(ticket);
     const ms = held(options.ms);
     const own = server.newToken();
-    await server.move(store.innerKey(key), token, own, { ...calls(options), ms, back: usualMove });
+    await server.move(store.innerKey(key), token, own, { ...calls(options), ms, back: defaultMove });
     return new Owned<T>(this.#ground, key, own, ms);
   }
 
   /** Takes over a borrow with a ticket from `handOn`. @throws StoreError `not_owner` if the borrow has expired */
   async takeUp<T>(ticket: string, options: BorrowOptions = {}): Promise<Borrowed<T>> {
     refuseUnknown(options, ofHolds, 'takeUp');
-    const { ms = usualBorrow } = options;
+    const { ms = defaultBorrow } = options;
     const { key, token } = parseTicket(ticket);
     await this.#ground.server.renew(this.#ground.store.innerKey(key), token, { ...options, ms: checkedMs(ms) });
     return new Borrowed<T>(this.#ground, key, token, ms);

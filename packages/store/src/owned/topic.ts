@@ -3,7 +3,7 @@ import { endedBy } from '@muster/rexi';
 import { ofCalls, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { keyOf, type KeyLike } from '../object-ref.ts';
-import type { Ground } from './holding.ts';
+import type { HoldContext } from './holding.ts';
 import { checkedMs } from './owned.ts';
 import { Renewal } from './renewal.ts';
 
@@ -59,7 +59,7 @@ export interface FollowOptions extends CallOptions {
 export class Topic<T> implements AsyncDisposable {
   /** The start for readers. */
   readonly key: string;
-  readonly #ground: Ground;
+  readonly #ground: HoldContext;
   readonly #lease: string;
   readonly #ms: number;
   readonly #batch: number;
@@ -78,7 +78,7 @@ export class Topic<T> implements AsyncDisposable {
 
   /** @internal */
   constructor(
-    ground: Ground,
+    ground: HoldContext,
     first: string,
     lease: string,
     { ms, batch }: { readonly ms: number; readonly batch: number },
@@ -161,8 +161,8 @@ export class Topic<T> implements AsyncDisposable {
     const unchecked = this.#unsent.findIndex(({ fits }) => !fits);
     let left = unchecked < 0 ? this.#unsent.length : unchecked;
     // The end is a part even without values.
-    const least = last ? 0 : 1;
-    while (!this.#isOver && left >= least) {
+    const min = last ? 0 : 1;
+    while (!this.#isOver && left >= min) {
       const part = await this.#part(options, this.#fitting(left), last);
       await this.#keep(part, options);
       left -= part.count;
@@ -170,10 +170,10 @@ export class Topic<T> implements AsyncDisposable {
   }
 
   /** How many of the next `most` values fit in one part. */
-  #fitting(most: number): number {
+  #fitting(max: number): number {
     let bytes = 0;
-    const beyond = this.#unsent.findIndex((unsent, at) => at === most || (bytes += unsent.bytes) > this.#room);
-    return beyond < 0 ? most : Math.max(1, beyond);
+    const beyond = this.#unsent.findIndex((unsent, at) => at === max || (bytes += unsent.bytes) > this.#room);
+    return beyond < 0 ? max : Math.max(1, beyond);
   }
 
   /** The next `count` values, or fewer if they exceed a limit together. */
@@ -232,7 +232,7 @@ function tooDeep(cause: ClusterError): ClusterError {
 
 /** Creates a topic. @throws ClusterError `bad_options` */
 export async function openTopic<T>(
-  ground: Ground,
+  ground: HoldContext,
   { batch = 1, ms = 60_000, ...options }: TopicOptions,
 ): Promise<Topic<T>> {
   if (!isInteger(batch, 1, Infinity))
@@ -250,7 +250,7 @@ export async function openTopic<T>(
  * @throws StoreError `evicted` if the sender has died or the topic ended long ago, `timeout`, `cancelled`
  */
 export function followTopic<T>(
-  { store }: Ground,
+  { store }: HoldContext,
   from: KeyLike,
   options: FollowOptions,
 ): AsyncGenerator<T, void, undefined> {
@@ -276,7 +276,7 @@ async function* endless<T>(values: AsyncIterable<T>, hasLeft: () => boolean): As
 }
 
 async function* valuesOf<T>(
-  store: Ground['store'],
+  store: HoldContext['store'],
   from: KeyLike,
   { drop = false, signal, ...options }: FollowOptions,
   waiting: AbortController,
@@ -298,7 +298,7 @@ async function* valuesOf<T>(
 }
 
 /** A topic may be idle for longer than the maximum duration of one request. */
-async function partAt<T>(store: Ground['store'], key: string, options: CallOptions): Promise<Part<T>> {
+async function partAt<T>(store: HoldContext['store'], key: string, options: CallOptions): Promise<Part<T>> {
   for (;;) {
     try {
       return (await store.get(key, options)) as Part<T>;

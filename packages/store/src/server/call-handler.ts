@@ -32,7 +32,7 @@ export interface CallHandlerOptions extends ObjectServerCoreOptions {
 }
 
 /** The result of one attempt to free memory: done, or wait for an object that is still arriving. */
-type Turn<T> = { readonly done: T } | { readonly arrival: Promise<void> };
+type EvictionResult<T> = { readonly done: T } | { readonly arrival: Promise<void> };
 
 /** Handles calls for all connections: connects the server's core to the clock, the disk and other servers. */
 export class CallHandler {
@@ -41,7 +41,7 @@ export class CallHandler {
   #alarm: { readonly at: number; readonly timer: Timer } | undefined;
   #closed = false;
   /** Puts that must free memory first run one after the other. */
-  #turn: Promise<void> = Promise.resolve();
+  #lastEviction: Promise<void> = Promise.resolve();
   /** Reserved bytes of arriving objects. */
   #coming = 0;
   /** Callers that wait until one of these has arrived. */
@@ -91,7 +91,7 @@ export class CallHandler {
         return undefined; // Memory is shared by connections. There is none here.
       case 'put':
       case 'update':
-        return whenFull === 'spill' ? this.#putWithRoom(call, leaving) : this.#perform(call);
+        return whenFull === 'spill' ? this.#putIfFits(call, leaving) : this.#perform(call);
       default:
         return this.#perform(call);
     }
@@ -100,7 +100,7 @@ export class CallHandler {
   /** Reserves memory for an arriving object until it is complete or cancelled. @throws StoreError `full` */
   reserve(size: number, signal: AbortSignal): Promise<Reserved> | Reserved {
     if (this.#options.whenFull !== 'spill') return this.#core.reserve(size);
-    return this.#whenRoom(size, signal, () => {
+    return this.#whenFits(size, signal, () => {
       const { release } = this.#core.reserve(size);
       this.#coming += size;
       return {
@@ -132,28 +132,28 @@ export class CallHandler {
   }
 
   /** Stores the object at once if it fits, which it does if memory was reserved for it. */
-  #putWithRoom(
+  #putIfFits(
     call: Extract<ServerCall, { op: 'put' | 'update' }>,
     leaving: () => AbortSignal,
   ): Promise<ServerAnswer> | ServerAnswer {
     const { length } = call.bytes;
-    return this.#core.fits(length) ? this.#perform(call) : this.#whenRoom(length, leaving(), () => this.#perform(call));
+    return this.#core.fits(length) ? this.#perform(call) : this.#whenFits(length, leaving(), () => this.#perform(call));
   }
 
   /**
    * An object that is still arriving cannot be spilled. If there is no free memory beside it, this waits until it is complete.
    */
-  async #whenRoom<T>(size: number, signal: AbortSignal, work: () => T): Promise<T> {
+  async #whenFits<T>(size: number, signal: AbortSignal, work: () => T): Promise<T> {
     for (;;) {
-      const turn = await this.#inTurn(size, signal, work);
+      const turn = await this.#serially(size, signal, work);
       if ('done' in turn) return turn.done;
       await turn.arrival;
     }
   }
 
   /** Runs serially, so that one put does not take the memory that another has freed. */
-  #inTurn<T>(size: number, signal: AbortSignal, work: () => T): Promise<Turn<T>> {
-    const turn = this.#turn.then(async (): Promise<Turn<T>> => {
+  #serially<T>(size: number, signal: AbortSignal, work: () => T): Promise<EvictionResult<T>> {
+    const turn = this.#lastEviction.then(async (): Promise<EvictionResult<T>> => {
       for (;;) {
         if (this.#closed) throw new StoreError('server_gone');
         if (signal.aborted) throw new StoreError('cancelled');
@@ -165,7 +165,7 @@ export class CallHandler {
       }
     });
     const over = (): void => {};
-    this.#turn = turn.then(over, over);
+    this.#lastEviction = turn.then(over, over);
     return turn;
   }
 

@@ -36,7 +36,7 @@ export interface KeptObject {
 }
 
 /** Borrows of one object. */
-const mostBorrows = 4_096;
+const maxBorrows = 4_096;
 
 /** The borrows of all objects that were never lent: a map for each would weigh more than all the rest of an entry. Stays empty. */
 export const unlent: Map<string, Borrow> = new Map();
@@ -59,8 +59,8 @@ export function checkUnborrowed(entry: KeptObject): void {
 export function lend(entry: KeptObject, token: string, borrow: Borrow): void {
   const isChanged = [...entry.borrows.values()].some(({ mutable }) => mutable);
   if (borrow.mutable || isChanged) checkUnborrowed(entry);
-  if (entry.borrows.size >= mostBorrows) {
-    throw new StoreError('full', { detail: `an object is lent ${mostBorrows} times at most` });
+  if (entry.borrows.size >= maxBorrows) {
+    throw new StoreError('full', { detail: `an object is lent ${maxBorrows} times at most` });
   }
   if (entry.borrows === unlent) entry.borrows = new Map();
   entry.borrows.set(token, borrow);

@@ -103,7 +103,7 @@ export class ObjectServerCore {
    */
   reserve(size: number): Reserved {
     const cost = size + entryCost;
-    this.#makeRoom(size);
+    this.#evictFor(size);
     this.#evictor.take(cost);
     return { release: () => this.#evictor.give(cost) };
   }
@@ -122,7 +122,7 @@ export class ObjectServerCore {
   /** Gives a future its object, once. @throws StoreError `settled`, `full`, `missing` or `evicted` */
   fulfil(id: string, bytes: Held): void {
     const entry = this.#pending(id);
-    this.#makeRoom(bytes.length);
+    this.#evictFor(bytes.length);
     this.#settle(entry, { is: 'bytes', bytes: ownHeld(bytes) }, bytes.length, { ok: true });
   }
 
@@ -253,7 +253,7 @@ export class ObjectServerCore {
     const entry = this.#entry(id);
     checkMayChange(entry, token);
     if (!hasBytes(entry)) throw new StoreError('pending');
-    this.#makeRoom(bytes.length);
+    this.#evictFor(bytes.length);
     if (this.#entries.get(id) !== entry) throw new StoreError('full', { detail: 'it had to make room for itself' });
     this.#fill(entry, { is: 'bytes', bytes: ownHeld(bytes) }, bytes.length);
   }
@@ -331,7 +331,7 @@ export class ObjectServerCore {
   #add(id: string, content: Content, size: number, { owner, ownerMs, lease }: Terms, now: number): void {
     if (this.#entries.has(id)) throw new StoreError('settled', { detail: 'its id is taken' });
     if (lease !== undefined) this.#leases.check(lease);
-    this.#makeRoom(size);
+    this.#evictFor(size);
     const entry: KeptObject = { id, content, size, owner: undefined, borrows: unlent, lease, doomed: false };
     this.#entries.set(id, entry);
     this.#evictor.take(size + entryCost);
@@ -341,7 +341,7 @@ export class ObjectServerCore {
   }
 
   /** With the policy `spill`, the call handler has freed memory before, or none can be freed. */
-  #makeRoom(size: number): void {
+  #evictFor(size: number): void {
     const victims = this.#evictor.victims(size + entryCost);
     if (victims.length > 0 && this.#evictor.whenFull === 'spill') throw new StoreError('full');
     for (const id of victims) this.#remove(this.#entry(id));

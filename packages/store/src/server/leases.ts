@@ -1,7 +1,7 @@
 import { StoreError } from '../errors.ts';
 
 /** Maximum number of leases per server. */
-const most = 65_536;
+const max = 65_536;
 
 interface Lease {
   until: number;
@@ -19,7 +19,7 @@ export class Leases {
   /** @throws StoreError `settled` if it exists already; `full` */
   create(lease: string, until: number): void {
     if (this.#leases.has(lease)) throw new StoreError('settled', { detail: 'this lease already exists' });
-    if (this.#leases.size >= most) throw new StoreError('full', { detail: `a server keeps ${most} leases` });
+    if (this.#leases.size >= max) throw new StoreError('full', { detail: `a server keeps ${max} leases` });
     this.#leases.set(lease, { until, ids: new Set() });
   }
 

@@ -25,7 +25,7 @@ function setup(hear: (message: Message) => void = () => {}) {
   } satisfies Link;
   const ends: LinkEnd[] = [];
   const ended = (end: LinkEnd): void => void ends.push(end);
-  const line = new ServerChannel(link, { clock, constants: constants(), message: hear, ended, mostQueued: 2 ** 24 });
+  const line = new ServerChannel(link, { clock, constants: constants(), message: hear, ended, maxQueued: 2 ** 24 });
   const says = (message: Message): void => {
     const batch = new Batch();
     batch.add(message);

@@ -17,7 +17,7 @@ export interface ServerChannelOptions {
    * If more bytes than this wait for the peer, no more messages are read from it. Default: no limit. Only one side may
    * have a limit, because both could otherwise wait for each other.
    */
-  readonly mostQueued?: number;
+  readonly maxQueued?: number;
 }
 
 /** The request number for acks of shared memory. No call uses it. */
@@ -28,7 +28,7 @@ const enough = 65_536;
  * Maximum number of chunks that wait for space in shared memory. Further ones use the socket, and the peer is not read
  * until it has accepted them.
  */
-const mostWaiting = 1_024;
+const maxWaiting = 1_024;
 
 /**
  * The message exchange with an object server over one link. Unlike between nodes, messages have no priorities, and it ends with
@@ -111,7 +111,7 @@ export class ServerChannel {
       this.#handOver(); // The peer reads it while the next chunk is written.
       this.#waiting.shift();
     }
-    if (this.#link.queued > (this.#options.mostQueued ?? Infinity)) this.#pause(true);
+    if (this.#link.queued > (this.#options.maxQueued ?? Infinity)) this.#pause(true);
   };
 
   #handOver(): void {
@@ -123,7 +123,7 @@ export class ServerChannel {
   }
 
   #hasRoom({ bytes }: ObjectChunk): boolean {
-    return this.#waiting.length > mostWaiting || this.#writer?.hasToWait(bytes.length) !== true;
+    return this.#waiting.length > maxWaiting || this.#writer?.hasToWait(bytes.length) !== true;
   }
 
   /** A peer that does not read is not read either, because its answers would use memory here. */

@@ -32,7 +32,7 @@ export interface LinkedPortsOptions {
 }
 
 /** Maximum number of open connections. */
-const most = 64;
+const max = 64;
 
 /**
  * Opens and keeps connections to servers. A server on this machine is reached by its unix socket, whatever address its
@@ -114,13 +114,13 @@ type Key = Pick<ServerKey, 'instance' | 'address'>;
 
 /** Closes the oldest unused connection. @throws StoreError `full` */
 function makeRoom(ports: Map<string, Connection>): void {
-  if (ports.size < most) return;
+  if (ports.size < max) return;
   for (const [instance, { port }] of ports) {
     if (port === undefined || port.open > 0) continue;
     ports.delete(instance);
     return port.close();
   }
-  throw new StoreError('full', { detail: `connections to ${most} object servers are in use` });
+  throw new StoreError('full', { detail: `connections to ${max} object servers are in use` });
 }
 
 async function dial(

@@ -83,11 +83,11 @@ const patience = 500;
  */
 const clients: Constants = { ...serverConstants, write: 15 * 60_000 };
 /** If more bytes than this wait for a client, no more calls are read from it. */
-const mostQueued = 16 * 2 ** 20;
+const maxQueued = 16 * 2 ** 20;
 const peers: readonly Role[] = ['peer'];
 
 /** Maximum number of holders. */
-const mostHolders = 1_024;
+const maxHolders = 1_024;
 
 /** Decides how long a server lives: as long as it has an owner, or until all requested times have expired. */
 export class ServerLifetime {
@@ -107,7 +107,7 @@ export class ServerLifetime {
   /** Keeps the server running until this time for this holder. A past time ends the request. */
   hold(holder: string, until: number, now: number): void {
     this.#holders.delete(holder);
-    if (until > now && this.#holders.size < mostHolders) this.#holders.set(holder, until);
+    if (until > now && this.#holders.size < maxHolders) this.#holders.set(holder, until);
   }
 
   /** When the server should end: now, at the earliest at this time, or undefined if unknown. */
@@ -217,7 +217,7 @@ class ObjectServerHost {
   hold(holder: string, ms: number): void {
     const now = this.#options.clock.now();
     this.#lifetime.hold(holder, now + ms, now);
-    this.#options.clock.soon(() => this.#look()); // After the current answer was sent.
+    this.#options.clock.soon(() => this.#poll()); // After the current answer was sent.
   }
 
   accept(link: Link): void {
@@ -241,7 +241,7 @@ class ObjectServerHost {
         if (message.type !== 'heartbeat') polling?.answered();
         served.receive(message);
       },
-      mostQueued,
+      maxQueued,
       ended: () => {
         this.#channels.delete(channel);
         served.closed();
@@ -262,7 +262,7 @@ class ObjectServerHost {
       metrics: () => serverMetrics(() => callHandler.stats()),
       orphaned: () => {
         this.#lifetime.orphaned();
-        this.#look();
+        this.#poll();
       },
       close: () => this.close(),
       closed: this.#ended,
@@ -275,12 +275,12 @@ class ObjectServerHost {
   }
 
   /** Checks whether the server should end now or later. */
-  #look(): void {
+  #poll(): void {
     const { clock } = this.#options;
     const over = this.#lifetime.over(clock.now());
     if (over === undefined || this.#closing) return;
     if (over <= clock.now()) void this.close();
-    else clock.after(over - clock.now(), () => this.#look());
+    else clock.after(over - clock.now(), () => this.#poll());
   }
 
   /** Resolves when all clients were informed, or after a timeout. */

@@ -8,7 +8,7 @@ import { violation } from '../objects/transfer.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
 import type { CallHandler } from './call-handler.ts';
 import type { Reserved } from './keeper.ts';
-import { decodeCall, encodeAnswer, encodeError, inline, mostOpen, mostUploads, transferCredit } from './wire.ts';
+import { decodeCall, encodeAnswer, encodeError, inline, maxOpen, maxUploads, transferCredit } from './wire.ts';
 
 export interface ServerLinkOptions {
   readonly callHandler: CallHandler;
@@ -84,7 +84,7 @@ export class ServerLink {
   #request(request: Request): void {
     const { id } = request;
     if (this.#open.has(id)) throw violation(`asked twice under the number ${id}`);
-    if (this.#open.size >= mostOpen) throw violation(`has more than ${mostOpen} calls open`);
+    if (this.#open.size >= maxOpen) throw violation(`has more than ${maxOpen} calls open`);
     const { call, size } = decodeCall(request);
     if (size === undefined) this.#perform(id, call);
     else this.#receive(id, call, size);
@@ -150,7 +150,7 @@ export class ServerLink {
 
   #receive(id: number, call: ServerCall, size: number): void {
     const { callHandler, largest } = this.#options;
-    if (this.#uploads >= mostUploads) throw violation(`sends more than ${mostUploads} objects at a time`);
+    if (this.#uploads >= maxUploads) throw violation(`sends more than ${maxUploads} objects at a time`);
     if (size <= inline) throw violation(`announced ${size} bytes, which fit the request`);
     const into = new ChunkCollector();
     const receiver = new ObjectReceiver({ id, object: '', credit: transferCredit, limit: largest, into });

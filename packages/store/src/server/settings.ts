@@ -52,13 +52,13 @@ export const ofServers = [
   ...(['budget', 'whenFull', 'spill', 'largest', 'metrics'] as const),
 ];
 
-const leastSecret = 16;
+const minSecret = 16;
 
 /** The secret as bytes. @throws ClusterError `bad_options` */
 function secretOf(secret: string): Uint8Array {
   const bytes = Buffer.from(typeof secret === 'string' ? secret.trim() : '');
-  if (bytes.length >= leastSecret) return bytes;
-  const text = `The secret of an object server must have at least ${leastSecret} bytes; got ${bytes.length}. Clients need the same secret.`;
+  if (bytes.length >= minSecret) return bytes;
+  const text = `The secret of an object server must have at least ${minSecret} bytes; got ${bytes.length}. Clients need the same secret.`;
   throw new ClusterError('bad_options', text, { detail: 'secret' });
 }
 
@@ -72,10 +72,10 @@ export function ownSeams({ tls, secret, secretFile }: ServerSettings): ServerSea
   const clock: Clock = { ...systemClock, soon: (run) => nextTick(run) };
   const seams = { clock, entropy: systemEntropy };
   const transport = wsTransport({ clock: systemClock, entropy: systemEntropy, tls, keyring, limits: serverLimits });
-  return { ...seams, transport, keyring, user: ownUser() ?? -1, turns: turnsOf(), memory: memoryOfMachine };
+  return { ...seams, transport, keyring, user: ownUser() ?? -1, turns: tickClockOf(), memory: memoryOfMachine };
 }
 
 /** The clock for polling for answers. On a single processor, polling would keep the server from answering. */
-export function turnsOf(): Clock | undefined {
+export function tickClockOf(): Clock | undefined {
   return availableParallelism() > 1 ? systemClock : undefined;
 }

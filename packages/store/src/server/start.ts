@@ -20,7 +20,7 @@ export interface StartedServer {
 }
 
 /** What a server that was started says, once. */
-export type FirstWord =
+export type StartMessage =
   | { readonly is: 'ready' }
   /** Another one has the name. */
   | { readonly is: 'taken' }
@@ -91,7 +91,7 @@ async function launch(settings: ServerSettings): Promise<ChildProcess | undefine
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });
   try {
-    const word = await firstWord(child, settings);
+    const word = await startMessage(child, settings);
     if (word.is === 'ready') {
       // Its end is not waited for, and its owner's end ends it.
       child.unref();
@@ -106,10 +106,10 @@ async function launch(settings: ServerSettings): Promise<ChildProcess | undefine
   }
 }
 
-function firstWord(child: ChildProcess, settings: ServerSettings): Promise<FirstWord> {
+function startMessage(child: ChildProcess, settings: ServerSettings): Promise<StartMessage> {
   return new Promise((resolve, reject) => {
     // Under `node --watch`, Node sends messages of its own.
-    child.on('message', (word) => Object.hasOwn(Object(word) as object, 'is') && resolve(word as FirstWord));
+    child.on('message', (word) => Object.hasOwn(Object(word) as object, 'is') && resolve(word as StartMessage));
     child.once('error', reject);
     child.once('exit', (code, signal) => {
       reject(new ClusterError('unreachable', `The object server has ended while it started (${signal ?? code}).`));

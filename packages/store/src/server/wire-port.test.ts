@@ -4,7 +4,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { nobodyLeaves } from '../single-flight.ts';
 import { WirePort } from './wire-port.ts';
-import { mostOpen } from './wire.ts';
+import { maxOpen } from './wire.ts';
 
 it('A call does not time out while its own process is busy and cannot read the answer', async () => {
   let now = 0;
@@ -34,7 +34,7 @@ it('The message that introduces shared memory is sent at once, however many call
     hangUp: () => {},
     chunk: 65_536,
   });
-  for (let n = 0; n < mostOpen; n += 1) void port.ask({ op: 'stats' }, nobodyLeaves);
+  for (let n = 0; n < maxOpen; n += 1) void port.ask({ op: 'stats' }, nobodyLeaves);
   void port.ask({ op: 'share' }, nobodyLeaves);
   expect(said.at(-1)).toBe('share');
 });
@@ -49,7 +49,7 @@ it('The message that settles a future is sent at once, however many futures are 
     chunk: 65_536,
   });
   const id = 'A'.repeat(22);
-  for (let n = 0; n < mostOpen; n += 1) void port.ask({ op: 'wait', id, ms: 60_000 }, nobodyLeaves);
+  for (let n = 0; n < maxOpen; n += 1) void port.ask({ op: 'wait', id, ms: 60_000 }, nobodyLeaves);
   expect(said.length).toBeGreaterThan(5_000);
   void port.ask({ op: 'put', id, bytes: new Uint8Array(1) }, nobodyLeaves);
   expect(said.at(-1)).toBe('put');

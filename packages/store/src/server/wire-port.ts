@@ -7,7 +7,7 @@ import { nobodyLeaves } from '../single-flight.ts';
 import type { Held } from '../objects/pieces.ts';
 import type { AskEvent } from '../objects/transfer.ts';
 import type { ServerAnswer, ServerCall, ServerPort } from './calls.ts';
-import { decodeAnswer, decodeError, encodeCall, mostOpen, mostUploads, transferCredit } from './wire.ts';
+import { decodeAnswer, decodeError, encodeCall, maxOpen, maxUploads, transferCredit } from './wire.ts';
 import type { EncodedCall } from './wire.ts';
 
 export interface WirePortOptions {
@@ -38,16 +38,16 @@ interface Asked {
 }
 
 /** Maximum number of open calls, in addition to waits, because cancelled ones use a slot at the server for a moment. */
-const places = 512;
-const waits = mostOpen / 2 - places;
-const uploads = mostUploads / 2;
+const maxCalls = 512;
+const waits = maxOpen / 2 - maxCalls;
+const uploads = maxUploads / 2;
 
 /** The client's side of one connection: many simultaneous calls, each answered once. */
 export class WirePort implements ServerPort {
   readonly instance: string;
   readonly #options: Required<WirePortOptions>;
   readonly #asked = new Map<number, Asked>();
-  readonly #places = new Semaphore(places);
+  readonly #maxCalls = new Semaphore(maxCalls);
   /** Waits have separate slots, because their result may depend on another call of this client. */
   readonly #waits = new Semaphore(waits);
   readonly #uploads = new Semaphore(uploads);
@@ -71,7 +71,7 @@ export class WirePort implements ServerPort {
   ask(call: ServerCall, signal: AbortSignal): Promise<ServerAnswer> {
     const encoded = encodeCall(call);
     // Later messages depend on it, so it does not wait for a slot.
-    if (call.op === 'share') this.#places.hold();
+    if (call.op === 'share') this.#maxCalls.hold();
     else if (encoded.follows || !this.#placesOf(call.op).tryTake()) return this.#askLater(call, encoded, signal);
     return this.#ask(call, encoded, undefined, signal);
   }
@@ -210,7 +210,7 @@ export class WirePort implements ServerPort {
   }
 
   #placesOf(op: ServerCall['op']): Semaphore {
-    return op === 'wait' ? this.#waits : this.#places;
+    return op === 'wait' ? this.#waits : this.#maxCalls;
   }
 
   #end(error: StoreError): void {

@@ -59,9 +59,9 @@ export const serverLimits: { readonly frame: number; readonly unauthenticated: n
 };
 
 /** Maximum number of open calls per connection. Most of them may wait for futures. */
-export const mostOpen = 16_384;
+export const maxOpen = 16_384;
 /** Maximum number of simultaneously arriving objects per connection. */
-export const mostUploads = 64;
+export const maxUploads = 64;
 
 /** A call whose bytes are included, or follow in chunks. */
 export interface SentCall {

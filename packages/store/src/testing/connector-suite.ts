@@ -44,7 +44,7 @@ export interface SuiteOptions {
 }
 
 const KiB = 1024;
-const defaultPatience = 15_000;
+const defaultTimeout = 15_000;
 
 /**
  * The requirements for every connector. Test a new one with
@@ -83,7 +83,7 @@ export function connectorSuite({ describe, it }: TestTools, name: string, option
       );
     }
     if (options.faults) recovers(it, options, options.faults);
-    if (openSmall) refuses(checkWith(openSmall), options.patience ?? defaultPatience);
+    if (openSmall) refuses(checkWith(openSmall), options.patience ?? defaultTimeout);
   });
 }
 
@@ -310,7 +310,7 @@ function recovers(it: TestTools['it'], options: SuiteOptions, { open, faults, la
       const reports: string[] = [];
       const opened = (): Promise<Connector> | Connector => open((text) => void reports.push(text));
       await withConnector({ ...options, open: opened }, (connector) =>
-        survives(connector, fault, lasts, options.patience ?? defaultPatience),
+        survives(connector, fault, lasts, options.patience ?? defaultTimeout),
       );
       assert.ok(reports.length <= 1, `one outage is reported ${reports.length} times: ${reports.join(' ')}`);
     });
@@ -352,7 +352,7 @@ async function whenRoom<T>(put: () => Promise<T>, patience: number): Promise<T> 
 }
 
 async function withConnector(
-  { open, count, patience = defaultPatience }: SuiteOptions,
+  { open, count, patience = defaultTimeout }: SuiteOptions,
   body: (connector: Owned) => Promise<void>,
 ): Promise<void> {
   const connector = new Owned(await open());

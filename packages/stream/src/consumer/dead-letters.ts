@@ -4,7 +4,7 @@ import { checkTopic } from '../arguments.ts';
 import { homeOf } from '../borrowed.ts';
 import { isDurable, type Delivery, type Publisher } from '../events.ts';
 import { encodeFrame, type PackedEvent } from '../frame.ts';
-import { isRetryable, retryWhileAway } from '../pause.ts';
+import { isRetryable, retryWhileUnavailable } from '../pause.ts';
 import { Verbatim } from '../producer/drafts.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { endsWithin } from '../stopping.ts';
@@ -47,7 +47,7 @@ interface MayKnowGroups {
   describe?(topic: string): Promise<{ readonly groups: readonly unknown[] } | undefined>;
 }
 
-const closePatience = 5_000;
+const closeTimeout = 5_000;
 const maxErrorLength = 4_096;
 /** Stored values that are in memory at a time, on their way to their copies. */
 const maxCopies = 8;
@@ -120,7 +120,7 @@ export class DeadLetters {
     const closing = [...this.#producers.values()].map((producer) =>
       producer.close({ end: false, signal: stop.signal }),
     );
-    if (!(await endsWithin(Promise.allSettled(closing), closePatience, this.#options.clock))) stop.abort();
+    if (!(await endsWithin(Promise.allSettled(closing), closeTimeout, this.#options.clock))) stop.abort();
   }
 
   /** Somebody may have removed the group to clear its letters. A producer makes it only once, so later letters would be dropped. */
@@ -130,7 +130,9 @@ export class DeadLetters {
     const open = (): Promise<void> =>
       publisher.open(deadLetterTopic(topic), { groups: [deadLetterGroup], behind: unlimited.behind });
     const isTemporary = (error: unknown): boolean => !signal.aborted && isRetryable(error);
-    await (this.#opening ??= retryWhileAway(open, clock, isTemporary).finally(() => (this.#opening = undefined)));
+    await (this.#opening ??= retryWhileUnavailable(open, clock, isTemporary).finally(
+      () => (this.#opening = undefined),
+    ));
   }
 
   async #send(

@@ -1,7 +1,7 @@
 import { ClusterError, messageOf, retry, untilAborted, type Clock, type SpacedWarnings } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { endsWithin, Pending } from '../stopping.ts';
-import type { ReceivedFigures } from '../topic-figures.ts';
+import type { ReceivedMetrics } from '../topic-figures.ts';
 import { warn } from '../warning.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import { deadLetterTopic, type DeadLetters } from './dead-letters.ts';
@@ -11,7 +11,7 @@ export interface SettlementsOptions {
   readonly topic: string;
   readonly subscription: Subscription;
   readonly deadLetters: DeadLetters | undefined;
-  readonly figures: ReceivedFigures;
+  readonly metrics: ReceivedMetrics;
   readonly clock: Clock;
   readonly warn: SpacedWarnings;
   /** No reader needs these messages any more. */
@@ -23,9 +23,9 @@ export interface SettlementsOptions {
 }
 
 /** Milliseconds for which the caller waits for a dead letter. */
-const letterPatience = 5_000;
+const deadLetterTimeout = 5_000;
 /** Milliseconds for which `close` waits for decisions, which are repeated for as long as a server is away. */
-const closePatience = 10_000;
+const closeTimeout = 10_000;
 
 /**
  * Sends a consumer's acks, retries and dead letters to the event system. Each call resolves when the event system has confirmed
@@ -101,7 +101,7 @@ export class Settlements {
       this.#isClosed = true;
       await this.#pending.settled(); // One may have come in between.
     };
-    const isDone = await endsWithin(settle(), closePatience, clock);
+    const isDone = await endsWithin(settle(), closeTimeout, clock);
     this.#isClosed = true;
     const fate = subscription.acknowledge ? 'will come again' : 'are lost';
     if (!isDone || this.#unburied > 0)
@@ -119,7 +119,7 @@ export class Settlements {
     reason: string,
     add: (to: DeadLetters) => Promise<void>,
   ): Promise<void> {
-    const { topic, deadLetters, figures, clock, fail, buried } = this.#options;
+    const { topic, deadLetters, metrics, clock, fail, buried } = this.#options;
     const attempt = async (): Promise<{ readonly acknowledged: Promise<void> }> => {
       if (deadLetters && (await this.#untilClosed(deadLetters.areWanted()))) {
         await this.#untilClosed(add(deadLetters));
@@ -128,14 +128,14 @@ export class Settlements {
           reason.slice(0, 1_000),
         );
       } else this.#dropping();
-      figures.dead.add();
+      metrics.dead.add();
       this.#burying -= 1;
       buried();
       return { acknowledged: this.acknowledge(arrival) };
     };
     this.#burying += 1;
     const first = this.#pending.add(attempt());
-    if (await endsWithin(first, letterPatience, clock).catch(() => false)) return (await first).acknowledged;
+    if (await endsWithin(first, deadLetterTimeout, clock).catch(() => false)) return (await first).acknowledged;
     this.#stop.signal.throwIfAborted();
     first
       .catch((error: unknown) => this.#repeat(attempt, error))

@@ -3,7 +3,7 @@ import type { Delivery, Subscription } from '../events.ts';
 import { decodeFrame, type Frame } from '../frame.ts';
 import { tickEvery, type EndOfTopicTracker } from '../heard-producers.ts';
 import { holding } from '../pause.ts';
-import type { ReceivedFigures } from '../topic-figures.ts';
+import type { ReceivedMetrics } from '../topic-figures.ts';
 import { ReadAhead } from './read-ahead.ts';
 import { ConcurrencyDetector } from './standstill.ts';
 import { StreamEvent, type Arrival, type Decision, type EventState, type Handler } from './stream-event.ts';
@@ -12,7 +12,7 @@ import { isSuspect, PoisonIsolation } from './suspects.ts';
 export interface EventFetcherOptions<T> {
   readonly subscription: Subscription;
   readonly handler: Handler<T>;
-  readonly figures: ReceivedFigures;
+  readonly metrics: ReceivedMetrics;
   readonly clock: Clock;
   readonly attempts: number;
   /** It fetches only what it will soon need, and leaves the rest to other members of its group. */
@@ -37,7 +37,7 @@ export interface EventFetcherOptions<T> {
 }
 
 /** Milliseconds for which a careful consumer keeps a user waiting who asks for a further event. */
-const carefulPatience = 5_000;
+const carefulTimeout = 5_000;
 /** A retried event that is overdue by this many milliseconds has gone to another member. */
 const placeMs = 600_000;
 
@@ -45,7 +45,7 @@ const placeMs = 600_000;
  * A user who waits for nothing else would starve timers and sockets. The fetcher yields to the event loop after this many events,
  * if this many ms have passed.
  */
-const turn = { events: 16, ms: 20 };
+const yieldAfter = { events: 16, ms: 20 };
 
 const handed: EventState = { is: 'handed' };
 
@@ -89,7 +89,7 @@ export class EventFetcher<T> {
   readonly waited: WeakSet<StreamEvent<T>> = new WeakSet();
   #taken = 0;
   /** When the fetcher last yielded to the event loop. Undefined while it yields. */
-  #turned: number | undefined = 0;
+  #yieldedAt: number | undefined = 0;
   /** Calls of `receive` that wait for something to change. */
   readonly #waiting = new Set<() => void>();
 
@@ -112,10 +112,10 @@ export class EventFetcher<T> {
   /** The next event, if the user may have it now. */
   next(): StreamEvent<T> | undefined {
     const event = this.#ready[this.#at];
-    if (event === undefined || this.#stop || this.#rest || this.#turned === undefined) return undefined;
+    if (event === undefined || this.#stop || this.#rest || this.#yieldedAt === undefined) return undefined;
     if (this.#due.size > 0 && this.#restsBefore(event)) return undefined;
     if (!this.#isolation.admits(event, this.#handed)) return undefined;
-    if ((this.#taken += 1) % turn.events === 0) this.#giveTurn(this.#turned);
+    if ((this.#taken += 1) % yieldAfter.events === 0) this.#yieldToLoop(this.#yieldedAt);
     this.#at += 1;
     this.#handed += 1;
     event.state = handed;
@@ -125,13 +125,13 @@ export class EventFetcher<T> {
     return event;
   }
 
-  #giveTurn(last: number): void {
+  #yieldToLoop(last: number): void {
     const { clock } = this.#options;
     // Another clock may stand still until the user has got the next event.
-    if (clock !== systemClock || clock.now() - last < turn.ms) return;
-    this.#turned = undefined;
+    if (clock !== systemClock || clock.now() - last < yieldAfter.ms) return;
+    this.#yieldedAt = undefined;
     clock.soon(() => {
-      this.#turned = clock.now();
+      this.#yieldedAt = clock.now();
       this.#wake();
     });
   }
@@ -312,7 +312,7 @@ export class EventFetcher<T> {
   async #change(signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#options;
     const isHeldUp = this.#isCareful && this.#handed > 0 && !this.#stop;
-    const timer = isHeldUp ? holding(clock, carefulPatience, () => this.#beBold()) : undefined;
+    const timer = isHeldUp ? holding(clock, carefulTimeout, () => this.#beBold()) : undefined;
     this.#ahead?.waits(clock.now());
     await new Promise<void>((resolve) => {
       const forget = signal && onAbort(signal, () => this.#wake());
@@ -362,7 +362,7 @@ export class EventFetcher<T> {
   }
 
   #take(deliveries: readonly Delivery[]): void {
-    const { handler, figures, sift, producers, isDurable } = this.#options;
+    const { handler, metrics, sift, producers, isDurable } = this.#options;
     this.#isCareful &&= !deliveries.some(({ attempt }) => attempt === 1);
     this.#ready = this.#ready.slice(this.#at);
     this.#at = 0;
@@ -373,7 +373,7 @@ export class EventFetcher<T> {
       if (frame.events.length === 0) this.#options.empty(delivery);
       const arrival: Arrival = { delivery, frame, left: frame.events.length };
       this.#held += arrival.left;
-      figures.received.add(arrival.left);
+      metrics.received.add(arrival.left);
       for (let at = 0; at < frame.events.length; at += 1) {
         const event = new StreamEvent<T>(handler, arrival, at, delivery.attempt);
         if (sift(event)) this.#ready.push(event);
@@ -405,7 +405,7 @@ export class EventFetcher<T> {
       // A later build has sent it, and consumers of that build can read it.
       if (error instanceof ClusterError && error.code === 'version_mismatch') throw error;
       this.#held += 1;
-      this.#options.figures.received.add();
+      this.#options.metrics.received.add();
       this.#options.foreign(delivery, error);
       return undefined;
     }

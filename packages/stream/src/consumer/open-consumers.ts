@@ -49,7 +49,7 @@ function behindOf(consumer: OpenConsumer): Promise<number | undefined> {
 }
 
 /** Each event system is asked, since only its broker knows whether it is the same as another. */
-async function mostBehind(members: readonly OpenConsumer[]): Promise<number | undefined> {
+async function maxBehind(members: readonly OpenConsumer[]): Promise<number | undefined> {
   const oneOfEach = new Map(members.map((member) => [opened.get(member), member]));
   const answers = (await Promise.all([...oneOfEach.values()].map(behindOf))).filter((one) => one !== undefined);
   return answers.length > 0 ? Math.max(...answers) : undefined;
@@ -63,7 +63,7 @@ export function consumerGroups(): Promise<ConsumerGroup[]> {
         topic: one.topic,
         group: one.group,
         consumers: 1 + others.length,
-        behind: await mostBehind([one, ...others]),
+        behind: await maxBehind([one, ...others]),
       };
     }),
   );
@@ -84,6 +84,6 @@ function lags(): (readonly [topic: string, group: string, behind: number])[] {
 
 async function ask(consumer: OpenConsumer, others: readonly OpenConsumer[]): Promise<void> {
   asked.add(consumer);
-  known.set(consumer, await mostBehind([consumer, ...others]));
+  known.set(consumer, await maxBehind([consumer, ...others]));
   asked.delete(consumer);
 }

@@ -102,7 +102,7 @@ describe('An event', () => {
     await lab.fill(1);
     let reads = 0;
     const consumer = await lab.consumer({}, (real) => ({
-      read: async (most: number) => ((reads += 1) === 1 ? real.read(most) : undefined),
+      read: async (max: number) => ((reads += 1) === 1 ? real.read(max) : undefined),
       retry: undefined,
       handBack: undefined,
     }));
@@ -331,8 +331,8 @@ describe('A dead letter', () => {
 describe('After a crash,', () => {
   /** The first `count` events are suspects. */
   const crashed = (count: number, log: string[]) => (real: Subscription) => ({
-    read: async (most: number) =>
-      (await real.read(most))?.map((each) => ({ ...each, isSuspect: Number(each.position) <= count })),
+    read: async (max: number) =>
+      (await real.read(max))?.map((each) => ({ ...each, isSuspect: Number(each.position) <= count })),
     begin: async ({ position }: Delivery) => void (await sleep(1).then(() => log.push(`begin ${position}`))),
   });
 
@@ -387,7 +387,7 @@ describe('Members of a group', () => {
   it('fetch fast events in large batches', async () => {
     await lab.fill(5_000);
     let reads = 0;
-    const consumer = await lab.consumer({}, (real) => ({ read: (most: number) => ((reads += 1), real.read(most)) }));
+    const consumer = await lab.consumer({}, (real) => ({ read: (max: number) => ((reads += 1), real.read(max)) }));
     expect(await lab.rest(consumer)).toHaveLength(5_000);
     expect(reads).toBeLessThan(60);
   });

@@ -53,7 +53,7 @@ import { keysIn } from '../frame.ts';
 import { EndOfTopicTracker } from '../heard-producers.ts';
 import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin } from '../stopping.ts';
-import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
+import { receivedMetrics, type ReceivedMetrics } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
@@ -146,11 +146,11 @@ const defaultWindow = 256;
 /** The number of values that are prefetched. */
 const fetchedAhead = 4;
 /** Milliseconds for which `close` waits for the subscription, which should end within 5 s. */
-const closePatience = 6_000;
+const closeTimeout = 6_000;
 /** Milliseconds for which `close` lets a loop finish its event. Short, since the loop itself may be waiting for `close`. */
-const loopPatience = 1_000;
+const loopTimeout = 1_000;
 /** Milliseconds for which a loop that is left waits until its events are handed back. */
-const leavePatience = 5_000;
+const leaveTimeout = 5_000;
 /** This many events that fail in a row look like an outage. */
 const outageAfter = 3;
 /** Why an event is among the dead letters that was delivered too often. */
@@ -216,7 +216,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #settlements: Settlements;
   readonly #deadLetters: DeadLetters | undefined;
   readonly #removal: Removal;
-  readonly #figures: ReceivedFigures;
+  readonly #metrics: ReceivedMetrics;
   readonly #clock: Clock;
   readonly #attempts: number;
   /** Most events that this consumer has at a time without having acknowledged them. */
@@ -278,12 +278,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       window = defaultWindow,
       attempts = 5,
     } = options;
-    const figures = receivedFigures(topic);
+    const metrics = receivedMetrics(topic);
     this.#options = options;
     this.#subscription = subscription;
     this.#clock = clock;
     this.#attempts = attempts;
-    this.#figures = figures;
+    this.#metrics = metrics;
     this.window = window;
     const last = closedLast.get(subscriber);
     if (last?.topic === topic && last.group === group) this.#failedInARow = last.failedInARow;
@@ -298,7 +298,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       topic,
       subscription,
       deadLetters: this.#deadLetters,
-      figures,
+      metrics,
       clock,
       over: (deliveries) => this.#remove(deliveries),
       warn: this.#warn,
@@ -308,7 +308,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.#fetcher = new EventFetcher<T>({
       subscription,
       handler: this.#handler(own !== undefined),
-      figures,
+      metrics,
       clock,
       attempts,
       shares: group !== undefined && options.window === undefined,
@@ -426,7 +426,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       } catch (error) {
         // A fetch that `close` has ended is no failure. The next `receive` says how the loop ends.
         if (signal.aborted) continue;
-        if (isOutage(error)) await endsWithin(this.#fetcher.handBack([event]), leavePatience, this.#clock);
+        if (isOutage(error)) await endsWithin(this.#fetcher.handBack([event]), leaveTimeout, this.#clock);
         else await this.#leave(event, error);
         throw error;
       }
@@ -486,7 +486,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.#leaving.abort();
     for (const { event, error } of this.#pendingRetries.takeAll()) this.#giveUp(event, error);
     if (this.#looping.length > 0)
-      this.#settlements.expect(endsWithin(this.#fetcher.decided([...this.#looping]), loopPatience, this.#clock));
+      this.#settlements.expect(endsWithin(this.#fetcher.decided([...this.#looping]), loopTimeout, this.#clock));
     await this.#settlements.close();
     const letters = this.#deadLetters?.close();
     try {
@@ -515,9 +515,9 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     letters?: Promise<void>,
   ): Promise<void> {
     const closing = leaving.then((over) => this.#remove(over));
-    const [isClosed] = await Promise.all([endsWithin(closing, closePatience, this.#clock), letters]);
+    const [isClosed] = await Promise.all([endsWithin(closing, closeTimeout, this.#clock), letters]);
     if (isClosed) return;
-    const silence = `"${this.#options.subscriber.name}" did not answer within ${closePatience} ms`;
+    const silence = `"${this.#options.subscriber.name}" did not answer within ${closeTimeout} ms`;
     if (options.removeGroup)
       throw new ClusterError('timeout', `The group may still exist: ${silence}. Remove it again.`);
     warn(`A consumer of "${this.topic}" has closed without handing back its events: ${silence}.`);
@@ -685,7 +685,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const after = makesWay ? waited(cameWith) + (cameWith === 2 && this.#letsPass ? waited(1) : 0) : 0;
     if (makesWay) this.#delayed = event.id;
     const stored = this.#retry(event, { error, after }, isOwed).catch((cause: unknown) => this.#fetcher.fail(cause));
-    await endsWithin(Promise.all([stored, this.#fetcher.handBack([], stored)]), leavePatience, this.#clock);
+    await endsWithin(Promise.all([stored, this.#fetcher.handBack([], stored)]), leaveTimeout, this.#clock);
   }
 
   /** For a decision that nobody awaits: its failure stops the consumer. */
@@ -704,7 +704,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #acknowledge(event: StreamEvent<T>): Promise<void> {
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
-    this.#figures.acknowledged.add();
+    this.#metrics.acknowledged.add();
     if (event.state.is === 'handed') this.#failedInARow = 0;
     const stored = this.#settlements.acknowledge(event.arrival);
     this.#fetcher.settle(event, stored, 'acknowledged');
@@ -720,7 +720,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (isOwed) this.#owe(event, options.error);
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
-    this.#figures.retried.add();
+    this.#metrics.retried.add();
     const delay = after ?? delayAfter(event.cameWith, this.#options.backoff);
     if (event.cameWith === 1) this.#failedInARow += 1;
     const holdsOthers = after === undefined && !this.#letsPass;

@@ -6,7 +6,7 @@ import type { StreamEvent } from './stream-event.ts';
 /** Milliseconds for which the suspects of one crash together may keep other events waiting. */
 const patience = 5_000;
 /** The same for a suspect that has failed before, or has only one attempt: a neighbour's crash could bury it. */
-const longPatience = 60_000;
+const longTimeout = 60_000;
 
 export interface PoisonIsolationOptions {
   readonly clock: Clock;
@@ -52,7 +52,7 @@ export class PoisonIsolation {
       this.#wait = { since: clock.now(), timer: undefined };
       return false;
     }
-    const left = Math.max(this.#patienceFor(event), this.#patienceFor(trial?.event)) - this.#waited;
+    const left = Math.max(this.#timeoutFor(event), this.#timeoutFor(trial?.event)) - this.#waited;
     if (left <= 0) return true;
     if (trial || handed > 0) this.#wait = { since: clock.now(), timer: holding(clock, left, changed) };
     else void this.#begin(event);
@@ -76,9 +76,9 @@ export class PoisonIsolation {
     this.#wait = undefined;
   }
 
-  #patienceFor(event: StreamEvent<unknown> | undefined): number {
+  #timeoutFor(event: StreamEvent<unknown> | undefined): number {
     if (event === undefined || !isSuspect(event)) return 0;
-    return event.cameWith > 1 || this.#options.attempts === 1 ? longPatience : patience;
+    return event.cameWith > 1 || this.#options.attempts === 1 ? longTimeout : patience;
   }
 
   async #begin(event: StreamEvent<unknown>): Promise<void> {

@@ -29,7 +29,7 @@ it('dispatch runs an event again that is retried after the end of a broadcast to
   await own.fill(1);
   let reads = 0;
   const consumer = await own.consumer({}, (real) => ({
-    read: async (most: number) => ((reads += 1) === 1 ? real.read(most) : undefined),
+    read: async (max: number) => ((reads += 1) === 1 ? real.read(max) : undefined),
     retry: undefined,
     handBack: () => Promise.resolve(),
   }));
@@ -148,11 +148,11 @@ describe('dispatch', () => {
   it('hands references to a job, a few at a time, and removes each object when its job has succeeded', async () => {
     const { connector, stream, producer } = await lab();
     let running = 0;
-    let most = 0;
+    let max = 0;
     const sizes: number[] = [];
     const job = async (image: ObjectRef<Buffer>) => {
       running += 1;
-      most = Math.max(most, running);
+      max = Math.max(max, running);
       expect(isObjectRef(image)).toBe(true);
       const { length } = await image.get();
       await turn();
@@ -163,7 +163,7 @@ describe('dispatch', () => {
     await producer.close();
     const progress = await dispatch(stream, job, { concurrency: 3, onResult: (size) => void sizes.push(size) });
     expect(progress).toEqual({ done: 20, failed: 0, retried: 0, running: 0, behind: 0 });
-    expect(most).toBe(3);
+    expect(max).toBe(3);
     expect(sizes.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 20 }, (_, n) => 20_000 + n));
     await stream.close();
     expect(connector.count).toBe(0);
@@ -360,7 +360,7 @@ describe('In virtual time, dispatch', () => {
     await at.fill(3);
     const begun: string[] = [];
     const stream = await at.consumer({ attempts: 1 }, (real) => ({
-      read: async (most: number) => (await real.read(most))?.map((each) => ({ ...each, isSuspect: true })),
+      read: async (max: number) => (await real.read(max))?.map((each) => ({ ...each, isSuspect: true })),
       begin: async ({ position }: Delivery) => void begun.push(position),
     }));
     const starts: number[] = [];
@@ -409,17 +409,17 @@ describe('In virtual time, dispatch', () => {
     ['10,000 events beyond its window', 10_300, {}, 10_256],
     ['64 MiB beyond its window', 600, { size: 2 ** 18 }, 512],
     ['a window that the user has set', 300, { window: 20 }, 20],
-  ])('looks for other keys no further than %s', async (_what, count, options, most) => {
-    expect(await takenBehind(count, options)).toHaveLength(most);
+  ])('looks for other keys no further than %s', async (_what, count, options, max) => {
+    expect(await takenBehind(count, options)).toHaveLength(max);
   });
 
   it('does not look beyond its window while as many keys run as may', async () => {
     await at.fill(2_000);
-    let [taken, done, most] = [0, 0, 0];
-    const key = () => ((most = Math.max(most, (taken += 1) - done)), 'one');
+    let [taken, done, max] = [0, 0, 0];
+    const key = () => ((max = Math.max(max, (taken += 1) - done)), 'one');
     const job = () => sleep(1).then(() => (done += 1));
     await at.within(3_000, dispatch(await at.consumer(), job, { key, concurrency: 1, clock: at.clock }));
-    expect(most).toBeLessThanOrEqual(256);
+    expect(max).toBeLessThanOrEqual(256);
   });
 
   it('finds another key while the busy one waits for its next attempt', async () => {

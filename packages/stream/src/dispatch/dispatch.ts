@@ -120,7 +120,7 @@ export async function dispatch<T, Args, Result>(
 /** Milliseconds for which a dispatch that stops waits for its jobs. */
 const patience = 5_000;
 /** Milliseconds for which it then waits for the event system. Both together stay below the 10 s that are promised. */
-const lastPatience = 4_000;
+const lastTimeout = 4_000;
 
 /** A run of the job that has failed. */
 interface Failure {
@@ -248,7 +248,7 @@ class Dispatch<T, Args, Result> {
     const back = this.#stop.signal.aborted ? this.#controls.handBack([...this.#events]) : Promise.resolve();
     await endsWithin(
       back.then(async () => (behind = await this.#behind())),
-      lastPatience,
+      lastTimeout,
       this.#clock,
     );
     return behind;

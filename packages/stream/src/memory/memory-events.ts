@@ -130,11 +130,11 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   #subscription(topic: Topic, group: Group, name: string | symbol, isTemporary: boolean): Subscription {
     const reader = { isClosed: false };
     return {
-      read: async (most) => {
+      read: async (max) => {
         while (!reader.isClosed) {
           if (!topic.isOverFor(group)) this.#mustBeOpen();
           if (topic.groups.get(name) !== group && !topic.isOverFor(group)) throw removed(String(name), this.name);
-          const found = this.#take(topic, group, reader, most);
+          const found = this.#take(topic, group, reader, max);
           if (found.length > 0) return found;
           if (topic.isOver && group.size === 0) return undefined;
           await this.#change(topic, undefined, group.waits(this.#clock.now()));
@@ -176,9 +176,9 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     };
   }
 
-  #take(topic: Topic, group: Group, reader: object, most: number): StoredMessage[] {
+  #take(topic: Topic, group: Group, reader: object, max: number): StoredMessage[] {
     const found: StoredMessage[] = [];
-    while (found.length < most) {
+    while (found.length < max) {
       const entry = group.due(this.#clock.now()) ?? topic.next(group);
       if (entry === undefined) break;
       found.push(group.take(entry, reader));

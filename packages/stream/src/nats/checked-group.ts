@@ -30,9 +30,9 @@ export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo, 
 }
 
 function lossySettingOf(config: ConsumerConfig, { storage, replicas = 1 }: Kept): string | undefined {
-  const { ack_policy: policy, max_deliver: most = -1, filter_subject: one, filter_subjects: filters = [] } = config;
+  const { ack_policy: policy, max_deliver: max = -1, filter_subject: one, filter_subjects: filters = [] } = config;
   if (policy !== 'explicit') return `the ack_policy "${policy}" in place of "explicit"`;
-  if (most > 0) return `a max_deliver of ${most}`;
+  if (max > 0) return `a max_deliver of ${max}`;
   if (config.headers_only) return 'headers_only';
   // A restart would remove the group and leave its topic, whose events nobody then needs.
   if (config.mem_storage && storage !== 'memory') return 'mem_storage';

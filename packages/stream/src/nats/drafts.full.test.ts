@@ -3,7 +3,7 @@ import { natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { encodeFrame, keysIn } from '../frame.ts';
 import { Nats } from './connection.ts';
-import { draftLife, takeAbandoned } from './drafts.ts';
+import { draftTtl, takeAbandoned } from './drafts.ts';
 import { jetStream } from './index.ts';
 import { TopicLayout, spent } from './places.ts';
 
@@ -51,7 +51,7 @@ async function topic(budget?: number) {
   };
 }
 
-const anHourLater = (): void => void vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + draftLife + 1_000 });
+const anHourLater = (): void => void vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + draftTtl + 1_000 });
 
 describe.skipIf(lacks('nats-server'))('On NATS, a producer that a reader takes for dead', () => {
   it.each(['is removing', 'has removed'])('publishes no event whose value that reader %s', async (state) => {

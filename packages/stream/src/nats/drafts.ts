@@ -13,7 +13,7 @@ import { keysIn } from '../frame.ts';
 import { anchor, spent, type TopicLayout } from './places.ts';
 
 /** Milliseconds of silence after which the drafts of a producer are abandoned. */
-export const draftLife = 3_600_000;
+export const draftTtl = 3_600_000;
 
 /**
  * A record that is written once, before the first draft of the topic is marked. Without it, a draft is only missing because the server has
@@ -158,7 +158,7 @@ export function isFull(error: unknown): boolean {
 }
 
 function isRecent({ time }: StoredMsg): boolean {
-  return wallClock() - time.getTime() < draftLife;
+  return wallClock() - time.getTime() < draftTtl;
 }
 
 function producerOf(draft: string): string {

@@ -47,12 +47,12 @@ export async function answerAll(nats: Nats, all: readonly Pick<Held, 'reply'>[],
 }
 
 /** Milliseconds for which a reader that closes waits for its notes. */
-const notesPatience = 2_000;
+const notesTimeout = 2_000;
 
 /** Gives messages back for a reader that closes, if need be before their notes are written: suspects are better than a wrong order. */
 export async function nakInTime(nats: Nats, all: readonly Held[], ms: number, noted: Promise<unknown>): Promise<void> {
   const answer = (): Promise<void> => answerAll(nats, all, nakAfter(ms));
-  const early = (await endsWithin(noted, notesPatience, nats.clock)) ? [] : await Promise.allSettled([answer()]);
+  const early = (await endsWithin(noted, notesTimeout, nats.clock)) ? [] : await Promise.allSettled([answer()]);
   await noted;
   if (early[0]?.status !== 'fulfilled') await answer().catch(nats.warnOfRefusal);
 }

@@ -4,7 +4,7 @@ import type { ConsumerConfig, ConsumerInfo, StreamInfo } from '@nats-io/jetstrea
 import type { Msg } from '@nats-io/transport-node';
 import { brokerClosed, inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
-import { isRetryable, retryWhileAway } from '../pause.ts';
+import { isRetryable, retryWhileUnavailable } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { forgetRemoved, takeAbandoned } from './drafts.ts';
@@ -611,7 +611,7 @@ export class JetStreamReader implements Subscription {
 
   #retrying<T>(call: () => Promise<T>): Promise<T> {
     const isTemporary = (error: unknown): boolean => !(error instanceof ClusterError) || error.retryable;
-    return retryWhileAway(call, this.#options.nats.clock, (error) => !this.#isClosed && isTemporary(error));
+    return retryWhileUnavailable(call, this.#options.nats.clock, (error) => !this.#isClosed && isTemporary(error));
   }
 }
 

@@ -14,7 +14,7 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { isRetryable, orUnsent, waitForRoom } from '../pause.ts';
+import { isRetryable, orUnsent, waitForCapacity } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { ProducerStagedValues } from './drafts.ts';
@@ -93,7 +93,7 @@ interface Living {
 /** Bytes that all readers together ask for at a time, twice at most. A server cuts off a client for which 64 MiB wait. */
 const readBytes = 16 * 2 ** 20;
 /** Milliseconds that a machine is away at least after a power cut. The clients of a cluster's other members keep their connections. */
-const leastReboot = 5_000;
+const minReboot = 5_000;
 
 /**
  * Stores events in NATS JetStream: a stream for each topic, a durable consumer for each group. An event is deleted when all
@@ -161,7 +161,7 @@ class JetStream implements Topics {
   }
 
   async #open(topic: string, { behind, keep, groups = [], producer, name }: OpenOptions): Promise<void> {
-    const stream = await this.#look(topic, behind);
+    const stream = await this.#poll(topic, behind);
     const opened: Opened = this.#opened.get(topic) ?? {
       created: stream.created,
       groups: new Set(),
@@ -359,7 +359,7 @@ class JetStream implements Topics {
   }
 
   async subscribe(topic: string, { group, from }: SubscribeOptions = {}): Promise<Subscription> {
-    const stream = await this.#look(topic);
+    const stream = await this.#poll(topic);
     const consumer = group ?? this.#ids.next();
     const info = await this.#layout.haveGroup(topic, consumer, from, group === undefined);
     const reader = new JetStreamReader({
@@ -448,7 +448,7 @@ class JetStream implements Topics {
   }
 
   /** The stream of a topic as it is now. */
-  async #look(topic: string, behind?: number): Promise<StreamInfo> {
+  async #poll(topic: string, behind?: number): Promise<StreamInfo> {
     const isKnown = behind === undefined && this.#topics.has(topic);
     const known = await this.#topic(topic, behind);
     return isKnown ? this.#haveTopic(topic) : known.stream;
@@ -495,7 +495,7 @@ class JetStream implements Topics {
       known.looked = clock.now();
       known.isWhole = false; // If this look fails, the server may be restarting.
       known.stream = await this.#haveTopic(topic); // The server may have lost what it stored.
-      const mayBeUnnoticed = this.#nats.connection.isInCluster && clock.now() - looked >= leastReboot;
+      const mayBeUnnoticed = this.#nats.connection.isInCluster && clock.now() - looked >= minReboot;
       if (!isWhole || losses !== this.#losses || mayBeUnnoticed) await this.#fillLostEnd(topic, known.stream);
       known.isWhole = true;
       const stored = known.stream.state.messages;
@@ -505,7 +505,7 @@ class JetStream implements Topics {
       known.room = Math.ceil((known.behind - waiting) / 2);
       if (known.room > 0) return;
       onFull?.(known.stream.state.consumer_count === 0 ? 'unread' : undefined);
-      await waitForRoom(attempt, clock, signal);
+      await waitForCapacity(attempt, clock, signal);
     }
   }
 }

@@ -7,7 +7,7 @@ import { isBounded, type TopicLayout } from './places.ts';
 /** Fillers that are stored together. */
 const chunk = 512;
 /** Milliseconds for which a cluster's list of consumers is waited for. */
-const listPatience = 1_000;
+const listTimeout = 1_000;
 
 interface Topic {
   readonly nats: Nats;
@@ -48,7 +48,7 @@ export async function fillLostEnd(at: Topic, stream: StreamInfo): Promise<void> 
 async function consumersAt({ nats, layout, topic, known }: Topic): Promise<readonly ConsumerInfo[] | undefined> {
   const listing = layout.consumers(topic);
   if (!nats.connection.isInCluster) return listing;
-  if (await endsWithin(listing, listPatience, nats.clock).catch(() => false)) return listing;
+  if (await endsWithin(listing, listTimeout, nats.clock).catch(() => false)) return listing;
   const asking = [...new Set(known)].map((name) =>
     layout.asked(({ consumers }) => consumers.info(layout.stream(topic), name)),
   );

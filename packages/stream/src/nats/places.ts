@@ -410,10 +410,8 @@ export class TopicLayout {
 
   /** The messages that a consumer has not acknowledged. */
   async behind(topic: string, consumer: ConsumerInfo, stream: StreamInfo): Promise<number> {
-    const { least, most } = waitingFor(consumer, stream);
-    return least === most
-      ? least
-      : Math.max(least, consumer.num_ack_pending + (await this.undelivered(topic, consumer)));
+    const { least: min, most: max } = waitingFor(consumer, stream);
+    return min === max ? min : Math.max(min, consumer.num_ack_pending + (await this.undelivered(topic, consumer)));
   }
 
   async info(topic: string): Promise<StreamInfo | undefined> {

@@ -1,7 +1,7 @@
 import { encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
-import { draftLife, isFull } from './drafts.ts';
+import { draftTtl, isFull } from './drafts.ts';
 import { anchor, type TopicLayout } from './places.ts';
 
 /** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
@@ -56,7 +56,7 @@ export class Producers {
     }
     const now = others.find((own) => own.producer === producer)?.record.time.getTime() ?? 0;
     for (const { producer: other, record, hasLeft, isLost } of others) {
-      const isDead = !hasLeft && !isLost && now - record.time.getTime() > draftLife;
+      const isDead = !hasLeft && !isLost && now - record.time.getTime() > draftTtl;
       if (isDead && (await this.#layout.dropRecord(record.seq))) await this.#layout.forget(this.#topic, other + anchor);
     }
   }

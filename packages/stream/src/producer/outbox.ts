@@ -72,7 +72,7 @@ export class Outbox {
       const waiting: UnpublishedEvent = { event: isReady ? packed : undefined, bytes, resolve, reject };
       this.#waiting.push(waiting);
       if (signal) forget = onAbort(signal, () => this.#cancel(waiting, signal));
-      if (isReady) return this.#look();
+      if (isReady) return this.#poll();
       packed.then(
         (event) => this.#ready(waiting, event),
         (error: unknown) => this.#withdraw(waiting, error),
@@ -87,7 +87,7 @@ export class Outbox {
     this.#flight?.stop.abort(error);
     for (const waiting of left) this.#drop(waiting, error);
     this.#urgent = this.#waiting.length;
-    this.#look();
+    this.#poll();
   }
 
   /** Publishes all that waits. Resolves when that is over, also if it has failed: each `send` tells how it went. */
@@ -96,14 +96,14 @@ export class Outbox {
     if (last === undefined) return;
     this.#urgent = this.#waiting.length;
     const over = new Promise<void>((resolve) => (last.flushes ??= []).push(resolve));
-    this.#look();
+    this.#poll();
     await over;
   }
 
   #ready(waiting: UnpublishedEvent, event: PackedEvent): void {
     if (waiting.event === null) return this.#options.discard?.(event);
     waiting.event = event;
-    this.#look();
+    this.#poll();
   }
 
   #cancel(waiting: UnpublishedEvent, signal: AbortSignal): void {
@@ -119,7 +119,7 @@ export class Outbox {
   #withdraw(waiting: UnpublishedEvent, error: unknown): void {
     this.#drop(waiting, error);
     if (this.#options.batch.ms > 0) this.#vacate(waiting);
-    this.#look();
+    this.#poll();
   }
 
   /** In a batch that is still being filled, a later event takes its place. That one would otherwise wait alone for the next batch. */
@@ -141,7 +141,7 @@ export class Outbox {
   }
 
   /** Decides whether a batch leaves now, later, or when the one before it has arrived. */
-  #look(): void {
+  #poll(): void {
     if (this.#flight || this.#waiting.length === 0) return;
     const { batch, clock } = this.#options;
     const isFull = this.#waiting.length >= batch.count || this.#bytes >= batch.bytes;
@@ -152,7 +152,7 @@ export class Outbox {
     const due = (): void => {
       this.#timer = undefined;
       this.#isDue = true;
-      this.#look();
+      this.#poll();
     };
     if (batch.ms > 0) this.#timer = clock.after(batch.ms, due);
     else {
@@ -183,7 +183,7 @@ export class Outbox {
     this.#urgent = Math.max(0, this.#urgent - taken.length);
     for (const { flushes } of taken) for (const resolve of flushes ?? []) resolve();
     this.#flight = undefined;
-    if (this.#waiting.length > 0) return this.#look();
+    if (this.#waiting.length > 0) return this.#poll();
     if (this.#options.batch.ms > 0) this.#stopTimer();
     this.#release?.();
     this.#release = undefined;
@@ -206,7 +206,7 @@ export class Outbox {
   #take(): readonly UnpublishedEvent[] {
     const { batch } = this.#options;
     // The rest of a batch takes nothing from the next one, which would then wait although it was full.
-    const most = batch.ms > 0 && this.#urgent > 0 ? Math.min(this.#urgent, batch.count) : batch.count;
+    const max = batch.ms > 0 && this.#urgent > 0 ? Math.min(this.#urgent, batch.count) : batch.count;
     let count = 0;
     let bytes = 0;
     for (const waiting of this.#waiting) {
@@ -214,7 +214,7 @@ export class Outbox {
       if (event === undefined) break;
       // Of a value in the store only the key travels, and the size of a lazy value was not known at first.
       bytes += event && (event.isKey || waiting.bytes === 0) ? eventBytes(event) : waiting.bytes;
-      if (count > 0 && (count >= most || bytes > batch.bytes)) break;
+      if (count > 0 && (count >= max || bytes > batch.bytes)) break;
       count += 1;
     }
     return this.#waiting.slice(0, count);

@@ -22,7 +22,7 @@ import { idWithName } from '../heard-producers.ts';
 import { holding, isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, Pending } from '../stopping.ts';
-import { sentFigures, type SentFigures } from '../topic-figures.ts';
+import { sentMetrics, type SentMetrics } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
@@ -50,7 +50,7 @@ const closingRules: Rules<ClosingOptions> = { signal: aSignal };
 /**
  * Milliseconds for which `close` waits at least for the next accepted event, and at most for the confirmation that it has left.
  */
-const closePatience = 5_000;
+const closeTimeout = 5_000;
 
 const refs = refHook(unbound);
 
@@ -65,7 +65,7 @@ interface Sending {
   readonly opened: Promise<void>;
   /** Only if the event system remembers drafts. */
   readonly drafts: StagedValues | undefined;
-  readonly figures: SentFigures;
+  readonly metrics: SentMetrics;
   /** A publish goes on when its sends are cancelled. Neither later events nor the end may overtake it. */
   readonly underWay: Pending;
   /** The number of the next message. */
@@ -339,7 +339,7 @@ export class StreamProducer implements AsyncDisposable {
       aggregation,
       opened,
       drafts,
-      figures: sentFigures(name),
+      metrics: sentMetrics(name),
       underWay,
       next: 1,
       stop,
@@ -376,7 +376,7 @@ export class StreamProducer implements AsyncDisposable {
       void this.#sayLeft(topic, sending);
       throw error;
     });
-    await untilAborted(endsWithin(this.#sayLeft(topic, sending), closePatience, this.#clock), sending.stop.signal);
+    await untilAborted(endsWithin(this.#sayLeft(topic, sending), closeTimeout, this.#clock), sending.stop.signal);
   }
 
   /** Otherwise the event system would go on saying that this producer lives, and no successor could end the topic. */
@@ -409,7 +409,7 @@ export class StreamProducer implements AsyncDisposable {
   /** Publishes what waits, and then calls `last`. Gives up when nothing is accepted for too long. */
   async #draining(topic: string, sending: Sending, last: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { stop } = sending;
-    const ms = Math.max(closePatience, this.#options.patience ?? 60_000);
+    const ms = Math.max(closeTimeout, this.#options.patience ?? 60_000);
     const giveUp = (): void => {
       const text = `"${this.#options.publisher.name}" has accepted nothing for "${topic}" within ${ms} ms, so the producer has closed without ending it. Check the broker, the store, and how far the groups are behind. To wait as long as the topic is full, give the producer "patience: Infinity".`;
       stop.abort(new ClusterError('timeout', text, { detail: topic }));
@@ -446,14 +446,14 @@ export class StreamProducer implements AsyncDisposable {
     };
     try {
       unread = new Set(
-        await this.#measured(sending.figures, () => this.#accepted(topic, sending, messages, signal, onUnsent)),
+        await this.#measured(sending.metrics, () => this.#accepted(topic, sending, messages, signal, onUnsent)),
       );
     } finally {
       sending.isPublishing = false;
       // After a failure, readers may have the events. Where events are stored, their drafts stay for that reason.
       if (!isDurable(publisher)) this.#removeLater(topic, events, unread.size > 0 ? 0 : lease);
     }
-    sending.figures.events.add(events.length);
+    sending.metrics.events.add(events.length);
     sending.progressed?.();
     if (!isDurable(publisher)) return;
     const isUnread = (at: number): boolean => unread.has(messages[at] as Message);
@@ -462,7 +462,7 @@ export class StreamProducer implements AsyncDisposable {
     this.#discard(topic, sending.drafts, left);
   }
 
-  async #measured<T>({ duration }: SentFigures, work: () => Promise<T>): Promise<T> {
+  async #measured<T>({ duration }: SentMetrics, work: () => Promise<T>): Promise<T> {
     const began = this.#clock.now();
     return work().finally(() => duration.observe(this.#clock.now() - began));
   }

@@ -2,7 +2,7 @@ import { isRefusal, type Script } from '@muster/backends/redis';
 import { backoffDelay, ClusterError, pause, type Timer } from '@muster/base';
 import { brokerClosed, inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
-import { isRetryable, retryWhileAway } from '../pause.ts';
+import { isRetryable, retryWhileUnavailable } from '../pause.ts';
 import type { EventsConnection } from './connection.ts';
 import * as scripts from './scripts.ts';
 
@@ -37,7 +37,7 @@ const times = {
 export const longestBlock: number = times.look;
 
 /** Milliseconds of silence after which a reader is dead. */
-export const readerLife: number = times.life;
+export const readerTtl: number = times.life;
 
 /** The name of the field of a message without an object, m. */
 const plain = 0x6d;
@@ -71,7 +71,7 @@ export class RedisReader implements Subscription {
   #isOver = false;
   /** Ends a read that waits for events. */
   #stop: (() => void) | undefined;
-  #nextLook = 0;
+  #nextPoll = 0;
   /** Milliseconds without a new event after which this reader looks. */
   #emptyReads = 0;
   #beat: Timer | undefined;
@@ -106,17 +106,17 @@ export class RedisReader implements Subscription {
     this.#options.ended();
   }
 
-  async read(most: number): Promise<readonly Delivery[] | undefined> {
+  async read(max: number): Promise<readonly Delivery[] | undefined> {
     while (!this.#isClosed && !this.#isOver) {
       if (this.#refusal) throw this.#refusal;
       try {
-        const found = await this.#untilOver(this.#look(Math.min(most, this.#pace, 2 ** 30)));
+        const found = await this.#untilOver(this.#poll(Math.min(max, this.#pace, 2 ** 30)));
         this.#pace += 1;
         for (const { position, isPlain = false } of found ?? []) this.#held.set(position, { isPlain });
         if (found === undefined || found.length > 0) return found;
       } catch (error) {
         if (this.#isClosed) break;
-        if (isRetryable(error)) this.#pace = Math.ceil(this.#fitting(most) / 4);
+        if (isRetryable(error)) this.#pace = Math.ceil(this.#fitting(max) / 4);
         await this.#mend(error);
       }
     }
@@ -172,7 +172,7 @@ export class RedisReader implements Subscription {
     await this.#retrying(async () => isSame() && connection.run(script, this.#keys, group, consumer, ...args));
     for (const [at, position] of positions.entries())
       if (this.#held.get(position) === held[at]) this.#held.delete(position);
-    this.#nextLook = Math.min(this.#nextLook, connection.clock.now() + ms);
+    this.#nextPoll = Math.min(this.#nextPoll, connection.clock.now() + ms);
   }
 
   async behind(): Promise<number> {
@@ -219,42 +219,42 @@ export class RedisReader implements Subscription {
   }
 
   /** Returns events that are due again, or else new ones. Undefined: the topic is over. */
-  async #look(most: number): Promise<readonly Found[] | undefined> {
+  async #poll(max: number): Promise<readonly Found[] | undefined> {
     const { connection, blocking, key, group, consumer } = this.#options;
     if (this.#mayMiss) await this.#handBackMissed();
     const now = connection.clock.now();
-    if (now >= this.#nextLook) {
+    if (now >= this.#nextPoll) {
       type Due = [found: Again[], next: number, state: number, largest: number, held: number];
       const arrived = this.#held.size;
-      this.#nextLook = Infinity; // A hand-back during this look brings it forward.
+      this.#nextPoll = Infinity; // A hand-back during this look brings it forward.
       const [found, next, state, largest, held] = await blocking.run<Due>(
         scripts.again,
         this.#keys,
         group,
         consumer,
-        `${most}`,
+        `${max}`,
       );
       if (state === 1) return undefined;
       this.#largest = largest;
       // A read may reach the server long after its connection was given up.
       if (held > arrived) this.#mayMiss = true;
       const usual = state === 2 ? times.lastLook : times.look;
-      this.#nextLook = Math.min(this.#nextLook, now + (next < 0 ? usual : Math.min(usual, next)));
+      this.#nextPoll = Math.min(this.#nextPoll, now + (next < 0 ? usual : Math.min(usual, next)));
       if (found.length > 0 || this.#mayMiss) return found.map(deliveryOf);
     }
     const quiet = backoffDelay({ first: times.firstLook, max: times.look }, this.#emptyReads);
-    const wait = `${Math.max(1, Math.ceil(Math.min(quiet, this.#nextLook - connection.clock.now())))}`;
-    const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${this.#fitting(most)}`, 'BLOCK', wait];
+    const wait = `${Math.max(1, Math.ceil(Math.min(quiet, this.#nextPoll - connection.clock.now())))}`;
+    const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${this.#fitting(max)}`, 'BLOCK', wait];
     const found = entriesIn(await blocking.send(key, [...read, 'STREAMS', key, '>']));
     for (const { bytes } of found) this.#largest = Math.max(this.#largest, bytes.length);
-    if (found.length === 0) this.#nextLook = 0;
+    if (found.length === 0) this.#nextPoll = 0;
     this.#emptyReads = found.length > 0 ? 0 : this.#emptyReads + 1;
     return found;
   }
 
   /** Redis limits an answer only by the number of events. */
-  #fitting(most: number): number {
-    return Math.min(most, this.#pace, Math.ceil(scripts.pageBytes / this.#largest));
+  #fitting(max: number): number {
+    return Math.min(max, this.#pace, Math.ceil(scripts.pageBytes / this.#largest));
   }
 
   /** Events that the server has given to this reader, and that have not arrived. Reading them again would count an attempt. */
@@ -265,7 +265,7 @@ export class RedisReader implements Subscription {
       const own = page.map(([position]) => String(position));
       const missed = own.filter((position) => !this.#held.has(position));
       if (missed.length > 0) await blocking.run(scripts.handBack, this.#keys, group, consumer, '0', ...missed);
-      if (missed.length > 0) this.#nextLook = 0;
+      if (missed.length > 0) this.#nextPoll = 0;
       if (own.length < 500) break;
       after = `(${own.at(-1)}`;
     }
@@ -275,7 +275,7 @@ export class RedisReader implements Subscription {
   /** After a restart the server may know neither stream nor group. */
   async #mend(error: unknown): Promise<void> {
     this.#mayMiss = true;
-    this.#nextLook = 0;
+    this.#nextPoll = 0;
     const { connection, group } = this.#options;
     if (isRefusal((error as Error).cause, 'NOGROUP')) {
       const joining = connection.run(scripts.join, this.#keys, group, '0', this.#options.consumer, '1');
@@ -285,7 +285,11 @@ export class RedisReader implements Subscription {
   }
 
   #retrying<T>(call: () => Promise<T>): Promise<T> {
-    return retryWhileAway(call, this.#options.connection.clock, (error) => !this.#isClosed && isRetryable(error));
+    return retryWhileUnavailable(
+      call,
+      this.#options.connection.clock,
+      (error) => !this.#isClosed && isRetryable(error),
+    );
   }
 
   /** Says that this reader lives, and looks after those that do not. */

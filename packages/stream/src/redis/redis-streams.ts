@@ -12,9 +12,9 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { orUnsent, waitForRoom } from '../pause.ts';
+import { orUnsent, waitForCapacity } from '../pause.ts';
 import { EventsConnection, type RedisEventsOptions } from './connection.ts';
-import { longestBlock, readerLife, RedisReader } from './redis-reader.ts';
+import { longestBlock, readerTtl, RedisReader } from './redis-reader.ts';
 import * as scripts from './scripts.ts';
 
 const { keysOf } = scripts;
@@ -22,7 +22,7 @@ const { keysOf } = scripts;
 /** Milliseconds for which Redis knows a producer's last message and its drafts: as long as one may be published again. */
 const known = 3_600_000;
 /** A producer that finds its topic full looks for dead readers at once, and then about every 2 s. */
-const refusalsPerLook = 10;
+const refusalsPerPoll = 10;
 /** The names of encoded groups, and of those that belong to one reader. */
 const reservedGroup = /^~(~|[\w-]{22}$)/;
 const ofOneReader = /^~[\w-]{22}$/;
@@ -131,19 +131,19 @@ class RedisStreams implements Topics {
       if (accepted > 0) onProgress?.();
       else onFull?.(readers === 0 ? 'unread' : undefined);
       refusals = accepted > 0 ? 0 : refusals + 1;
-      if (refusals % refusalsPerLook === 1) await this.#dismissDead(key).catch(() => {}); // The next look may succeed.
+      if (refusals % refusalsPerPoll === 1) await this.#dismissDead(key).catch(() => {}); // The next look may succeed.
       // After a failure the whole batch comes again, however long its rest has waited.
-      if (refusals % refusalsPerLook === 2 && left.length < messages.length)
+      if (refusals % refusalsPerPoll === 2 && left.length < messages.length)
         await this.#connection.run(scripts.remember, keys, producer, `${known}`).catch(() => {});
       if (left.length > 0)
-        await orUnsent(waitForRoom(refusals, this.#connection.clock, signal), left, { signal, onUnsent });
+        await orUnsent(waitForCapacity(refusals, this.#connection.clock, signal), left, { signal, onUnsent });
     }
     return [];
   }
 
   /** Readers do this too, but the dead one may have been the last. */
   async #dismissDead(key: string): Promise<void> {
-    const needed = await this.#connection.run<Buffer[]>(scripts.ungrouped, keysOf(key), `${readerLife}`);
+    const needed = await this.#connection.run<Buffer[]>(scripts.ungrouped, keysOf(key), `${readerTtl}`);
     if (needed.length > 0) await this.#connection.run(scripts.dismiss, [...keysOf(key), ...needed]);
   }
 

@@ -196,21 +196,21 @@ export class Model {
   /** User code gets an event. `values()` does not tell the attempt. @returns the attempt */
   delivered(name: string, member: string, n: number, attempt?: number): number {
     const [group, claim] = [this.#group(name), this.#claim(name, n)];
-    const { event, state, least, most, isShaken } = claim;
+    const { event, state, least: min, most: max, isShaken } = claim;
     const what = `${n} for ${member}`;
     this.expect(event.fate !== 'refused', `Refusal: ${what} has arrived, although its send was refused.`);
     this.expect(claim.due !== 'never', `Start: ${what} is filtered out, or before the start of its group.`);
     this.expect(isShaken || state === 'waiting' || state === 'retried', `Once: ${what} came while it was ${state}.`);
     if (attempt !== undefined) {
-      const isRight = attempt >= (isShaken ? 1 : least) && attempt <= Math.min(most, this.#settings.attempts);
-      this.expect(isRight, `Attempts: ${what} has attempt ${attempt}, and not ${least} to ${most}.`);
+      const isRight = attempt >= (isShaken ? 1 : min) && attempt <= Math.min(max, this.#settings.attempts);
+      this.expect(isRight, `Attempts: ${what} has attempt ${attempt}, and not ${min} to ${max}.`);
     }
     if (group.members.size === 1 && !group.hasCrashed && state === 'waiting') {
       const first = [...group.claims.values()].find((one) => this.#isAhead(one, event));
       this.expect(first === undefined, `Order: ${what} came before ${first?.event.n}.`);
     }
     [claim.state, claim.holder] = ['held', member];
-    return attempt ?? most;
+    return attempt ?? max;
   }
 
   /** The first decision about a delivery. `isLate`: its consumer is closing, and may have handed the event back. */
@@ -251,8 +251,8 @@ export class Model {
 
   /** `before`: what was owed when the question was asked. */
   mayBeBehind(name: string, before: readonly number[], behind: number): boolean {
-    const least = this.owed(name).filter((n) => before.includes(n)).length;
-    return (behind >= least && behind <= this.#events.length) || this.#hasBrokerFailed;
+    const min = this.owed(name).filter((n) => before.includes(n)).length;
+    return (behind >= min && behind <= this.#events.length) || this.#hasBrokerFailed;
   }
 
   sawEnd(name: string): void {

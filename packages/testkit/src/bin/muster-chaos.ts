@@ -9,7 +9,7 @@ import { chaosTable, soakTable } from '../chaos/report/tables.ts';
 import { closeLabs } from '../chaos/lab/chaos-lab.ts';
 import { soak } from '../chaos/soak/soak.ts';
 import { planOf } from '../chaos/runs/plan.ts';
-import type { QueueOrder, WeekOrder } from '../chaos/runs/run.ts';
+import type { QueueRunRequest, WeekRequest } from '../chaos/runs/run.ts';
 import type { RunReport } from '../chaos/runs/run-report.ts';
 import { runAll } from '../chaos/runs/run-all.ts';
 import { rulesLookedAt } from '../chaos/runs/history.ts';
@@ -71,7 +71,7 @@ function chosen(text: string | undefined): readonly Scenario[] {
 /** The options for scenarios with a queue, as they were given. */
 const ofQueues = (['count', 'postgres', 'jobs', 'job', 'args'] as const).filter((name) => given[name] !== undefined);
 
-function queueOrder(from: readonly Scenario[]): QueueOrder {
+function queueOrder(from: readonly Scenario[]): QueueRunRequest {
   const { count, postgres, jobs: module, job, args } = given;
   if (ofQueues.length > 0 && from.some(({ queue }) => queue === undefined))
     throw badUsage(`--${ofQueues[0]} needs --scenario queue-lmdb, queue-postgres or queue-copies.`);
@@ -90,7 +90,7 @@ function queueOrder(from: readonly Scenario[]): QueueOrder {
 
 const ofWeeks = (['steps', 'from'] as const).filter((name) => given[name] !== undefined);
 
-function weekOrder(from: readonly Scenario[]): WeekOrder {
+function weekOrder(from: readonly Scenario[]): WeekRequest {
   if (ofWeeks.length > 0 && from.some(({ week }) => week === undefined))
     throw badUsage(`--${ofWeeks[0]} needs --scenario week, week-postgres or both.`);
   const unknown = given.steps?.find((name) => !Object.hasOwn(steps, name));

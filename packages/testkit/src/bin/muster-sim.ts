@@ -8,7 +8,7 @@ import type { FaultKind } from '../faults/fault.ts';
 import { faultKinds } from '../faults/fault.ts';
 import { plantedBug, plantedBugs } from '../planted/planted.ts';
 import { shownBy } from '../planted/shown-by.ts';
-import type { SeedOrder, SeedReport } from '../seeds/run-seed.ts';
+import type { SeedRequest, SeedReport } from '../seeds/run-seed.ts';
 import { replay } from '../seeds/run-seed.ts';
 import { runSeeds, SeedThreads } from '../seeds/run-seeds.ts';
 import { shrink } from '../seeds/shrink.ts';
@@ -56,7 +56,7 @@ function kindsOf(text: string, name: string): readonly FaultKind[] {
 
 const { mode, faults: kinds, duration, threads = availableParallelism(), from = 1 } = given;
 
-function orderOf(seed: number, of: Mode, rest: Partial<SeedOrder> = {}): SeedOrder {
+function orderOf(seed: number, of: Mode, rest: Partial<SeedRequest> = {}): SeedRequest {
   return {
     seed,
     mode: of,
@@ -68,14 +68,14 @@ function orderOf(seed: number, of: Mode, rest: Partial<SeedOrder> = {}): SeedOrd
 }
 
 /** Every hundredth seed is run twice. */
-function* ordersOf(count: number): Generator<SeedOrder> {
-  const twice = (i: number): Partial<SeedOrder> => ({ twice: i % 100 === 0 });
+function* ordersOf(count: number): Generator<SeedRequest> {
+  const twice = (i: number): Partial<SeedRequest> => ({ twice: i % 100 === 0 });
   for (let i = 0; i < count; i += 1) yield orderOf(from + i, mode ?? 'safety', twice(i));
   if (mode !== undefined) return;
   for (let i = 0; i < count / 5; i += 1) yield orderOf(from + i, 'liveness', twice(i));
 }
 
-function replayCommand({ seed, mode: of, planted }: SeedOrder, keep?: readonly number[]): string {
+function replayCommand({ seed, mode: of, planted }: SeedRequest, keep?: readonly number[]): string {
   const words = [
     'npm run sim --',
     `--seed ${seed}`,
@@ -135,7 +135,7 @@ const asked = [...given.words, given.bug ?? ''].flatMap((names) => names.split('
 
 /** Alternates between safety and liveness until the planted bug is caught. */
 async function* hunt(all: SeedThreads, name: string, count: number): AsyncGenerator<SeedReport> {
-  const order = (seed: number): SeedOrder => orderOf(seed, seed % 5 === 0 ? 'liveness' : 'safety', { planted: name });
+  const order = (seed: number): SeedRequest => orderOf(seed, seed % 5 === 0 ? 'liveness' : 'safety', { planted: name });
   const known = given.from === undefined ? shownBy[name] : undefined;
   // On its own: threads begin the next seed before they report one.
   if (known !== undefined) yield* all.run([order(known)]);

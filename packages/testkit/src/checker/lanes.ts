@@ -5,7 +5,7 @@ import { msOf } from './chronicle.ts';
 import type { Finding } from './violation.ts';
 
 const { maxRestarts, withinMs } = laneIntensity;
-const { firstMs, mostMs } = laneRules.backoff;
+const { firstMs, mostMs: maxMs } = laneRules.backoff;
 
 /** Time in ms until a running agent has noticed the death of an executor. */
 const settles = 100;
@@ -70,7 +70,7 @@ export function downLaneReturns(historyIndex: HistoryIndex): Finding[] {
     const fell = falls.get(lane) ?? 0;
     falls.set(lane, fell + 1);
     const from = msOf(event);
-    const limit = from + Math.min(mostMs, firstMs * 2 ** fell) + settles;
+    const limit = from + Math.min(maxMs, firstMs * 2 ** fell) + settles;
     const isBack = ups.some((up) => {
       const isIt = up.event === 'node-down' ? up['life'] === event['life'] : laneOf(up) === lane;
       return isIt && msOf(up) >= from && msOf(up) <= limit;

@@ -18,7 +18,7 @@ export async function compareWorlds(program: Program, plain: Scene, cluster: Sce
   const seen = await perform(program, cluster);
   for (const [action, lines] of expected.entries()) {
     const difference = firstOf(lines, seen[action] ?? []);
-    if (difference !== undefined) return { action, ...difference, said: [...cluster.patience.said].slice(0, 3) };
+    if (difference !== undefined) return { action, ...difference, said: [...cluster.stuckDetector.said].slice(0, 3) };
   }
   return undefined;
 }

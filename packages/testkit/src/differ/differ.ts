@@ -99,13 +99,16 @@ export class Differ implements AsyncDisposable {
 
   async #compareOnce(program: Program, patience: number): Promise<Difference | undefined> {
     this.#stage ??= await (this.#memory ? MemoryStage.open() : ProcessStage.open());
-    const { keeping } = this.#stage;
+    const { stores } = this.#stage;
     const world = this.#around(this.#stage.world);
     const control = (): Promise<unknown> => world.call('sharedList', { script: small }, {});
     const name = `program-${(this.#runs += 1)}`;
-    const scene = (): Pick<Scene, 'patience' | 'name'> => ({ patience: new StuckDetector(patience, control), name });
-    const plain = { ...scene(), world: new MeasuringWorld(jobs, layout), keeping: new ModelStores() };
-    return (await compareWorlds(program, plain, { ...scene(), world, keeping })) ?? this.#leftOver(this.#stage);
+    const scene = (): Pick<Scene, 'stuckDetector' | 'name'> => ({
+      stuckDetector: new StuckDetector(patience, control),
+      name,
+    });
+    const plain = { ...scene(), world: new MeasuringWorld(jobs, layout), stores: new ModelStores() };
+    return (await compareWorlds(program, plain, { ...scene(), world, stores })) ?? this.#leftOver(this.#stage);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

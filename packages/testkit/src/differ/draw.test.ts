@@ -13,7 +13,7 @@ function exclusiveStreams(action: Action): number {
 
 it('A crowd reads many exclusive streams at once, but fewer than a node has executors', () => {
   const programs = Array.from({ length: 10_000 }, (_, seed) => drawProgram(new Random(seed), ['read']));
-  const most = Math.max(...programs.flatMap(({ actions }) => actions.map(exclusiveStreams)));
-  expect(most).toBeGreaterThan(32);
-  expect(most).toBeLessThan(64);
+  const max = Math.max(...programs.flatMap(({ actions }) => actions.map(exclusiveStreams)));
+  expect(max).toBeGreaterThan(32);
+  expect(max).toBeLessThan(64);
 });

@@ -59,8 +59,8 @@ function drawValue(random: Random, crowd: boolean): Spec {
 
 const drawError = (random: Random): Spec => ['error', random.int(20)];
 
-function drawSteps(random: Random, most: number, crowd: boolean): Step[] {
-  return Array.from({ length: random.int(most) }, (): Step => {
+function drawSteps(random: Random, max: number, crowd: boolean): Step[] {
+  return Array.from({ length: random.int(max) }, (): Step => {
     const kind = random.weighed({ give: 50, many: 14, reuse: 6, echo: 8, wait: 6, say: 5, stuck: 1 });
     if (kind === 'wait') return { do: 'wait', ms: random.int(8) };
     if (kind === 'say') return { do: 'say', value: [random.pick(plainKinds), random.int(40)] };
@@ -73,8 +73,8 @@ function drawSteps(random: Random, most: number, crowd: boolean): Step[] {
 }
 
 /** At most one part fails, so that the error of the request does not depend on timing. */
-function drawScript(random: Random, crowd: boolean, parts: number, most = 9): Script {
-  const steps = drawSteps(random, most, crowd || parts > 0).filter(
+function drawScript(random: Random, crowd: boolean, parts: number, max = 9): Script {
+  const steps = drawSteps(random, max, crowd || parts > 0).filter(
     (step) => parts === 0 || step.do !== 'give' || !isImmobile(step.value),
   );
   if (random.chance(0.2)) {
@@ -273,7 +273,7 @@ const weights: Readonly<Record<keyof typeof drawers, number>> = {
  * The most exclusive streams at a time. Each keeps its executor while it waits for its reader, and a node that has all 64 in use answers
  * `overloaded`, which plain JavaScript never does. The rest is for the other jobs.
  */
-const mostExclusiveStreams = 48;
+const maxExclusiveStreams = 48;
 
 function exclusiveStreamsOf(action: Action): number {
   if (action.do !== 'read' || action.job !== 'ownRows') return 0;
@@ -288,6 +288,6 @@ export function drawProgram(random: Random, only?: readonly Action['do'][]): Pro
   const actions = Array.from({ length: 1 + random.int(3) }, () => drawers[random.weighed(drawn)](random, crowd));
   if (!crowd) return { actions };
   const streams = actions.reduce((sum, action) => sum + exclusiveStreamsOf(action), 0);
-  const times = Math.min(1 + random.int(random.chance(0.06) ? 25 : 5), Math.floor(mostExclusiveStreams / streams));
+  const times = Math.min(1 + random.int(random.chance(0.06) ? 25 : 5), Math.floor(maxExclusiveStreams / streams));
   return { actions: [{ do: 'together', times, actions }] };
 }

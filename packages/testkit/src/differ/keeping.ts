@@ -2,13 +2,13 @@ import type { ConnectorConfig } from '@muster/store';
 import { openStore, Owners, type Store } from '@muster/store';
 import { join } from 'node:path';
 import { copyOf } from './copy.ts';
-import type { Channel, Keeping, Shelf } from './world.ts';
+import type { Channel, ProgramStores, Shelf } from './world.ts';
 
 /** The result for a missing object. Not every connector can distinguish dropped objects from unknown keys. */
 const absent = 'nothing is there';
 
 /** Real stores. Each is opened when a program first needs it. */
-export class Stores implements Keeping, AsyncDisposable {
+export class Stores implements ProgramStores, AsyncDisposable {
   readonly #dir: string;
   readonly #server: { readonly server: string; readonly secret: string };
   readonly #open: Map<string, Promise<Store>> = new Map();
@@ -56,7 +56,7 @@ export class Stores implements Keeping, AsyncDisposable {
 }
 
 /** Plain JavaScript instead of stores: a Map and a list. */
-export class ModelStores implements Keeping {
+export class ModelStores implements ProgramStores {
   async shelf(): Promise<Shelf> {
     const all = new Map<string, unknown>();
     let keys = 0;

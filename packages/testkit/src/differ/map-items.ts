@@ -11,7 +11,7 @@ import { make } from './values.ts';
 import type { Outcome } from './world.ts';
 
 /** Maps items, and returns a line for each result, for the error, and for the state of the source. */
-export async function mapItems(action: MapOver, { world, patience }: Scene): Promise<string[]> {
+export async function mapItems(action: MapOver, { world, stuckDetector }: Scene): Promise<string[]> {
   const { job, source, options, leave } = action;
   let open = 0;
   function* items(): Generator<MapItem> {
@@ -36,7 +36,7 @@ export async function mapItems(action: MapOver, { world, patience }: Scene): Pro
   const isStream = source === 'stream' && action.breaks !== true;
   const all = isStream ? Readable.from(items()) : source === 'slow' ? slowly() : items();
   const lines: string[] = [];
-  const end = await patience.settle(async () => {
+  const end = await stuckDetector.settle(async () => {
     try {
       for await (const result of world.map(job, all, options))
         if (lines.push(options.partial === true ? textOfOutcome(result) : textOf(result)) === leave) break;

@@ -9,7 +9,7 @@ import * as jobs from './jobs.ts';
 import { ModelStores } from './keeping.ts';
 import type { Stage } from './stage.ts';
 import { constants, nodes as names, shards } from './stage.ts';
-import type { Keeping, World } from './world.ts';
+import type { ProgramStores, World } from './world.ts';
 
 /**
  * A cluster in this process: the real coordinator and agents, with links in memory. Jobs run inside their agents. It is much faster
@@ -17,7 +17,7 @@ import type { Keeping, World } from './world.ts';
  */
 export class MemoryStage implements Stage {
   readonly world: World;
-  readonly keeping: Keeping = new ModelStores();
+  readonly stores: ProgramStores = new ModelStores();
   readonly nodes: readonly MemoryNode[];
   readonly observer: Operator;
   readonly #cluster: Cluster;

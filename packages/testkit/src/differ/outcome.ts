@@ -20,7 +20,7 @@ class StuckError extends Error {
 }
 
 /** How often a busy machine gets more time. */
-const most = 6;
+const max = 6;
 
 /** Detects that a test program is stuck. */
 export class StuckDetector {
@@ -42,7 +42,7 @@ export class StuckDetector {
       const look = async (times: number): Promise<void> => {
         const began = performance.now();
         await this.#control().catch(() => undefined);
-        if (times === most || performance.now() - began < this.#ms / 20) reject(new StuckError());
+        if (times === max || performance.now() - began < this.#ms / 20) reject(new StuckError());
         else timer = setTimeout(() => void look(times + 1), this.#ms);
       };
       timer = setTimeout(() => void look(1), this.#ms);

@@ -21,19 +21,19 @@ export async function perform({ actions }: Program, scene: Scene): Promise<strin
 async function performOne(action: Action, scene: Scene): Promise<string[]> {
   switch (action.do) {
     case 'ask':
-      return [await scene.patience.settle(() => ask(action, scene.world))];
+      return [await scene.stuckDetector.settle(() => ask(action, scene.world))];
     case 'read':
       return read(action, scene);
     case 'measure':
-      return [await scene.patience.settle(() => measure(action, scene.world))];
+      return [await scene.stuckDetector.settle(() => measure(action, scene.world))];
     case 'query':
-      return [await scene.patience.settle(() => querySales(action, scene.world))];
+      return [await scene.stuckDetector.settle(() => querySales(action, scene.world))];
     case 'map':
       return mapItems(action, scene);
     case 'talk':
       return talk(action, scene);
     case 'keep':
-      return [await scene.patience.settle(() => keep(action, scene.world))];
+      return [await scene.stuckDetector.settle(() => keep(action, scene.world))];
     case 'shelve':
       return shelve(action, scene);
     case 'follow':
@@ -81,11 +81,11 @@ async function measure({ rows: numbers, groups, level, over }: Measure, world: W
 }
 
 async function querySales(query: Query, world: World): Promise<string> {
-  const { verb, over, direction, nulls, limit, least = 0 } = query;
+  const { verb, over, direction, nulls, limit, least: min = 0 } = query;
   const { options, by } = spreadOf(over);
   const args = { query, parts: partsOf(over), by };
   if (verb === 'groups' || verb === 'streamed') {
-    const selection = { where: [['rows', '>=', least]], orderBy: [{ field: 'revenue', direction }], limit };
+    const selection = { where: [['rows', '>=', min]], orderBy: [{ field: 'revenue', direction }], limit };
     if (verb === 'streamed')
       return textOf(await world.groups('salesByDay', args, { ...options, ...selection }).toArray());
     return textOf(await world.reduce('salesByDay', args, { ...options, ...selection }));
@@ -105,10 +105,13 @@ async function querySales(query: Query, world: World): Promise<string> {
   return textOf(pages);
 }
 
-async function talk({ kind, messages, atOnce = false }: Talk, { world, name, patience }: Scene): Promise<string[]> {
+async function talk(
+  { kind, messages, atOnce = false }: Talk,
+  { world, name, stuckDetector }: Scene,
+): Promise<string[]> {
   const actor = world.actor(kind, name);
   const send = (message: Talk['messages'][number]): Promise<string> =>
-    patience.settle(async () => {
+    stuckDetector.settle(async () => {
       if (message.say === 'all') {
         const rows: unknown[] = [];
         for await (const row of actor.stream('all')) if (rows.push(row) === message.leave) break;
@@ -145,8 +148,8 @@ async function keep({ value, how }: Keep, world: World): Promise<string> {
 }
 
 /** Performs operations on a store, or on a Map in plain JavaScript. */
-async function shelve({ in: kind, moves }: Shelve, { keeping, patience }: Scene): Promise<string[]> {
-  const shelf = await keeping.shelf(kind);
+async function shelve({ in: kind, moves }: Shelve, { stores, stuckDetector }: Scene): Promise<string[]> {
+  const shelf = await stores.shelf(kind);
   const keys = new Map<number, string>();
   const all: string[] = [];
   for (const { move, at, value } of moves) {
@@ -155,24 +158,25 @@ async function shelve({ in: kind, moves }: Shelve, { keeping, patience }: Scene)
       if (move === 'put') return void keys.set(at, await shelf.put(make(value)));
       return key === undefined ? 'never put' : shelf[move](key);
     };
-    all.push(`${move} ${at}: ${await patience.settle(async () => textOf(await act()))}`);
+    all.push(`${move} ${at}: ${await stuckDetector.settle(async () => textOf(await act()))}`);
   }
   for (const key of keys.values()) await shelf.drop(key);
   return all;
 }
 
 /** Each follower gets all values in order, even if it started late. */
-async function followAll({ values, followers, batch }: Follow, { keeping, patience }: Scene): Promise<string[]> {
-  const channel = await keeping.channel(batch);
+async function followAll({ values, followers, batch }: Follow, { stores, stuckDetector }: Scene): Promise<string[]> {
+  const channel = await stores.channel(batch);
   const follow = (): Promise<string> =>
-    patience.settle(async () => {
+    stuckDetector.settle(async () => {
       const all: unknown[] = [];
       for await (const value of channel.follow()) all.push(value);
       return textOf(all);
     });
   const following = Array.from({ length: followers }, follow);
   const sent: string[] = [];
-  for (const value of values) sent.push(await patience.settle(async () => textOf(await channel.send(make(value)))));
+  for (const value of values)
+    sent.push(await stuckDetector.settle(async () => textOf(await channel.send(make(value)))));
   await channel.close();
   return [...sent, ...(await Promise.all([...following, follow()]))];
 }

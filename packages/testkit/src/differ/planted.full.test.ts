@@ -19,8 +19,8 @@ const sound = (world: World): World => world;
 function compare(program: Program, mistake: (world: World) => World): Promise<Difference | undefined> {
   const scene = (world: World) => ({
     world,
-    keeping: new ModelStores(),
-    patience: new StuckDetector(10_000),
+    stores: new ModelStores(),
+    stuckDetector: new StuckDetector(10_000),
     name: 'test',
   });
   return compareWorlds(

@@ -16,7 +16,7 @@ interface Stats {
 /** Worker nodes in their own processes. Disposing it throws if a process, a socket or a file is left. */
 export class ProcessStage implements Stage {
   readonly world: World;
-  readonly keeping: Stores;
+  readonly stores: Stores;
   readonly #lab: ChaosLab;
   readonly #cluster: Cluster;
 
@@ -25,7 +25,7 @@ export class ProcessStage implements Stage {
     this.#lab = lab;
     this.#cluster = cluster;
     this.world = cluster;
-    this.keeping = new Stores(dir, { server, secret });
+    this.stores = new Stores(dir, { server, secret });
   }
 
   static async open(): Promise<ProcessStage> {
@@ -46,7 +46,7 @@ export class ProcessStage implements Stage {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.keeping[Symbol.asyncDispose]();
+    await this.stores[Symbol.asyncDispose]();
     await this.#cluster.close();
     await this.#lab.close();
   }

@@ -10,18 +10,18 @@ import { make } from './values.ts';
 import type { Outcome, Rows, World } from './world.ts';
 
 /** Reads rows as the program says. Returns each row and how the stream ended. */
-export async function read(action: Read, { world, patience }: Scene): Promise<string[]> {
+export async function read(action: Read, { world, stuckDetector }: Scene): Promise<string[]> {
   const all: unknown[] = [];
   let end: string;
   const control = new AbortController();
   let missing: readonly Outcome[] = [];
   try {
     const rows = begin(action, world, control.signal);
-    const left = await readRows(rows, action.reader, { all, patience, abort: () => control.abort() });
+    const left = await readRows(rows, action.reader, { all, stuckDetector, abort: () => control.abort() });
     end = left ? 'left' : 'end';
     ({ missing } = rows);
   } catch (error) {
-    end = patience.failed(error);
+    end = stuckDetector.failed(error);
     control.abort();
   }
   return promised(action, { all, missing, end });
@@ -46,12 +46,16 @@ function begin({ verb, job, script, given, ...action }: Read, world: World, sign
 
 interface Into {
   readonly all: unknown[];
-  readonly patience: StuckDetector;
+  readonly stuckDetector: StuckDetector;
   readonly abort: () => void;
 }
 
 /** Reads the rows. Returns whether it left before the end. */
-async function readRows(rows: Rows, { by, leave, rest }: Reader, { all, patience, abort }: Into): Promise<boolean> {
+async function readRows(
+  rows: Rows,
+  { by, leave, rest }: Reader,
+  { all, stuckDetector, abort }: Into,
+): Promise<boolean> {
   const next = stepsOf(rows, by);
   try {
     for (;;) {
@@ -59,13 +63,13 @@ async function readRows(rows: Rows, { by, leave, rest }: Reader, { all, patience
         if (leave.how === 'abort') abort();
         return true;
       }
-      const batch = await patience.inTime(next());
+      const batch = await stuckDetector.inTime(next());
       if (batch === undefined) return false;
       all.push(...batch.slice(0, leave === undefined ? Infinity : leave.after - all.length));
       if (rest !== undefined && all.length % rest.every === 0) await sleep(rest.ms);
     }
   } finally {
-    await patience.inTime(rows.return());
+    await stuckDetector.inTime(rows.return());
   }
 }
 

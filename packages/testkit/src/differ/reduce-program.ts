@@ -1,7 +1,7 @@
 import type { Program } from './program.ts';
 
 /** Maximum number of runs to reduce one program. */
-const most = 120;
+const max = 120;
 
 type Tree = unknown;
 
@@ -79,7 +79,7 @@ function* smallerLists(list: readonly Tree[]): Generator<Tree> {
 
 /** Shrinks a program as long as it still fails. */
 export async function reduceProgram(program: Program, fails: (program: Program) => Promise<boolean>): Promise<Program> {
-  let left = most;
+  let left = max;
   let smallest = program;
   for (let found = true; found && left > 0;) {
     found = false;

@@ -1,13 +1,13 @@
 import type { Order } from './jobs.ts';
 import type { StuckDetector } from './outcome.ts';
 import type { Over, Target } from './program.ts';
-import type { Keeping, World } from './world.ts';
+import type { ProgramStores, World } from './world.ts';
 
 /** The cluster or model in which a program runs, and its stores. */
 export interface Scene {
   readonly world: World;
-  readonly keeping: Keeping;
-  readonly patience: StuckDetector;
+  readonly stores: ProgramStores;
+  readonly stuckDetector: StuckDetector;
   /** Unique for each run. The names of its actors start with it. */
   readonly name: string;
 }

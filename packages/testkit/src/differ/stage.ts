@@ -2,12 +2,12 @@ import type { ShardMap } from '@muster/coordinator';
 import { ring } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
 import type { Action } from './program.ts';
-import type { Keeping, World } from './world.ts';
+import type { ProgramStores, World } from './world.ts';
 
 /** A cluster for programs, with stores. */
 export interface Stage extends AsyncDisposable {
   readonly world: World;
-  readonly keeping: Keeping;
+  readonly stores: ProgramStores;
   /** Describes jobs and objects that exist although no program runs. Empty: there are none. */
   leftOver(): Promise<string>;
 }

@@ -2,16 +2,16 @@ import { createHash } from 'node:crypto';
 import { types } from 'node:util';
 
 /** Texts with more characters and lists with more items than this are shortened to a hash. */
-const most = 60;
+const max = 60;
 
 const hashOf = (data: string | Uint8Array): string => createHash('sha1').update(data).digest('hex').slice(0, 12);
 
 const textOfString = (text: string): string =>
-  text.length <= most ? JSON.stringify(text) : `text of ${text.length} characters, ${hashOf(text)}`;
+  text.length <= max ? JSON.stringify(text) : `text of ${text.length} characters, ${hashOf(text)}`;
 
 function textOfBytes(name: string, { buffer, byteOffset, byteLength }: ArrayBufferView): string {
   const bytes = new Uint8Array(buffer, byteOffset, byteLength);
-  return byteLength <= most / 2
+  return byteLength <= max / 2
     ? `${name} ${Buffer.from(bytes).toString('hex')}`
     : `${name} of ${byteLength} bytes, ${hashOf(bytes)}`;
 }
@@ -28,7 +28,7 @@ function textOfException(error: Error): string {
 
 function textOfAll(open: string, items: readonly string[], close: string): string {
   const all = items.join(', ');
-  return all.length <= 4 * most ? `${open}${all}${close}` : `${open}${items.length} items, ${hashOf(all)}${close}`;
+  return all.length <= 4 * max ? `${open}${all}${close}` : `${open}${items.length} items, ${hashOf(all)}${close}`;
 }
 
 /**

@@ -59,7 +59,7 @@ export interface Channel {
 }
 
 /** The stores of programs. */
-export interface Keeping {
+export interface ProgramStores {
   shelf(kind: 'memory' | 'file' | 'server'): Promise<Shelf>;
   channel(batch: number): Promise<Channel>;
 }

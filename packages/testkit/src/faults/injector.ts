@@ -2,7 +2,7 @@ import type { Phase, SimProcess } from '../simulation/sim-process.ts';
 import type { World } from '../simulation/world.ts';
 import type { Fault, FaultKind, FaultOf } from './fault.ts';
 import { NetworkFaults } from './network-faults.ts';
-import { hurtStores, loseStores } from './store-faults.ts';
+import { injectStoreFaults, loseStores } from './store-faults.ts';
 import { FaultRecorder } from './toll.ts';
 
 /** Ways to break a node permanently. */
@@ -126,7 +126,7 @@ export class Injector {
       case 'store-failing':
       case 'store-full':
       case 'store-slow':
-        return hurtStores(this.#world, this.#recorder, fault);
+        return injectStoreFaults(this.#world, this.#recorder, fault);
       case 'store-lost':
         return loseStores(this.#world, this.#recorder, fault);
       default:

@@ -5,13 +5,13 @@ import { brokenForGood } from './injector.ts';
 
 /** Number of requests that must succeed in sequence, and the timeout of each. */
 const canaries = 50;
-const canaryPatience = 1_000;
+const canaryTimeout = 1_000;
 
 /**
  * Checks liveness. Heals a core of the cluster, and breaks the rest permanently. Two leases later, fifty requests to the core
  * must succeed.
  */
-export async function demandLife(world: World, injector: Injector): Promise<void> {
+export async function checkLiveness(world: World, injector: Injector): Promise<void> {
   const random = world.random.fork('core');
   const some = random.shuffled(world.nodes);
   const core = some.slice(0, 1 + random.int(some.length));
@@ -25,7 +25,7 @@ export async function demandLife(world: World, injector: Injector): Promise<void
   const note = world.history.observer('world');
   for (let i = 0; i < canaries; i += 1) {
     const node = core[i % core.length] as SimNode;
-    note('canary', { node: node.id, how: await ask(world, node, canaryPatience) });
+    note('canary', { node: node.id, how: await ask(world, node, canaryTimeout) });
   }
 }
 

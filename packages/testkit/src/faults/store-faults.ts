@@ -1,17 +1,17 @@
-import type { Ailment } from '../machines/store-health.ts';
+import type { StoreProblem } from '../machines/store-health.ts';
 import type { World } from '../simulation/world.ts';
 import type { FaultOf } from './fault.ts';
 import type { FaultRecorder } from './toll.ts';
 
 type Ailing = 'store-failing' | 'store-full' | 'store-slow';
-const ailments: Readonly<Record<Ailing, Ailment>> = {
+const ailments: Readonly<Record<Ailing, StoreProblem>> = {
   'store-failing': 'failing',
   'store-full': 'full',
   'store-slow': 'slow',
 };
 
 /** Injects faults into the stores for a while. It only counts if an operation was affected. */
-export function hurtStores(world: World, recorder: FaultRecorder, fault: FaultOf<Ailing>): void {
+export function injectStoreFaults(world: World, recorder: FaultRecorder, fault: FaultOf<Ailing>): void {
   let isFelt = false;
   const felt = (): void => {
     if (!isFelt) recorder.count(fault.kind);

@@ -2,7 +2,7 @@ import type { Clock } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 
 /** Temporary problems of a store. */
-export type Ailment = 'failing' | 'full' | 'slow';
+export type StoreProblem = 'failing' | 'full' | 'slow';
 
 /** Delay of a slow store's answer in ms. */
 const slowness = 700;
@@ -10,12 +10,12 @@ const slowness = 700;
 /** The current problems of one store, and their effects on requests. */
 export class StoreHealth {
   /** Each with a function to call when it affects a request. */
-  readonly #ailments: Set<{ readonly what: Ailment; readonly felt: () => void }> = new Set();
+  readonly #ailments: Set<{ readonly what: StoreProblem; readonly felt: () => void }> = new Set();
   /** Deletes all values. Returns whether there were any. */
   lose: () => boolean = () => false;
 
   /** Starts a problem. The returned function ends it. */
-  ail(what: Ailment, felt: () => void): () => void {
+  ail(what: StoreProblem, felt: () => void): () => void {
     const ailment = { what, felt };
     this.#ailments.add(ailment);
     return () => void this.#ailments.delete(ailment);
@@ -32,7 +32,7 @@ export class StoreHealth {
     if (this.#has('slow')) await new Promise<void>((resolve) => clock.after(slowness, resolve));
   }
 
-  #has(what: Ailment): boolean {
+  #has(what: StoreProblem): boolean {
     const found = [...this.#ailments].filter((ailment) => ailment.what === what);
     for (const { felt } of found) felt();
     return found.length > 0;

@@ -9,7 +9,7 @@ import type { Path } from './path.ts';
 const reset: LinkEnd = { by: 'reset', code: 1006, reason: '' };
 const vanished: LinkEnd = { by: 'silent', code: 1006, reason: 'ETIMEDOUT' };
 /** How long a kernel repeats unacknowledged data, in ns. */
-const tcpPatience = 900e9;
+const tcpTimeout = 900e9;
 
 /** Maximum size of the data that the kernels of both sides hold for one direction, in bytes. */
 const kernelBuffer = 256 * 1024;
@@ -84,8 +84,7 @@ export class Connection {
     this.#lost = true;
     for (const link of [this.near, this.far]) {
       link.flow.destroy();
-      if (this[told ?? 'near'] !== link || told === undefined)
-        this.#loop.after(tcpPatience, () => link.learn(vanished));
+      if (this[told ?? 'near'] !== link || told === undefined) this.#loop.after(tcpTimeout, () => link.learn(vanished));
     }
     if (told !== undefined) this[told].learn(reset);
   }

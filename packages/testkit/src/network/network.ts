@@ -22,7 +22,7 @@ import type { SimProcess } from '../simulation/sim-process.ts';
 import { Connection } from './connection.ts';
 import { Path } from './path.ts';
 
-interface Booth {
+interface BoundListener {
   readonly handshake: HandshakeAcceptor;
   readonly options: ListenOptions;
   readonly process: SimProcess;
@@ -42,7 +42,7 @@ interface CutOff {
 }
 
 /** Time in ns between two polls of connections that are not idle. */
-const lookAgain = 5e6;
+const pollAgain = 5e6;
 
 /** A network of machines: the real handshake over simulated paths, and connections with all kinds of faults. */
 export class Network {
@@ -55,7 +55,7 @@ export class Network {
   readonly #entropy: Entropy;
   readonly #machines: Map<string, Machine> = new Map();
   readonly #paths: Map<string, Path> = new Map();
-  readonly #booths: Map<string, Booth> = new Map();
+  readonly #booths: Map<string, BoundListener> = new Map();
   readonly #cutOffs: Set<CutOff> = new Set();
   #port = 40_000;
 
@@ -102,7 +102,7 @@ export class Network {
   whenIdle(process: SimProcess, run: () => void): void {
     const own = [...this.connections].filter(({ near }) => near.process === process && !near.gone);
     if (own.every(({ near, far }) => near.flow.isIdle && far.flow.isIdle)) run();
-    else if (!process.isDead) this.#loop.after(lookAgain, () => this.whenIdle(process, run));
+    else if (!process.isDead) this.#loop.after(pollAgain, () => this.whenIdle(process, run));
   }
 
   /** Number of links to a node that a coordinator's process considers open. */
@@ -204,7 +204,7 @@ export class Network {
   }
 
   #judge(
-    { handshake, options: { accept, identity }, process: listener }: Booth,
+    { handshake, options: { accept, identity }, process: listener }: BoundListener,
     dialler: SimProcess,
     request: Parameters<HandshakeAcceptor['judge']>[0],
     [out, back]: readonly [Path, Path],

@@ -32,8 +32,8 @@ export const bugsOfRows: readonly Planted[] = [
     name: 'windows-beyond-the-budget',
     breaks: 'Wide windows share one budget.',
     plant: () =>
-      override(WindowBudget.prototype, 'grant', (real, most) => {
-        return { ...real(most), bytes: defaults.windowBudget };
+      override(WindowBudget.prototype, 'grant', (real, max) => {
+        return { ...real(max), bytes: defaults.windowBudget };
       }),
   },
   {
@@ -45,9 +45,9 @@ export const bugsOfRows: readonly Planted[] = [
     name: 'early-end-drops-last-row',
     breaks: 'Every received row is delivered.',
     plant: () =>
-      override(RowGatherer.prototype, 'take', (real, most) => {
-        const rows = real(most);
-        return rows.length >= most ? rows.slice(0, -1) : rows;
+      override(RowGatherer.prototype, 'take', (real, max) => {
+        const rows = real(max);
+        return rows.length >= max ? rows.slice(0, -1) : rows;
       }),
   },
   {

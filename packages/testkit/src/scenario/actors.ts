@@ -1,5 +1,5 @@
 import { Caller } from './request.ts';
-import type { Life } from './workload.ts';
+import type { CoordinatorRun } from './workload.ts';
 
 const kinds = { add: 8, look: 3, hang: 0.7, throws: 0.7, dies: 0.7 };
 type Kind = keyof typeof kinds;
@@ -22,7 +22,7 @@ const pair = ['d', 'e'] as const;
 const every = 500;
 
 /** A few actors that get bursts of messages, crash, and are idle for a while. */
-export function actors(life: Life): void {
+export function actors(life: CoordinatorRun): void {
   const { coordinator, random, open } = life;
   const caller = new Caller(coordinator.process, life.note);
   const ask = (kind = random.weighed(kinds), key = random.pick(keys)): void => {

@@ -3,7 +3,7 @@ import type { Script, Step } from '@muster/worker/testing';
 import { asksFor, rulesOf } from '@muster/worker/testing';
 import type { SimCoordinator } from '../machines/sim-coordinator.ts';
 import { Caller } from './request.ts';
-import { repeat, type Life } from './workload.ts';
+import { repeat, type CoordinatorRun } from './workload.ts';
 
 export interface Transfer {
   readonly id: string;
@@ -65,7 +65,7 @@ const every = 500;
 const timeout = 10_000;
 
 /** Random transfers between durable accounts: one account records the debit, and calls the other. */
-export function bank(life: Life): void {
+export function bank(life: CoordinatorRun): void {
   const { coordinator, random, note } = life;
   const caller = new Caller(coordinator.process, note);
   const ask = (): void => {
@@ -83,7 +83,7 @@ export function bank(life: Life): void {
 }
 
 /** Asks each account for its bookings until it answers. */
-export async function audit(coordinator: SimCoordinator, note: Life['note']): Promise<void> {
+export async function audit(coordinator: SimCoordinator, note: CoordinatorRun['note']): Promise<void> {
   const read = async (account: string): Promise<void> => {
     note('audit', { account });
     while (!coordinator.closed) {

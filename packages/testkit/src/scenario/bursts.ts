@@ -1,12 +1,12 @@
 import type { SimRow } from './sim-row.ts';
 import { Caller } from './request.ts';
-import type { Life } from './workload.ts';
+import type { CoordinatorRun } from './workload.ts';
 
 /** Milliseconds between two bursts, on average. */
 const every = 4_000;
 
 /** More exclusive streams at once than a node has slots in their lane, which has more slots than the node has executors. */
-export function bursts({ coordinator, nodes, note, random, next, open }: Life): void {
+export function bursts({ coordinator, nodes, note, random, next, open }: CoordinatorRun): void {
   const { cluster, process } = coordinator;
   const caller = new Caller(process, note);
   const ask = (): Promise<void> => {

@@ -2,7 +2,7 @@ import type { Script } from '@muster/worker/testing';
 import { rulesOf } from '@muster/worker/testing';
 import type { Listeners } from './request.ts';
 import { Caller } from './request.ts';
-import { repeat, type Life } from './workload.ts';
+import { repeat, type CoordinatorRun } from './workload.ts';
 
 const rules = rulesOf('note', { idleMs: 10_000 }, { keeps: true });
 
@@ -30,7 +30,7 @@ const actorsPerNode = 40;
 const every = 40;
 
 /** More actors than executors, and jobs that need some. The callers listen to what happens to their requests. */
-export function crowded(life: Life): void {
+export function crowded(life: CoordinatorRun): void {
   const { coordinator, nodes, note, random, next } = life;
   const { cluster, process } = coordinator;
   const caller = new Caller(process, note);

@@ -2,7 +2,7 @@ import { ValueCodec } from '@muster/rexi';
 import type { Script } from '@muster/worker/testing';
 import { rulesOf } from '@muster/worker/testing';
 import { Caller } from './request.ts';
-import { repeat, type Life } from './workload.ts';
+import { repeat, type CoordinatorRun } from './workload.ts';
 
 const codec = new ValueCodec();
 const rules = rulesOf('ledger', { durable: true, idleMs: 3_000, restart: { maxRestarts: 20, withinMs: 1_000 } });
@@ -28,7 +28,7 @@ const keys = ['a', 'b', 'c'];
 const every = 300;
 
 /** Calls a few durable actors. Coordinators that see different nodes start them in several places. */
-export function durable(life: Life): void {
+export function durable(life: CoordinatorRun): void {
   const { coordinator, random } = life;
   const caller = new Caller(coordinator.process, life.note);
   const ask = (): void => {

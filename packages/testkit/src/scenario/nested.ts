@@ -1,6 +1,6 @@
 import { Caller } from './request.ts';
 import type { Family } from './nested-jobs.ts';
-import { repeat, type Life } from './workload.ts';
+import { repeat, type CoordinatorRun } from './workload.ts';
 
 const kinds = { parent: 5, careless: 3, doomed: 1, left: 2 };
 type Kind = keyof typeof kinds;
@@ -13,10 +13,10 @@ const expected: Readonly<Record<Kind, readonly string[]>> = {
 };
 
 /** Maximum number of open requests in one incarnation of the process. */
-const most = 8;
+const max = 8;
 
 /** Requests jobs that request other jobs, which wait for them or end before them in all possible ways. */
-export function nested(life: Life): void {
+export function nested(life: CoordinatorRun): void {
   const { coordinator, random } = life;
   const { clock } = coordinator.process;
   const caller = new Caller(coordinator.process, life.note);
@@ -40,6 +40,6 @@ export function nested(life: Life): void {
     under -= 1;
   };
   repeat(life, 400, () => {
-    if (under < most) void ask(random.weighed(kinds));
+    if (under < max) void ask(random.weighed(kinds));
   });
 }

@@ -2,7 +2,7 @@ import type { ObjectRef } from '@muster/worker/testing';
 import { contentOf } from './object-jobs.ts';
 import { Caller } from './request.ts';
 import { stored } from './stored.ts';
-import { repeat, type Life } from './workload.ts';
+import { repeat, type CoordinatorRun } from './workload.ts';
 
 /** An object that an incarnation of the coordinator knows. */
 export interface KnownObject {
@@ -16,21 +16,21 @@ const kinds = { put: 4, putForOneself: 1, fetch: 5, has: 3, drop: 0.5, fetchHere
 type Kind = keyof typeof kinds;
 
 /** Maximum number of remembered objects. They may no longer exist. */
-const most = 24;
+const max = 24;
 
 /** Jobs create objects, use them at other nodes, drop and forget them. No object may outlive its owners. */
-export function objects(life: Life): void {
+export function objects(life: CoordinatorRun): void {
   new Objects(life).goOn();
   stored(life);
 }
 
 class Objects {
-  readonly #life: Life;
+  readonly #life: CoordinatorRun;
   readonly #caller: Caller;
   /** Nobody owns the objects of an earlier incarnation. */
   readonly #known: KnownObject[];
 
-  constructor(life: Life) {
+  constructor(life: CoordinatorRun) {
     this.#life = life;
     this.#caller = new Caller(life.coordinator.process, life.note);
     this.#known = life.remembered as KnownObject[];
@@ -57,7 +57,7 @@ class Objects {
       const [of, ref] = (await coordinator.cluster.call(kind, size)) as [ObjectRef<string>, string];
       note('object-made', { key: of.key, ref, size, kept: kind === 'put' });
       this.#known.push({ of, ref, life: coordinator.life });
-      if (this.#known.length > most) this.#known.shift();
+      if (this.#known.length > max) this.#known.shift();
       return ref;
     });
   }

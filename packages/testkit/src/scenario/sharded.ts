@@ -4,25 +4,25 @@ import type { SimRow } from './sim-row.ts';
 import type { Asked } from './request.ts';
 import { Caller } from './request.ts';
 import { answerOf, argsOf, sixteenth, sixteenths } from './shard-jobs.ts';
-import { repeat, type Life } from './workload.ts';
+import { repeat, type CoordinatorRun } from './workload.ts';
 
 const kinds = { cover: 4, quorum: 2, hedged: 3, alone: 2, reshard: 1 };
 
 /** Maximum number of open requests in one incarnation of the process. */
-const most = 12;
+const max = 12;
 
 /** Covers rings whose overlapping shards change meanwhile, and asks several replicas or a single one. */
-export function sharded(life: Life): void {
+export function sharded(life: CoordinatorRun): void {
   new Sharded(life).goOn();
 }
 
 class Sharded {
-  readonly #life: Life;
+  readonly #life: CoordinatorRun;
   readonly #caller: Caller;
   #version = 2;
   #open = 0;
 
-  constructor(life: Life) {
+  constructor(life: CoordinatorRun) {
     this.#life = life;
     this.#caller = new Caller(life.coordinator.process, life.note);
     this.#reshard();
@@ -30,7 +30,7 @@ class Sharded {
 
   goOn(): void {
     repeat(this.#life, 350, () => {
-      if (this.#open < most) void this.#one(this.#life.random.weighed(kinds));
+      if (this.#open < max) void this.#one(this.#life.random.weighed(kinds));
     });
   }
 

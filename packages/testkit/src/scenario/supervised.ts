@@ -1,7 +1,7 @@
 import type { ChildSpec, Running, Strategy, SupervisorEvent, SupervisorOptions } from '@muster/worker';
 import { startSupervisor, supervisorChild } from '@muster/worker';
 import type { Random } from '../simulation/random.ts';
-import type { Life } from './workload.ts';
+import type { CoordinatorRun } from './workload.ts';
 import { quiet } from './workload.ts';
 
 const strategies: readonly Strategy[] = ['one-for-one', 'one-for-all', 'rest-for-one'];
@@ -11,17 +11,17 @@ const shutdown = 400;
 const stops = [0, 5, 100, 350, 2_000];
 
 /** A service with supervised parts that make calls: one supervisor with two groups of three parts, which fail. */
-export function supervised(life: Life): void {
+export function supervised(life: CoordinatorRun): void {
   quiet(life);
   void new Service(life).run();
 }
 
 class Service {
-  readonly #life: Life;
+  readonly #life: CoordinatorRun;
   readonly #random: Random;
   #supervisors = 0;
 
-  constructor(life: Life) {
+  constructor(life: CoordinatorRun) {
     this.#life = life;
     this.#random = life.random.fork('service');
   }

@@ -7,9 +7,9 @@ import type { Asked, Reading } from './request.ts';
 import { Caller } from './request.ts';
 
 /** The actions of a coordinator's users in one incarnation of its process. Everything that it starts ends with the process. */
-export type Scenario = (life: Life) => void;
+export type Scenario = (life: CoordinatorRun) => void;
 
-export interface Life {
+export interface CoordinatorRun {
   readonly coordinator: SimCoordinator;
   readonly nodes: readonly string[];
   readonly random: Random;
@@ -26,7 +26,7 @@ export interface Life {
 }
 
 /** Calls `act` at random times, on average `every` ms apart, as long as callers start requests. */
-export function repeat(life: Life, every: number, act: () => void): void {
+export function repeat(life: CoordinatorRun, every: number, act: () => void): void {
   const { coordinator, random, open } = life;
   coordinator.process.clock.after(random.exponential(every), () => {
     if (!open() || coordinator.closed) return;
@@ -36,7 +36,7 @@ export function repeat(life: Life, every: number, act: () => void): void {
 }
 
 /** Maximum number of open requests in one incarnation of the process. */
-const most = 16;
+const max = 16;
 
 const kinds = {
   answer: 5,
@@ -83,42 +83,42 @@ const ends: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Random calls and streams of all kinds. Callers read fast, slowly, or stop early. This is the default scenario. */
-export function mixed(life: Life): void {
+export function mixed(life: CoordinatorRun): void {
   new Workload(life).goOn();
 }
 
 /** Only fast calls and short streams, so that most traffic is that of the protocol itself. */
-export function quiet(life: Life): void {
+export function quiet(life: CoordinatorRun): void {
   new Workload(life, { answer: 3, seasonal: 1, rows: 1, calledStream: 0.5 }, 1_500).goOn();
 }
 
 /** Requests with pauses between them, in which sessions may end. */
-export function sparse(life: Life): void {
+export function sparse(life: CoordinatorRun): void {
   new Workload(life, { answer: 3, work: 2, hang: 2, rows: 2, left: 1, scatter: 1 }, 4_000).goOn();
 }
 
 /** Callers soon cancel all requests, so that kills overtake casts and reach jobs that wait for a slot. */
-export function fickle(life: Life): void {
+export function fickle(life: CoordinatorRun): void {
   new Workload(life, { fickle: 4, answer: 2, narrow: 1, hang: 1, rows: 1, left: 1 }).goOn();
 }
 
 /** Callers wait longer than a silent session is kept. */
-export function patient(life: Life): void {
+export function patient(life: CoordinatorRun): void {
   new Workload(life, { answer: 3, patient: 2, deaf: 1, endless: 1, rows: 1 }).goOn();
 }
 
 /** Jobs often end their process, usually with new arguments, beside other jobs of their lane. */
-export function brittle(life: Life): void {
+export function brittle(life: CoordinatorRun): void {
   new Workload(life, { crashes: 4, dies: 2, brittle: 3, answer: 3, rows: 1 }, 300).goOn();
 }
 
 /** Only short requests, so that a second coordinator leaves room for the first one. */
-export function brief(life: Life): void {
+export function brief(life: CoordinatorRun): void {
   new Workload(life, { answer: 3, work: 2, hang: 2, rows: 3, left: 1, scatter: 1 }, 1_500).goOn();
 }
 
 /** Only streams and scatters, for acks, windows and replacements. */
-export function streams(life: Life): void {
+export function streams(life: CoordinatorRun): void {
   new Workload(life, {
     rows: 4,
     narrowRows: 1,
@@ -134,13 +134,13 @@ export function streams(life: Life): void {
 
 /** The callers of one simulated run, which make the requests of its scenario. */
 class Workload {
-  readonly #life: Life;
+  readonly #life: CoordinatorRun;
   readonly #caller: Caller;
   readonly #weights: Partial<Record<Kind, number>>;
   readonly #every: number;
   #open = 0;
 
-  constructor(life: Life, weights: Partial<Record<Kind, number>> = kinds, every = 700) {
+  constructor(life: CoordinatorRun, weights: Partial<Record<Kind, number>> = kinds, every = 700) {
     this.#life = life;
     this.#caller = new Caller(life.coordinator.process, life.note);
     this.#weights = weights;
@@ -149,7 +149,7 @@ class Workload {
 
   goOn(): void {
     repeat(this.#life, this.#every, () => {
-      if (this.#open < most) void this.#one();
+      if (this.#open < max) void this.#one();
     });
   }
 
@@ -293,8 +293,8 @@ class Workload {
   /** Rows of all sizes in a stream of one or several parts, and some before an error. */
   async #sized(): Promise<void> {
     const { coordinator, random, nodes } = this.#life;
-    const most = random.chance(0.01) ? largest : 60_000;
-    const sizes = Array.from({ length: 1 + random.int(6) }, () => random.pick([0, 0, 1, 40, 300, 2_000, most]));
+    const max = random.chance(0.01) ? largest : 60_000;
+    const sizes = Array.from({ length: 1 + random.int(6) }, () => random.pick([0, 0, 1, 40, 300, 2_000, max]));
     // A full batch, whose ack may wait, before a row that needs the whole window.
     const rows = sizes.length >= 5 ? { batch: 2, sizes: [20_000, 20_000, 1_040_000, 0] } : { batch: 1, sizes };
     const args = { count: random.pick([2, 5, 12]), gap: random.pick([0, 0, 5]), ...rows };
@@ -309,10 +309,10 @@ class Workload {
     await this.#caller.read(asked, open, { ...this.#reading(), leave: Infinity });
   }
 
-  #streamArgs(least = 0): { count: number; batch: number; gap: number } {
+  #streamArgs(min = 0): { count: number; batch: number; gap: number } {
     const { random } = this.#life;
     return {
-      count: Math.max(least, random.pick([0, 1, 3, 10, 40])),
+      count: Math.max(min, random.pick([0, 1, 3, 10, 40])),
       batch: random.pick([1, 2, 5]),
       gap: random.pick([0, 0, 5, 60]),
     };

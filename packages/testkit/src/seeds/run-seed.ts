@@ -6,7 +6,7 @@ import type { Mode, SimulationResult } from '../simulate.ts';
 import { simulate } from '../simulate.ts';
 
 /** A run as data, so that another thread can do it. */
-export interface SeedOrder {
+export interface SeedRequest {
   readonly seed: number;
   readonly mode: Mode;
   /** Duration of requests and faults in virtual ms. */
@@ -34,7 +34,7 @@ export interface SeedReport {
 }
 
 /** Runs a seed with these faults. Default: those of the seed. */
-export async function replay(order: SeedOrder, faults?: readonly Fault[]): Promise<SimulationResult> {
+export async function replay(order: SeedRequest, faults?: readonly Fault[]): Promise<SimulationResult> {
   const { seed, mode, duration, kinds, planted } = order;
   const bug = planted === undefined ? undefined : plantedBug(planted);
   const unplant = bug?.plant();
@@ -47,7 +47,7 @@ export async function replay(order: SeedOrder, faults?: readonly Fault[]): Promi
 }
 
 /** Runs the simulation for one seed, and reports its violations. */
-export async function runSeed(order: SeedOrder): Promise<SeedReport> {
+export async function runSeed(order: SeedRequest): Promise<SeedReport> {
   const { seed, mode, twice = false } = order;
   const { events, simulated, fired, failpoints, violations, history } = await replay(order);
   const counts = { fired: Object.fromEntries(fired), failpoints: Object.fromEntries(failpoints) };

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import type { SeedOrder, SeedReport } from './run-seed.ts';
+import type { SeedRequest, SeedReport } from './run-seed.ts';
 import { runSeed } from './run-seed.ts';
 
 /** Size of the young generation in MiB. Almost no object survives its tick, so a large one saves the garbage collector work. */
@@ -18,7 +18,7 @@ export class SeedThreads implements AsyncDisposable {
   }
 
   /** Yields each report when it is ready. If the loop is left early, this waits for the started runs. */
-  async *run(orders: Iterable<SeedOrder>): AsyncGenerator<SeedReport, void, undefined> {
+  async *run(orders: Iterable<SeedRequest>): AsyncGenerator<SeedReport, void, undefined> {
     if (this.#workers.length === 0) for (const order of orders) yield runSeed(order);
     const queue = orders[Symbol.iterator]();
     const pending = new Map<Worker, Promise<readonly [Worker, SeedReport]>>();
@@ -48,7 +48,7 @@ export class SeedThreads implements AsyncDisposable {
 
 /** Runs seeds in this number of threads, and yields each report when it is ready. 0: in this thread. */
 export async function* runSeeds(
-  orders: Iterable<SeedOrder>,
+  orders: Iterable<SeedRequest>,
   threads: number,
 ): AsyncGenerator<SeedReport, void, undefined> {
   await using all = new SeedThreads(threads);

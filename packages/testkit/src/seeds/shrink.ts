@@ -1,5 +1,5 @@
 import type { Fault } from '../faults/fault.ts';
-import type { SeedOrder } from './run-seed.ts';
+import type { SeedRequest } from './run-seed.ts';
 import { replay } from './run-seed.ts';
 
 /** The remaining faults of a schedule, as positions in the schedule of the seed. */
@@ -9,10 +9,10 @@ export interface Shrunk {
 }
 
 /** Maximum number of runs for one schedule. */
-const most = 80;
+const max = 80;
 
 /** Removes faults from a schedule, first halves and then single ones, as long as the same rule is violated. */
-export async function shrink(order: SeedOrder, rule: string): Promise<Shrunk> {
+export async function shrink(order: SeedRequest, rule: string): Promise<Shrunk> {
   const { faults } = await replay(order);
   const pick = (some: readonly number[]): Fault[] => some.map((i) => faults[i] as Fault);
   let kept = faults.map((_, i) => i);
@@ -21,7 +21,7 @@ export async function shrink(order: SeedOrder, rule: string): Promise<Shrunk> {
   /** Removes this number of consecutive faults wherever possible. Returns whether anything was removed. */
   const leaveOut = async (size: number): Promise<boolean> => {
     const before = kept.length;
-    for (let at = 0; at < kept.length && runs < most; runs += 1) {
+    for (let at = 0; at < kept.length && runs < max; runs += 1) {
       const without = kept.toSpliced(at, size);
       const { violations } = await replay(order, pick(without));
       if (violations.some((violation) => violation.rule === rule)) kept = without;

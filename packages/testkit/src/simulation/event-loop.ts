@@ -20,7 +20,7 @@ const endless = 200_000;
  * `setImmediate`, as the code under test expects between two events. With many callbacks per tick, one costs 0.1 µs instead
  * of 1 µs.
  */
-const perTurn = 128;
+const perTick = 128;
 
 /** All events of a simulation, in the order of virtual time. Events at the same time are in the order of their creation. */
 export class EventLoop {
@@ -65,8 +65,8 @@ export class EventLoop {
       let over = false;
       let left = 0;
       const turn = (): void => {
-        left = perTurn;
-        for (let i = 0; i < perTurn; i += 1) setImmediate(step);
+        left = perTick;
+        for (let i = 0; i < perTick; i += 1) setImmediate(step);
       };
       const step = (): void => {
         left -= 1;

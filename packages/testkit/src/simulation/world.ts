@@ -16,7 +16,7 @@ import { killAsOperator } from '../machines/sim-operator.ts';
 import { Network } from '../network/network.ts';
 import { bankJobs } from '../scenario/bank.ts';
 import { simJobs } from '../scenario/jobs.ts';
-import type { Life, Scenario } from '../scenario/workload.ts';
+import type { CoordinatorRun, Scenario } from '../scenario/workload.ts';
 import { drift } from './drift.ts';
 import { EventLoop } from './event-loop.ts';
 import { Machine } from './machine.ts';
@@ -178,7 +178,7 @@ export class World {
       store: this.store.open(coordinator.process.clock),
       keys: this.#keys,
       open: () => this.#open,
-    } satisfies Life);
+    } satisfies CoordinatorRun);
     return coordinator;
   }
 
@@ -243,11 +243,11 @@ export class World {
   }
 
   /** Lets time pass until the promise settles, but at most `most` ms. Returns whether it has settled. */
-  async settled(promise: Promise<unknown>, most: number): Promise<boolean> {
+  async settled(promise: Promise<unknown>, max: number): Promise<boolean> {
     const state = { settled: false };
     const settle = (): void => void (state.settled = true);
     promise.then(settle, settle);
-    const until = this.now + most;
+    const until = this.now + max;
     while (!state.settled && this.now < until) await this.pass(Math.min(50, until - this.now));
     return state.settled;
   }

@@ -8,11 +8,11 @@ export interface Trial {
 }
 
 /** Runs seeds of a variant until its claim fails, up to a maximum number. */
-export async function tryVariant(variant: Variant, from: number, most: number): Promise<Trial> {
+export async function tryVariant(variant: Variant, from: number, max: number): Promise<Trial> {
   const { take, rules, faults, constants, mode = 'safety', ending = 'close' } = variant;
   const giveBack = take();
   try {
-    for (let i = 0; i < most; i += 1) {
+    for (let i = 0; i < max; i += 1) {
       const { violations } = await simulate({
         seed: from + i,
         // Otherwise, few jobs are killed before their cast was read.
@@ -25,7 +25,7 @@ export async function tryVariant(variant: Variant, from: number, most: number): 
       });
       if (violations.some(({ rule }) => rules.includes(rule))) return { outcome: 'fails', seeds: i + 1 };
     }
-    return { outcome: 'holds', seeds: most };
+    return { outcome: 'holds', seeds: max };
   } finally {
     giveBack();
   }

@@ -1,5 +1,5 @@
 import type { Registry } from '@muster/metrics';
-import type { JobManner, PartFacts } from '@muster/rexi';
+import type { JobTraits, PartFacts } from '@muster/rexi';
 import { ClusterError, movingMark, workHandler } from '@muster/rexi';
 import type { JobEntry } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
@@ -239,7 +239,7 @@ export class ActorExtension implements Extension, LazyActors {
   }
 
   /** Tells coordinators which kinds have snapshots that move. */
-  announced(): JobManner[] {
+  announced(): JobTraits[] {
     const kinds = refusesSnapshots(this.#places) ? [] : (this.loaded?.movingKinds ?? []);
     const traits = { stream: true, idempotent: false, resumable: false, ranged: false };
     return kinds.map((kind) => ({ name: kind + movingMark, ...traits }));

@@ -1,7 +1,7 @@
 import { ValueCodec } from '@muster/rexi';
 import type { VirtualClock } from '@muster/rexi/testing';
 import { virtualClock } from '@muster/rexi/testing';
-import { holdingHook, ObjectRef, type Owned } from '@muster/store';
+import { holdTokenHook, ObjectRef, type Owned } from '@muster/store';
 import { describe, expect, it, vi } from 'vitest';
 import { actor } from '../actor/define/actor.ts';
 import type { JobContext } from '../job/context.ts';
@@ -16,7 +16,7 @@ const ownership = `~owned.30000.${'A'.repeat(22)}.@nowhere/s1.${'0'.repeat(16)}.
 
 function owned(): Owned<unknown> {
   const codec = new ValueCodec({
-    refs: holdingHook({
+    refs: holdTokenHook({
       encode: () => undefined,
       decode: (key) => new ObjectRef(key),
     }),

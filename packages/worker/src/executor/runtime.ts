@@ -1,7 +1,7 @@
 import { hasTracer, SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
-import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type FinalizedRefs } from '@muster/store';
+import { holdTokenHook, lazy, onGivenAway, Store, storeCodec, swapRefs, type FinalizedRefs } from '@muster/store';
 import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
 import { describeIssues } from '../job/standard-schema.ts';
@@ -178,7 +178,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
       connector,
       clock,
       codec: (refs) => {
-        this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take) });
+        this.codec = new ValueCodec({ refs: holdTokenHook(refs, this.#heldObjects.take) });
         this.plainCodec = new ValueCodec({ refs });
         this.snapshotCodec = new ValueCodec({ refs, limits: unlimited });
         return storeCodec(refs, largeLimits);

@@ -1,5 +1,5 @@
 import { orUndefined } from '@muster/base';
-import { mostListed } from '@muster/rexi';
+import { maxListed } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
 import { wrongRule } from '../contract/actor-table.ts';
 import { checkLimits } from '../contract/limits.ts';
@@ -16,8 +16,8 @@ const maxNameBytes = 128;
 export function readEntries(json: string): JobEntry[] {
   const entries = orUndefined((): unknown => JSON.parse(json));
   if (!Array.isArray(entries) || !entries.every(isEntry)) throw new InvalidMessage('a table of jobs that is none');
-  if (entries.length > mostListed)
-    throw new InvalidMessage(`a table of ${entries.length} jobs; the limit is ${mostListed}`);
+  if (entries.length > maxListed)
+    throw new InvalidMessage(`a table of ${entries.length} jobs; the limit is ${maxListed}`);
   return entries;
 }
 

@@ -2,7 +2,7 @@ import type { Carrier, Trace } from '@muster/base';
 import { badOptions } from '@muster/base';
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown, withConversion } from '@muster/rexi';
-import { TransferPin, escortOf, handOver, takeBack } from '@muster/store';
+import { TransferPin, pinOf, handOver, takeBack } from '@muster/store';
 import type { AskFrame } from './pieces.ts';
 import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './pieces.ts';
 
@@ -116,11 +116,11 @@ export class ChildCall {
     const { codec } = this.#port;
     let head: Uint8Array = empty;
     try {
-      const carries = escortOf(body)?.texts;
+      const carries = pinOf(body)?.texts;
       head = handOver(() =>
         withConversion(true, () => codec.pack(carries === undefined ? begin : { ...begin, carries }, 'options')),
       );
-      if ((escortOf(head) ?? escortOf(body)) !== undefined) this.#escort([head, body]);
+      if ((pinOf(head) ?? pinOf(body)) !== undefined) this.#escort([head, body]);
       if (!fitsWhole({ head, body })) {
         await sendPieces(this.#aside, this.#number, head, codec);
         this.#assertOpen();
@@ -137,7 +137,7 @@ export class ChildCall {
 
   /** @throws ClusterError `bad_options` if an owned or borrowed object would reach several jobs */
   #escort(messages: readonly object[]): void {
-    const escorts = messages.flatMap((message) => escortOf(message) ?? []);
+    const escorts = messages.flatMap((message) => pinOf(message) ?? []);
     TransferPin.assertSingle(escorts, this.job);
     this.#escorts = escorts;
     for (const escort of escorts) {

@@ -1,5 +1,5 @@
 import type {
-  JobManner,
+  JobTraits,
   Clock,
   Constants,
   Kill,
@@ -109,7 +109,7 @@ interface Conversation {
 }
 
 /** The properties of the jobs, for coordinators. */
-function jobsOf({ jobs }: Executors): JobManner[] {
+function jobsOf({ jobs }: Executors): JobTraits[] {
   return [...jobs.values()].map(({ name, stream, idempotent = false, resumable = false, ranged = false }) => ({
     name,
     stream,
@@ -530,7 +530,7 @@ export class Agent {
     this.#scheduleExpiry();
   }
 
-  #withMarks(jobs: readonly JobManner[]): readonly JobManner[] {
+  #withMarks(jobs: readonly JobTraits[]): readonly JobTraits[] {
     return [...jobs, ...this.jobs.extensions.flatMap((each) => each.announced?.() ?? [])];
   }
 

@@ -1,4 +1,4 @@
-import type { Cast, JobManner, NodeFacts, OperationName, PartFacts, Peer } from '@muster/rexi';
+import type { Cast, JobTraits, NodeFacts, OperationName, PartFacts, Peer } from '@muster/rexi';
 import type { JobEntry } from '../contract/executor.ts';
 import type { HandOver } from '../contract/hand-over.ts';
 import type { JobKind } from './jobs/job.ts';
@@ -16,7 +16,7 @@ export interface Extension {
   sessionEnded?(session: Session): void;
 
   /** The entries that a coordinator is sent beside the jobs of the module. */
-  announced?(): readonly JobManner[];
+  announced?(): readonly JobTraits[];
   /** `read` returns the value of the request. */
   readonly requests?: Partial<Record<OperationName, (peer: Peer, read: () => unknown) => unknown>>;
   readonly facts?: Partial<NodeFacts> | undefined;

@@ -1,5 +1,5 @@
-import type { Constants, JobManner, LinkEnd, Message, Role, Supports } from '@muster/rexi';
-import { CloseCode, graceAtEnd, mostListed } from '@muster/rexi';
+import type { Constants, JobTraits, LinkEnd, Message, Role, Supports } from '@muster/rexi';
+import { CloseCode, graceAtEnd, maxListed } from '@muster/rexi';
 import type { SessionView } from '../contract/views.ts';
 import { DeadlineHeap } from '../supervisor/agenda.ts';
 import type { Labels } from './labels.ts';
@@ -91,7 +91,7 @@ interface Incarnation {
 
 export interface SessionsOptions {
   readonly constants: Constants;
-  readonly jobs: () => readonly JobManner[];
+  readonly jobs: () => readonly JobTraits[];
   /** Default: none. */
   readonly labels?: Labels | undefined;
   readonly defaults?: 'start' | undefined;
@@ -417,7 +417,7 @@ export class Sessions {
     return links.map((link) => ({
       do: 'send',
       link,
-      message: { type: 'fenced', killed: one.killed, left: left.slice(0, mostListed) },
+      message: { type: 'fenced', killed: one.killed, left: left.slice(0, maxListed) },
     }));
   }
 }

@@ -8,7 +8,7 @@ import type {
   FromRunner,
   Keyring,
   NodeFacts,
-  QueueQuestion,
+  QueueRequest,
   QueueTrouble,
   RunnerSetup,
   Timer,
@@ -163,7 +163,7 @@ export class QueueRunner {
   }
 
   /** Observers cannot send messages to a queue, so the runner asks for them. @throws ClusterError `unavailable` */
-  async look(question: QueueQuestion): Promise<unknown> {
+  async look(question: QueueRequest): Promise<unknown> {
     const serial = (this.#serial += 1);
     const answer = new Promise<Seen>((seen) => this.#inspections.set(serial, seen));
     this.tell({ do: 'look', serial, question });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { ValueCodec } from '@muster/rexi';
-import { Life } from '@muster/rexi/testing';
+import { LongRun } from '@muster/rexi/testing';
 import { describe, it } from 'vitest';
 import { Inbox, maxFrameBytes } from './inbox.ts';
 import type { MessageCodec } from './message-codec.ts';
@@ -10,7 +10,7 @@ import { Outbox } from './outbox.ts';
 
 /** Sends messages through one outbox and one inbox, over a socket that writes late and reads into the same memory. */
 function expectDelivery<W extends { readonly type: string }>(
-  life: Life,
+  life: LongRun,
   codec: MessageCodec<W>,
   make: (n: number) => W,
 ): void {
@@ -43,7 +43,7 @@ function expectDelivery<W extends { readonly type: string }>(
 
 describe('Over a long life', { timeout: 60_000 }, () => {
   it('the jobs that an agent sends arrive unchanged, and stay so', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const usual = { type: 'run', alone: false, inlineUpTo: undefined, trace: undefined, actor: undefined } as const;
       const run = (task: number): ToExecutor => ({
         ...usual,
@@ -58,7 +58,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     }));
 
   it('the rows and replies of an executor arrive unchanged', () =>
-    Life.run((life) =>
+    LongRun.run((life) =>
       expectDelivery(life, executorCodec, (task): FromExecutor =>
         life.int(2) === 0
           ? { type: 'rows', task, count: 1, batch: life.bytes(20) }
@@ -67,7 +67,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
     ));
 
   it('each part gets arguments of its own, whatever earlier parts did to theirs', () =>
-    Life.run((life) => {
+    LongRun.run((life) => {
       const codec = new ValueCodec();
       const spoil = (value: unknown): void => {
         if (typeof value !== 'object' || value === null) return;

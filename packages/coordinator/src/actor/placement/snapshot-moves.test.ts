@@ -1,5 +1,5 @@
 import { systemClock } from '@muster/base';
-import type { SnapshotAnswer, SnapshotOrder } from '@muster/rexi';
+import type { SnapshotAnswer, SnapshotCommand } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import type { SnapshotMovesOptions } from './snapshot-moves.ts';
@@ -100,7 +100,7 @@ describe('Nodes remember who has snapshots:', () => {
 
   function among(answers: Record<string, SnapshotAnswer>, options: Partial<SnapshotMovesOptions> = {}) {
     const nodes = Object.keys(answers).map((name) => ({ name, address: name, state: 'up', jobs }));
-    const told: [string, SnapshotOrder][] = [];
+    const told: [string, SnapshotCommand][] = [];
     const moves = new SnapshotMoves({
       clock: systemClock,
       nodes: () => nodes,

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/base';
 import { ClusterError, messageOf, pause } from '@muster/base';
-import type { SnapshotAnswer, SnapshotOrder, SnapshotPiece } from '@muster/rexi';
+import type { SnapshotAnswer, SnapshotCommand, SnapshotPiece } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { noActor } from './log-answer.ts';
@@ -11,7 +11,7 @@ export interface SnapshotMovesOptions extends Pick<RostersOptions, 'patience'> {
   readonly nodes: () => readonly ActorHost[];
   /** Whether the nodes are known to be all that exist. Default: no. */
   readonly isComplete?: () => boolean;
-  readonly ask: (node: ActorHost, name: ActorName, order: SnapshotOrder) => Promise<SnapshotAnswer>;
+  readonly ask: (node: ActorHost, name: ActorName, order: SnapshotCommand) => Promise<SnapshotAnswer>;
 }
 
 interface Heard extends SnapshotAnswer {
@@ -309,7 +309,7 @@ export class SnapshotMoves {
     return this.#options.nodes().filter((node) => node !== than && reachable.has(node.state) && takesPart(node));
   }
 
-  async #hear(node: ActorHost, name: ActorName, command: SnapshotOrder): Promise<Heard> {
+  async #hear(node: ActorHost, name: ActorName, command: SnapshotCommand): Promise<Heard> {
     const answer = await this.#options.ask(node, name, command);
     this.#stores.set(node.name, answer.store);
     this.#holders.set(node.name, answer.holders);

@@ -4,7 +4,7 @@ import { badUsage, needed } from '@muster/base/cli';
 import { many, printable, table } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import { LogError } from '@muster/log';
-import type { FailedMessage, FailedOrder } from '@muster/rexi';
+import type { FailedMessage, FailedMessageCommand } from '@muster/rexi';
 import type { StoredActors } from '@muster/worker';
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
@@ -112,7 +112,7 @@ function chosenBy([actor = '', word = '']: readonly string[]): { actor: string; 
 }
 
 /** Resolves with how many failures the order concerns. */
-async function resolveFailed(cluster: Cluster, actor: string, order: FailedOrder): Promise<number> {
+async function resolveFailed(cluster: Cluster, actor: string, order: FailedMessageCommand): Promise<number> {
   const { kind, key } = partsOf(actor);
   const answer = await cluster.actor(kind, key).call('$wake', { failed: order });
   const { reason, resolved = 0 } = answer as { readonly reason: string; readonly resolved?: number };

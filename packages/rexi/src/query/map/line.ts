@@ -48,8 +48,8 @@ export class ResultBuffer<Row> {
     this.#read = this.#passed - this.#ready.length;
   }
 
-  take(most: number): Row[] {
-    return this.#ready.splice(0, most);
+  take(max: number): Row[] {
+    return this.#ready.splice(0, max);
   }
 
   /** Removes the results that wait for an earlier one. */

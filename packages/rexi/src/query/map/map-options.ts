@@ -5,7 +5,7 @@ import { anInteger, aSwitch, badOptions, messageOf, shown } from '@muster/base';
 export const mapCallsPerNode = 16;
 
 /** How a map takes its items and delivers their results. */
-export interface MapManner {
+export interface MapRunOptions {
   /**
    * The most calls that run at once. A batch is one call. Default: 16 for each node, at most 1,024. Without this option, further
    * short calls may wait at the nodes, and long ones with a timeout are held back until a node has a slot for them.
@@ -37,7 +37,7 @@ export interface MapManner {
   readonly partial?: boolean;
 }
 
-export const mapRules: Rules<MapManner> = {
+export const mapRules: Rules<MapRunOptions> = {
   concurrency: anInteger(1),
   ordered: aSwitch,
   batch: anInteger(1, 10_000),

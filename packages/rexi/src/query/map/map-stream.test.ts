@@ -110,9 +110,9 @@ describe('a map', () => {
     });
     const longest = fc.integer({ min: 1, max: 5 });
     await fc.assert(
-      fc.asyncProperty(fc.array(item, { maxLength: 25 }), manner, longest, async (some, options, most) => {
+      fc.asyncProperty(fc.array(item, { maxLength: 25 }), manner, longest, async (some, options, max) => {
         const items = some.map((one, n) => ({ ...one, n }));
-        const { got, read, seen } = mapOf(items, { ...options, partial: true, retry: { job_failed: 1 } }, most);
+        const { got, read, seen } = mapOf(items, { ...options, partial: true, retry: { job_failed: 1 } }, max);
         expect(await read(10_000)).toBe('end');
         const outcomes = got as { index: number; item: Item; value?: number; error?: ClusterError }[];
         if (!options.ordered) outcomes.sort((a, b) => a.index - b.index);

@@ -3,7 +3,7 @@ import { backoffDelay, ClusterError, JobError, onAbort } from '@muster/base';
 import type { RowSource } from '../../row-reader.ts';
 import { Items } from './items.ts';
 import { ResultBuffer } from './line.ts';
-import type { MapManner } from './map-options.ts';
+import type { MapRunOptions } from './map-options.ts';
 
 // Runs `cluster.map`: calls a job for each item of a source, with bounded concurrency and buffering. Its steps:
 //
@@ -48,7 +48,7 @@ export interface MapPort {
 }
 
 /** The options that a map reads itself. */
-export type MappingOptions = MapManner & { readonly signal?: AbortSignal; readonly retry?: Retries };
+export type MappingOptions = MapRunOptions & { readonly signal?: AbortSignal; readonly retry?: Retries };
 
 /** What a map has done so far. */
 export interface MapStats {
@@ -351,7 +351,7 @@ function errorOfItem(error: ClusterError, index: number, item: unknown): Cluster
 type Retries = { readonly [Code in ErrorCode]?: number };
 
 /** How the retries of a map are divided between the map and its calls. */
-interface Shares {
+interface RetrySplit {
   /** The map repeats an item whose job has thrown. A call would ask every node for each retry. */
   readonly thrown: number;
   readonly ofCall: Retries | undefined;
@@ -359,7 +359,7 @@ interface Shares {
   readonly ofBatch: Retries;
 }
 
-function retriesOf(retry: Retries = {}): Shares {
+function retriesOf(retry: Retries = {}): RetrySplit {
   const { job_failed: thrown = 0, ...others } = retry;
   const never = Object.fromEntries(Object.entries(others).filter(([, times]) => times === 0));
   return {

@@ -184,9 +184,9 @@ describe('For any distribution of rows, a measure equals plain JavaScript', () =
     const rows = Array.from({ length: 30_000 }, (_, n) => (n % 10 === 0 ? -1 : n > 20_000 && n % 7 === 0 ? -2 : n));
     const found = over([rows.slice(0, 11_000), rows.slice(11_000)], frequent(3, same<number>));
     expect(found.slice(0, 2).map(({ value }) => value)).toEqual([-1, -2]);
-    for (const { value, count: least, atMost } of found) {
+    for (const { value, count: min, atMost } of found) {
       const exact = rows.filter((row) => row === value).length;
-      expect([least <= exact, exact <= atMost, atMost - least < 30]).toEqual([true, true, true]);
+      expect([min <= exact, exact <= atMost, atMost - min < 30]).toEqual([true, true, true]);
     }
   });
 });

@@ -5,7 +5,7 @@ import type { Block, GroupColumns, GroupPart } from './group-columns.ts';
 import { mergedRuns } from './runs.ts';
 import type { Finished, GroupField } from './selection.ts';
 import { orderOf, sortFieldsOf } from './selection.ts';
-import type { Bundle, PageRow, Place, ReducerOrder } from './shuffle.ts';
+import type { Bundle, PageRow, PagePosition, ReducerCommand } from './shuffle.ts';
 import { addSlice, groupsIn, hashOf, pagesOf, Slicer } from './shuffle.ts';
 
 export interface ReducerPort {
@@ -28,14 +28,14 @@ const fetches = 8;
  * on the groups alone, so another reducer can continue at any position.
  */
 export class Reducer {
-  readonly #order: ReducerOrder;
+  readonly #order: ReducerCommand;
   readonly #port: ReducerPort;
   /** The fetched slices of buckets that are still to come. */
   readonly #slices: Map<number, Uint8Array[]> = new Map();
   readonly #forms: Map<string, string> = new Map();
   #fields: readonly GroupField[] | undefined;
 
-  constructor(order: ReducerOrder, port: ReducerPort) {
+  constructor(order: ReducerCommand, port: ReducerPort) {
     this.#order = order;
     this.#port = port;
   }
@@ -133,10 +133,10 @@ export class Reducer {
   /** The pages of one run after a position. */
   async *#pagesOf(
     run: Iterable<readonly Finished[]> | AsyncIterable<readonly Finished[]>,
-    from: Place,
+    from: PagePosition,
   ): AsyncGenerator<PageRow, void> {
     const { limit = Infinity } = this.#order.selection;
-    let to: Place = { bucket: from.bucket, count: 0, sum: 0 };
+    let to: PagePosition = { bucket: from.bucket, count: 0, sum: 0 };
     for await (const groups of run) {
       let at = Math.min(groups.length, Math.max(0, from.count - to.count));
       to = behind(to, groups.slice(0, at));
@@ -156,7 +156,7 @@ function* unpacked(pages: [Uint8Array, number][], codec: ValueCodec): Generator<
   for (let next = pages.shift(); next !== undefined; next = pages.shift()) yield groupsIn(next[0], codec);
 }
 
-function behind({ bucket, count, sum }: Place, groups: readonly Finished[]): Place {
+function behind({ bucket, count, sum }: PagePosition, groups: readonly Finished[]): PagePosition {
   return { bucket, count: count + groups.length, sum: groups.reduce((all, { key }) => (all + hashOf(key)) | 0, sum) };
 }
 

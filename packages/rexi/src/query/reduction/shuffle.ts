@@ -35,16 +35,16 @@ export interface Bundle {
 }
 
 /** How far a reducer has come: in the run that begins with `bucket`, behind `count` groups whose hashes add up to `sum`. */
-export interface Place {
+export interface PagePosition {
   readonly bucket: number;
   readonly count: number;
   readonly sum: number;
 }
 
-export interface ReducerOrder {
+export interface ReducerCommand {
   readonly do: 'reduce';
   readonly bundles: readonly Bundle[];
-  readonly from: Place;
+  readonly from: PagePosition;
   readonly last: number;
   readonly selection: Selection;
   /** Whether all its buckets are one run. Otherwise each is a run of its own. */
@@ -53,7 +53,7 @@ export interface ReducerOrder {
   readonly isMixed?: boolean;
 }
 
-export type ShuffleOrder = { readonly do: 'partition'; readonly blocks?: boolean } | ReducerOrder;
+export type ShuffleCommand = { readonly do: 'partition'; readonly blocks?: boolean } | ReducerCommand;
 
 /** The request cannot be answered, whichever node is asked. */
 interface Refusal {
@@ -67,7 +67,7 @@ export interface PageRow {
   readonly page: Uint8Array;
   readonly fields: readonly GroupField[];
   /** The position after the page. */
-  readonly to: Place;
+  readonly to: PagePosition;
 }
 
 /** `lost`: why a bundle could not be fetched. */
@@ -231,16 +231,12 @@ export function addSlice(groups: Pick<Groups, 'addBlock' | 'addPart'>, slice: Ui
 }
 
 /** Packs finished groups into pages of at most `most`, each with its number of groups. */
-export function* pagesOf(
-  groups: readonly Finished[],
-  most: number,
-  codec: ValueCodec,
-): Generator<[Uint8Array, number]> {
+export function* pagesOf(groups: readonly Finished[], max: number, codec: ValueCodec): Generator<[Uint8Array, number]> {
   for (let at = 0; at < groups.length;) {
     const first = groups[at] as Finished;
     const heading = { keyLength: first.key.length, names: Object.keys(first.value), kinds: [] };
     const cells: unknown[] = [];
-    for (const end = Math.min(at + most, groups.length); at < end; at += 1) {
+    for (const end = Math.min(at + max, groups.length); at < end; at += 1) {
       const { key, value } = groups[at] as Finished;
       if (!hasNames(heading, key, value)) break;
       for (const part of key) cells.push(part);

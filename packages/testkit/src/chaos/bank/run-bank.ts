@@ -11,7 +11,7 @@ import { now } from '../process/child.ts';
 import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
-import { endRun, sentence, type RunOrder } from '../runs/run.ts';
+import { endRun, sentence, type RunRequest } from '../runs/run.ts';
 import type { RunReport } from '../runs/run-report.ts';
 import type { BankStrike, Scenario } from '../runs/scenario.ts';
 import { Bank, writeJobs } from './bank.ts';
@@ -20,7 +20,7 @@ import { startLogServer } from './log-server.ts';
 const strikes: readonly BankStrike[] = ['kill', 'drain', 'unlist', 'roll-back', 'partition'];
 
 /** Runs the bank workload, injects each kind of fault into its nodes once, and audits the accounts. */
-export async function runBank(order: RunOrder, store: NonNullable<Scenario['bank']>): Promise<RunReport> {
+export async function runBank(order: RunRequest, store: NonNullable<Scenario['bank']>): Promise<RunReport> {
   const server = store === 'lmdb' ? undefined : await startLogServer(store);
   const dir = mkdtempSync(join(tmpdir(), 'muster-bank-'));
   try {
@@ -31,7 +31,7 @@ export async function runBank(order: RunOrder, store: NonNullable<Scenario['bank
   }
 }
 
-async function run({ scenario, seed }: RunOrder, jobs: string, args: readonly string[]): Promise<RunReport> {
+async function run({ scenario, seed }: RunRequest, jobs: string, args: readonly string[]): Promise<RunReport> {
   const began = now();
   const random = new Random(`${scenario.name}/${seed}`);
   writeJobs(jobs);

@@ -9,9 +9,9 @@ import { until } from '../process/wait.ts';
 import type { Strike } from '../runs/scenario.ts';
 import { readNotes, type Note } from './notes.ts';
 import { brokenPromises } from './promises.ts';
-import { Service, type ServiceOrder } from './service.ts';
+import { Service, type ServiceCommand } from './service.ts';
 
-type Role = ServiceOrder['role'];
+type Role = ServiceCommand['role'];
 
 /** Of claims, in ms: the rows of a killed consumer come back in the course of a run. */
 export const lease = 3_000;
@@ -82,7 +82,7 @@ export class Pipeline {
   #start(role: Role): Service {
     const { dir, addresses, secret, env, timeline } = this.#lab;
     const number = this.services.length;
-    const order: ServiceOrder = {
+    const order: ServiceCommand = {
       role,
       notes: join(dir, `notes-${number}`),
       cluster: { nodes: addresses, secret, minNodes: 0 },

@@ -5,7 +5,7 @@ import { now } from '../process/child.ts';
 import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
-import { endRun, sentence, type RunOrder } from '../runs/run.ts';
+import { endRun, sentence, type RunRequest } from '../runs/run.ts';
 import type { RunReport } from '../runs/run-report.ts';
 import { lifeOf, storyOfNodes, type Story } from '../runs/story.ts';
 import { lease, Pipeline } from './pipeline.ts';
@@ -15,7 +15,7 @@ const jobs = new URL('./jobs.js', import.meta.url);
 const forgetfulJobs = new URL('./forgetful-jobs.js', import.meta.url);
 
 /** Kills the parts of a pipeline at random while rows go through it, and checks the results that its services got. */
-export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder): Promise<RunReport> {
+export async function runBatch({ scenario, seed, isPlanted = false }: RunRequest): Promise<RunReport> {
   const began = now();
   const random = new Random(`${scenario.name}/${seed}`);
   const lab = await chaosLab({

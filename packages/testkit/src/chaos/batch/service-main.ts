@@ -6,7 +6,7 @@ import { openSync, writeSync } from 'node:fs';
 import { Random } from '../../simulation/random.ts';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Note } from './notes.ts';
-import type { ServiceOrder } from './service.ts';
+import type { ServiceCommand } from './service.ts';
 
 type Unstamped<Each> = Each extends Note ? Omit<Each, 'at'> : never;
 
@@ -14,7 +14,7 @@ process.on('disconnect', () => process.exit(0));
 const state = { isStopped: false };
 // Listens before the order is awaited, since the order and the stop may arrive in one read.
 process.on('message', (message) => (state.isStopped ||= message === 'stop'));
-const [order] = (await once(process, 'message')) as [ServiceOrder];
+const [order] = (await once(process, 'message')) as [ServiceCommand];
 const random = new Random(order.seed);
 const file = openSync(order.notes, 'a');
 
@@ -127,7 +127,7 @@ const batches = await insist(() =>
     storage: nodeUnits({ cluster }, order.nodes, { copies: 2 }),
   }),
 );
-const roles: Readonly<Record<ServiceOrder['role'], () => Promise<unknown>>> = {
+const roles: Readonly<Record<ServiceCommand['role'], () => Promise<unknown>>> = {
   produce: () => produce(batches),
   double: () => consume(batches, ['id', 'text'], double),
   check: () => consume(batches, ['id', 'double'], (claim) => check(batches, claim)),

@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { Child } from '../process/child.ts';
 
-export interface ServiceOrder {
+export interface ServiceCommand {
   readonly role: 'produce' | 'double' | 'check' | 'settle' | 'read';
   /** The file of its notes. */
   readonly notes: string;
@@ -21,10 +21,10 @@ const main = fileURLToPath(new URL('./service-main.js', import.meta.url));
 
 /** Starts and controls one service process of the pipeline workload. */
 export class Service extends Child {
-  readonly order: ServiceOrder;
+  readonly order: ServiceCommand;
   readonly #process: ChildProcess;
 
-  constructor(order: ServiceOrder, env: NodeJS.ProcessEnv) {
+  constructor(order: ServiceCommand, env: NodeJS.ProcessEnv) {
     const child = spawn(process.execPath, [main], { env, stdio: ['ignore', 'pipe', 'pipe', 'ipc'] });
     super(child);
     this.#process = child;

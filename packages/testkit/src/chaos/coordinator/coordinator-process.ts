@@ -71,8 +71,8 @@ export class CoordinatorProcess extends Child {
   }
 
   /** Starts to call a job at a steady rate. */
-  async load(everyMs: number, most: number, job: string, args: object): Promise<void> {
-    await this.tell('load', everyMs, most, job, args);
+  async load(everyMs: number, max: number, job: string, args: object): Promise<void> {
+    await this.tell('load', everyMs, max, job, args);
   }
 
   async loaded(): Promise<LoadState> {

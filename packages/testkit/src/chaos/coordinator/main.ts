@@ -3,7 +3,7 @@ import { orUndefined } from '@muster/base';
 import type { Cluster, ConnectOptions } from '@muster/coordinator';
 import { connect, ScatterError } from '@muster/coordinator';
 import { now } from '../process/child.ts';
-import type { CommandReply, Failure, LoadState, Order, RequestState, Verb } from './words.ts';
+import type { CommandReply, Failure, LoadState, CoordinatorCommand, RequestState, Verb } from './words.ts';
 
 /** A request and its state. */
 type Following = { -readonly [Fact in keyof RequestState]: RequestState[Fact] } & { readonly abort: AbortController };
@@ -94,9 +94,9 @@ class Load {
   readonly #state = { answered: 0, open: 0, held: 0, failed: {} as Record<string, number>, refusedWithin: 0 };
   readonly #timer: NodeJS.Timeout;
 
-  constructor(everyMs: number, most: number, job: string, args: object) {
+  constructor(everyMs: number, max: number, job: string, args: object) {
     this.#timer = setInterval(() => {
-      if (this.#state.open >= most) this.#state.held += 1;
+      if (this.#state.open >= max) this.#state.held += 1;
       else void this.#call(job, args);
     }, everyMs);
   }
@@ -156,8 +156,8 @@ const verbs: Readonly<Record<string, (...args: never[]) => unknown>> = {
     };
     void counted(() => follow(state, run));
   },
-  load(everyMs: number, most: number, job: string, args: object) {
-    load = new Load(everyMs, most, job, args);
+  load(everyMs: number, max: number, job: string, args: object) {
+    load = new Load(everyMs, max, job, args);
   },
   loaded: () => load?.state,
   stopLoad: () => load?.stop(),
@@ -178,7 +178,7 @@ const verbs: Readonly<Record<string, (...args: never[]) => unknown>> = {
   close: () => connected().close(),
 };
 
-process.on('message', async ({ id, verb, args }: Order) => {
+process.on('message', async ({ id, verb, args }: CoordinatorCommand) => {
   try {
     const value: unknown = await verbs[verb]?.(...(args as never[]));
     answer(id, { value });

@@ -3,7 +3,7 @@
 /** `ask` sends a message to an actor: the job is `kind.message`, and the option `key` selects the actor. */
 export type Verb = 'call' | 'stream' | 'scatter' | 'ask';
 
-export interface Order {
+export interface CoordinatorCommand {
   readonly id: number;
   readonly verb: string;
   readonly args: readonly unknown[];

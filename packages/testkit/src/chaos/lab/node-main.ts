@@ -4,7 +4,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import { rmSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import type { Line } from './node-process.ts';
-import { NodeCommands, type Order } from './orders.ts';
+import { NodeCommands, type NodeCommand } from './orders.ts';
 
 const [dir = '', command = ''] = process.argv.splice(2, 2);
 
@@ -16,7 +16,7 @@ function end(): void {
 }
 
 const commands = new NodeCommands((answer) => process.send?.(answer, () => undefined));
-process.on('message', (order) => commands.obey(order as Order));
+process.on('message', (order) => commands.obey(order as NodeCommand));
 subscribe('muster:history', (line) => commands.noted(line as Line));
 
 if (process.connected) {

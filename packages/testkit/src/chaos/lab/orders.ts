@@ -4,7 +4,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import { signalAll } from '../process/machine.ts';
 import type { Line, Trap } from './node-process.ts';
 
-export type Order = 'objects' | { readonly trap?: Trap };
+export type NodeCommand = 'objects' | { readonly trap?: Trap };
 
 export class NodeCommands {
   /** The latest job whose caller a trap has halted. */
@@ -21,7 +21,7 @@ export class NodeCommands {
     subscribe('muster:objects', (started) => (this.#objects ??= started as Objects));
   }
 
-  obey(order: Order): void {
+  obey(order: NodeCommand): void {
     if (order === 'objects') return this.#answer({ objects: this.#objects?.list() });
     this.#trap = order.trap;
     this.trapped = undefined;

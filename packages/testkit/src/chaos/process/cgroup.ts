@@ -80,9 +80,9 @@ export class Cgroup {
   }
 
   /** Limits bytes, or processes and threads. Infinity: no limit. */
-  limit(most: number): void {
+  limit(max: number): void {
     const none = this.#controller === 'memory' && this.#dialect.frozen[0] === 'FROZEN' ? '-1' : 'max';
-    this.#write(most === Infinity ? none : String(most));
+    this.#write(max === Infinity ? none : String(max));
   }
 
   /** Freezes the processes, like those of a paused machine. */

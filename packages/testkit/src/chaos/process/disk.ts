@@ -34,15 +34,15 @@ export function canMount(): boolean {
 const fillerName = 'filler';
 
 /** Fills the disk with a file that `makeRoom` removes. @throws ChaosError if `most` bytes fit. */
-export function fill(dir: string, most: number): void {
+export function fill(dir: string, max: number): void {
   const file = join(dir, fillerName);
   try {
-    for (let written = 0; written <= most; written += 4_096) writeFileSync(file, Buffer.alloc(4_096), { flag: 'a' });
+    for (let written = 0; written <= max; written += 4_096) writeFileSync(file, Buffer.alloc(4_096), { flag: 'a' });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return;
     throw error;
   }
-  throw new ChaosError(`${dir} has room for more than ${most} bytes, so it is not a small file system.`);
+  throw new ChaosError(`${dir} has room for more than ${max} bytes, so it is not a small file system.`);
 }
 
 export function makeRoom(dir: string): void {

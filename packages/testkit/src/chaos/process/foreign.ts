@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 /** Interval between two samples in ms. */
 const every = 200;
 /** If other programs have this number of running processes per processor on average, lateness proves nothing. */
-const most = 0.25;
+const max = 0.25;
 
 /** Counts how many processes of other programs want a processor. While they do, delays are not judged. */
 export class ForeignLoad {
@@ -40,5 +40,5 @@ export class ForeignLoad {
 
 /** `seen`: the total number of processes that wanted a processor in all samples. */
 export function isBusy(seen: number, looks: number, processors: number): boolean {
-  return seen > most * processors * looks;
+  return seen > max * processors * looks;
 }

@@ -21,7 +21,7 @@ export function hasLimits(): boolean {
 /** Sets the limits of a running process. @throws ChaosError if `prlimit` is missing or fails. */
 export function limitProcess(pid: number, limits: Limits): void {
   const words = Object.entries(limits).map(
-    ([name, most]) => `--${options[name as keyof Limits]}=${most === Infinity ? hardLimit(pid, name) : most}:`,
+    ([name, max]) => `--${options[name as keyof Limits]}=${max === Infinity ? hardLimit(pid, name) : max}:`,
   );
   const { status, stderr, error } = spawnSync('prlimit', ['--pid', String(pid), ...words], { encoding: 'utf8' });
   if (error !== undefined) throw new ChaosError('Limits need the command "prlimit" (package util-linux).', error);

@@ -23,7 +23,7 @@ interface Look<T> {
   readonly rest: number;
 }
 
-async function lookOnce<T>(look: () => T | Promise<T>, since: number): Promise<Look<T>> {
+async function pollOnce<T>(look: () => T | Promise<T>, since: number): Promise<Look<T>> {
   const began = performance.now();
   const coming = look();
   const took = performance.now() - began;
@@ -39,11 +39,11 @@ export async function until<T>(what: string, look: () => T | Promise<T>, ms = 10
   const since = performance.now();
   const deadline = since + ms;
   for (;;) {
-    const { seen, rest } = await lookOnce(look, since);
+    const { seen, rest } = await pollOnce(look, since);
     if (seen !== undefined && seen !== null && seen !== false) return seen as Found<T>;
     if (performance.now() > deadline) throw new LateError(`Timed out after ${ms} ms waiting for this: ${what}.`);
-    const least = performance.now() - since > patient.after ? patientLooks : 0;
-    await pause(Math.min(Math.max(rest, least), deadline - performance.now() + 1));
+    const min = performance.now() - since > patient.after ? patientLooks : 0;
+    await pause(Math.min(Math.max(rest, min), deadline - performance.now() + 1));
   }
 }
 
@@ -52,7 +52,7 @@ export async function throughout(what: string, ms: number, look: () => boolean |
   const since = performance.now();
   const end = since + ms;
   while (performance.now() < end) {
-    const { seen, rest } = await lookOnce(look, since);
+    const { seen, rest } = await pollOnce(look, since);
     if (!seen) throw new Error(`This became false within ${ms} ms: ${what}.`);
     // Its last moments are checked as well.
     await pause(Math.min(rest, Math.max(looks, (end - performance.now()) / 2)));

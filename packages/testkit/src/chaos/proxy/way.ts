@@ -7,11 +7,11 @@ import { now } from '../process/child.ts';
 export type Direction = 'up' | 'down';
 
 /** The faults of one direction. */
-export type WayFault =
+export type DirectionFault =
   'latency' | 'bandwidth' | 'slice' | 'hold' | 'black-hole' | 'reset' | 'corrupt' | 'replay' | 'inject';
 
 /** Maximum number of bytes that wait while a connection is held. Then the sender is paused, as by a full socket buffer. */
-const heldMost = 8 << 20;
+const maxHeld = 8 << 20;
 
 interface Piece {
   readonly bytes: Buffer;
@@ -19,9 +19,9 @@ interface Piece {
   readonly due: number;
 }
 
-export interface WayEvents {
+export interface DirectionEvents {
   /** Called each time that a fault affects bytes. */
-  readonly fired: (fault: WayFault, bytes: number) => void;
+  readonly fired: (fault: DirectionFault, bytes: number) => void;
   /** The connection must be reset. */
   readonly cut: () => void;
   /** All bytes were forwarded, and the sender has ended. */
@@ -56,9 +56,9 @@ export class ProxyDirection {
   readonly #from: Socket;
   readonly #to: Socket;
   readonly #random: Random;
-  readonly #events: WayEvents;
+  readonly #events: DirectionEvents;
 
-  constructor(from: Socket, to: Socket, random: Random, events: WayEvents) {
+  constructor(from: Socket, to: Socket, random: Random, events: DirectionEvents) {
     this.#from = from;
     this.#to = to;
     this.#random = random;
@@ -78,7 +78,7 @@ export class ProxyDirection {
     // Pieces stay in order, as with TCP.
     const due = Math.max(now() + late, this.#waiting.at(-1)?.due ?? 0);
     this.#waiting.push({ bytes, due });
-    if (this.rate !== Infinity || this.waiting > heldMost) this.#from.pause();
+    if (this.rate !== Infinity || this.waiting > maxHeld) this.#from.pause();
     void this.drain();
   }
 
@@ -125,13 +125,13 @@ export class ProxyDirection {
 
   /** Forwards one piece, at the configured rate. */
   async #pass({ bytes, due }: Piece): Promise<void> {
-    const most = Math.min(this.slice, this.rate === Infinity ? Infinity : Math.ceil(this.rate / 100));
+    const max = Math.min(this.slice, this.rate === Infinity ? Infinity : Math.ceil(this.rate / 100));
     this.#waiting.shift();
-    if (bytes.length > most) {
-      this.#waiting.unshift({ bytes: bytes.subarray(most), due });
-      this.#events.fired(most === this.slice ? 'slice' : 'bandwidth', bytes.length);
+    if (bytes.length > max) {
+      this.#waiting.unshift({ bytes: bytes.subarray(max), due });
+      this.#events.fired(max === this.slice ? 'slice' : 'bandwidth', bytes.length);
     }
-    const piece = this.#corrupted(bytes.subarray(0, Math.min(most, this.cutAt - this.passed)));
+    const piece = this.#corrupted(bytes.subarray(0, Math.min(max, this.cutAt - this.passed)));
     if (this.remember > 0) this.#remembered = Buffer.concat([this.#remembered, piece]).subarray(-this.remember);
     this.passed += piece.length;
     const full = !this.#to.write(piece);

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { Random } from '../../simulation/random.ts';
 import { now } from '../process/child.ts';
-import type { Direction, WayFault } from './way.ts';
+import type { Direction, DirectionFault } from './way.ts';
 import { ProxyDirection } from './way.ts';
 
 /** Events of a connection. */
@@ -9,7 +9,12 @@ export interface WireEvents {
   /** The handshake has told the caller's `role` and `from`. */
   readonly known?: (wire: Wire) => void;
   /** A fault has affected bytes of one direction. */
-  readonly fired?: (wire: Wire, fault: WayFault | 'half-open', direction: Direction | undefined, bytes: number) => void;
+  readonly fired?: (
+    wire: Wire,
+    fault: DirectionFault | 'half-open',
+    direction: Direction | undefined,
+    bytes: number,
+  ) => void;
   readonly closed?: (wire: Wire) => void;
 }
 

@@ -12,7 +12,7 @@ import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { Proxy } from '../proxy/proxy.ts';
 import { broken, type Broken } from '../runs/judge.ts';
-import { endRun, sentence, type RunOrder } from '../runs/run.ts';
+import { endRun, sentence, type RunRequest } from '../runs/run.ts';
 import type { RunReport } from '../runs/run-report.ts';
 import type { QueueRow, QueueStrike } from '../runs/scenario.ts';
 import { Copies } from './copies.ts';
@@ -23,7 +23,7 @@ import { QueueWorkload } from './works.ts';
 const constants = { lease: 3_000, heartbeat: 500, drain: 6_000 };
 
 /** Injects each kind of fault around a queue once while jobs pass through it, and checks the notes of the jobs. */
-export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunReport> {
+export async function runQueue(order: RunRequest, row: QueueRow): Promise<RunReport> {
   const dir = mkdtempSync(join(tmpdir(), 'muster-queue-'));
   const given = order.queue?.postgres;
   const database = row.log === 'postgres' && given === undefined ? new Database() : undefined;
@@ -74,7 +74,7 @@ export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunRepor
   }
 }
 
-function moduleOf({ queue: { own } = {}, isPlanted }: RunOrder, { planted }: QueueRow, queue: string): string {
+function moduleOf({ queue: { own } = {}, isPlanted }: RunRequest, { planted }: QueueRow, queue: string): string {
   const jobs = JSON.stringify(own === undefined ? new URL('./jobs.js', import.meta.url) : pathToFileURL(own.module));
   const names = (own === undefined ? ['shared', 'exclusive'] : [own.job]).map((name) => JSON.stringify(name));
   return [
@@ -86,7 +86,7 @@ function moduleOf({ queue: { own } = {}, isPlanted }: RunOrder, { planted }: Que
   ].join('\n');
 }
 
-async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scene): Promise<RunReport> {
+async function run(order: RunRequest, strikes: readonly QueueStrike[], scene: Scene): Promise<RunReport> {
   const { scenario, seed, queue: { own, count = own === undefined ? 2_000 : 100, say } = {} } = order;
   const { lab, workload, copies } = scene;
   const { ledger } = workload;

@@ -7,7 +7,7 @@ import { Random } from '../../simulation/random.ts';
 import type { Work } from './jobs.ts';
 import { note } from './notes.ts';
 
-export interface ServiceOrder {
+export interface ServiceCommand {
   readonly cluster: ConnectOptions;
   readonly queue: string;
   readonly seed: string;
@@ -22,7 +22,7 @@ export interface Portion {
 }
 
 process.on('disconnect', () => process.exit());
-const [order] = (await once(process, 'message')) as [ServiceOrder];
+const [order] = (await once(process, 'message')) as [ServiceCommand];
 const random = new Random(order.seed);
 const queue = (await connect(order.cluster)).queue(order.queue);
 let unanswered = 0;

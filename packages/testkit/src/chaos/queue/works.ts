@@ -11,7 +11,7 @@ import { processesWith, variableOf } from '../process/machine.ts';
 import { LateError } from '../process/wait.ts';
 import { Ledger } from './ledger.ts';
 import { notesBeside, type Note, type Where } from './notes.ts';
-import type { Portion, ServiceOrder } from './service-main.ts';
+import type { Portion, ServiceCommand } from './service-main.ts';
 
 /** Time in ms for which no job may begin, while the run waits for something. */
 export const patience = 120_000;
@@ -26,7 +26,7 @@ export class QueueWorkload {
   readonly heard: Map<string, number> = new Map();
   readonly #lab: ChaosLab;
   readonly #random: Random;
-  readonly #order: Pick<ServiceOrder, 'queue' | 'own'>;
+  readonly #order: Pick<ServiceCommand, 'queue' | 'own'>;
   readonly #services: Map<Child, ChildProcess> = new Map();
   readonly #file: number;
   readonly #timer: NodeJS.Timeout;
@@ -38,7 +38,7 @@ export class QueueWorkload {
       this.heard.set(String(note.where).split('/')[0] ?? '', now());
   });
 
-  constructor(lab: ChaosLab, random: Random, order: Pick<ServiceOrder, 'queue' | 'own'>) {
+  constructor(lab: ChaosLab, random: Random, order: Pick<ServiceCommand, 'queue' | 'own'>) {
     this.#lab = lab;
     this.#random = random;
     this.#order = order;
@@ -56,7 +56,7 @@ export class QueueWorkload {
     const child = fork(main, { env, execArgv: [], stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
     const service = new Child(child.on('error', () => undefined));
     const seed = String(this.#random.next());
-    child.send({ ...this.#order, cluster: { nodes, secret, minNodes: 0 }, seed } satisfies ServiceOrder, () => {});
+    child.send({ ...this.#order, cluster: { nodes, secret, minNodes: 0 }, seed } satisfies ServiceCommand, () => {});
     this.#services.set(service, child);
     timeline.note('services', 'start', `process ${service.pid}`);
     void service.ended.then(({ signal }) => {
@@ -117,10 +117,10 @@ export class QueueWorkload {
     this.#ticks += 1;
     if (this.#ticks % 5 !== 0 || this.#services.size === 0) return;
     const { accepted, waiting } = this.ledger;
-    const most = this.#order.own === undefined ? 2_000 : 20;
+    const max = this.#order.own === undefined ? 2_000 : 20;
     // Portions would gather while the services connect.
     const lacking = accepted.size === 0 ? 0 : this.goal - accepted.size;
-    const count = waiting.size > most ? 0 : Math.max(1, Math.min(most / 5, lacking));
+    const count = waiting.size > max ? 0 : Math.max(1, Math.min(max / 5, lacking));
     const portion: Portion = { count, isHard: this.#ticks % 25 === 0 };
     this.#random.pick([...this.#services.values()]).send(portion, () => undefined);
   }

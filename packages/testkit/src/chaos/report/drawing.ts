@@ -62,9 +62,9 @@ function boundOf(from: number, to: number, height: number): string {
 
 /** The label of an action, if there is room for it. */
 function wordsOf(at: number, y: number, kind: string, what: string, room: number): string {
-  const most = Math.floor(Math.min(room, width - at - 6) / 4.6);
-  const said = what.length > most ? kind : what;
-  return said.length > most ? '' : `<text class="said" x="${round(at + 4)}" y="${y + 10}">${text(said)}</text>`;
+  const max = Math.floor(Math.min(room, width - at - 6) / 4.6);
+  const said = what.length > max ? kind : what;
+  return said.length > max ? '' : `<text class="said" x="${round(at + 4)}" y="${y + 10}">${text(said)}</text>`;
 }
 
 /** The lifetime of a process. */

@@ -26,7 +26,7 @@ const hurts: ReadonlySet<Step['do']> = new Set([
 ]);
 
 /** Maximum number of open calls, high enough that they never wait for each other. */
-const mostCalls = 100_000;
+const maxCalls = 100_000;
 
 /** Carries out the steps of a scenario, and records which of them had an effect. */
 export class ScenarioRunner {
@@ -164,7 +164,7 @@ export class ScenarioRunner {
         lab.drain(victim);
         return this.#did('drain', []);
       case 'calls':
-        await lab.coordinator.load(step.every, mostCalls, 'work', { ms: 20, bytes: 100 });
+        await lab.coordinator.load(step.every, maxCalls, 'work', { ms: 20, bytes: 100 });
         return this.#did('calls', []);
       case 'old-peer':
         await comeAsOldPeer(lab.proxy(victim).port);

@@ -1,11 +1,11 @@
 import { Random } from '../../simulation/random.ts';
-import type { RunOrder } from './run.ts';
+import type { RunRequest } from './run.ts';
 import type { Scenario } from './scenario.ts';
 
 /**
  * Chooses scenarios and their seeds. The result only depends on the seed. Each scenario comes once before any is repeated.
  */
-export function planOf(seed: number, runs: number, from: readonly Scenario[]): RunOrder[] {
+export function planOf(seed: number, runs: number, from: readonly Scenario[]): RunRequest[] {
   const random = new Random(seed);
   const drawn: Scenario[] = [];
   while (drawn.length < runs && from.length > 0) drawn.push(...random.shuffled(from));

@@ -1,27 +1,27 @@
 import { expect, it } from 'vitest';
-import type { RunOrder } from './run.ts';
+import type { RunRequest } from './run.ts';
 import type { RunReport } from './run-report.ts';
 import { runAll } from './run-all.ts';
 import { scenarios } from './table.ts';
 
 /** Runs that are late while another one runs, and pass otherwise. */
-function rig(): { readonly run: (order: RunOrder) => Promise<RunReport>; readonly most: () => number } {
-  let [open, most] = [0, 0];
-  const run = async ({ seed }: RunOrder): Promise<RunReport> => {
+function rig(): { readonly run: (order: RunRequest) => Promise<RunReport>; readonly most: () => number } {
+  let [open, max] = [0, 0];
+  const run = async ({ seed }: RunRequest): Promise<RunReport> => {
     open += 1;
-    most = Math.max(most, open);
+    max = Math.max(max, open);
     const verdict = open > 1 ? 'not judged' : 'passed';
     await new Promise((done) => setImmediate(done));
     open -= 1;
     return { seed, verdict } as RunReport;
   };
-  return { run, most: () => most };
+  return { run, most: () => max };
 }
 
 const orders = [1, 2, 3, 4].map((seed) => ({ scenario: scenarios[0]!, seed }));
 
 it('runs scenarios side by side, and repeats late ones alone', async () => {
-  const { run, most } = rig();
+  const { run, most: max } = rig();
   const heard: number[] = [];
   const putOff: number[] = [];
   const reports = await runAll(
@@ -32,7 +32,7 @@ it('runs scenarios side by side, and repeats late ones alone', async () => {
     run,
   );
   expect(putOff.length).toBeGreaterThan(0);
-  expect(most()).toBe(2);
+  expect(max()).toBe(2);
   expect(reports.map(({ verdict }) => verdict)).toEqual(['passed', 'passed', 'passed', 'passed']);
   expect(new Set(heard)).toEqual(new Set([1, 2, 3, 4]));
 });

@@ -1,11 +1,11 @@
-import type { RunOrder } from './run.ts';
+import type { RunRequest } from './run.ts';
 import type { RunReport } from './run-report.ts';
 import { runBank } from '../bank/run-bank.ts';
 import { runBatch } from '../batch/run-batch.ts';
 import { runQueue } from '../queue/run-queue.ts';
 import { runScenario } from './run.ts';
 
-function runOne(order: RunOrder): Promise<RunReport> {
+function runOne(order: RunRequest): Promise<RunReport> {
   const { bank, queue, strikes, week } = order.scenario;
   if (week !== undefined) return import('../week/run-week.ts').then(({ runWeek }) => runWeek(order));
   if (queue !== undefined) return runQueue(order, queue);
@@ -18,14 +18,14 @@ function runOne(order: RunOrder): Promise<RunReport> {
  * nothing. It is repeated alone, and only the second report counts.
  */
 export async function runAll(
-  orders: readonly RunOrder[],
+  orders: readonly RunRequest[],
   beside: number,
   heard: (report: RunReport) => void,
   putOff: (report: RunReport) => void = () => undefined,
-  run: (order: RunOrder) => Promise<RunReport> = runOne,
+  run: (order: RunRequest) => Promise<RunReport> = runOne,
 ): Promise<RunReport[]> {
   const reports: RunReport[] = [];
-  const again: RunOrder[] = [];
+  const again: RunRequest[] = [];
   const waiting = [...orders];
   const hear = (report: RunReport): void => {
     reports.push(report);

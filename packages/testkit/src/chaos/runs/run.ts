@@ -23,17 +23,17 @@ import { times } from './table.ts';
 import type { ChaosRun } from './run-state.ts';
 import { Watch } from './watch.ts';
 
-export interface RunOrder {
+export interface RunRequest {
   readonly scenario: Scenario;
   readonly seed: number;
   /** Whether the bug of the scenario is planted. */
   readonly isPlanted?: boolean;
-  readonly queue?: QueueOrder;
-  readonly week?: WeekOrder;
+  readonly queue?: QueueRunRequest;
+  readonly week?: WeekRequest;
 }
 
 /** For the scenarios of a week. */
-export interface WeekOrder {
+export interface WeekRequest {
   /** Only these steps. */
   readonly steps?: readonly string[] | undefined;
   /** A built checkout of Muster, with whose nodes the week begins. */
@@ -43,7 +43,7 @@ export interface WeekOrder {
 }
 
 /** For scenarios with a queue. */
-export interface QueueOrder {
+export interface QueueRunRequest {
   /** At least this many jobs are accepted. */
   readonly count?: number | undefined;
   /** The user's job, with the path of its module. */
@@ -55,14 +55,14 @@ export interface QueueOrder {
 }
 
 const everywhere = { over: 'nodes' } as const;
-const usualLoad = ['spin', 'block', 'fork', 'tick'] as const;
+const defaultLoad = ['spin', 'block', 'fork', 'tick'] as const;
 const greedy: ReadonlySet<JobName> = new Set(['spin', 'dwell', 'flood']);
 const jobsFile = new URL('./jobs.js', import.meta.url);
 const richerJobsFile = new URL('./richer-jobs.js', import.meta.url);
 const richer: ReadonlySet<JobName> = new Set(['hoard', 'dwell']);
 
 /** Runs one scenario on its own cluster, and inspects the machine before and after. */
-export async function runScenario({ scenario, seed }: RunOrder): Promise<RunReport> {
+export async function runScenario({ scenario, seed }: RunRequest): Promise<RunReport> {
   const began = now();
   const random = new Random(`${scenario.name}/${seed}`);
   const own = { ...times, ...scenario.constants };
@@ -130,7 +130,7 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   };
 }
 
-interface Findings extends RunOrder, Pick<ChaosRun, 'lab' | 'foreignLoad'>, Pick<RunReport, 'fired' | 'story'> {
+interface Findings extends RunRequest, Pick<ChaosRun, 'lab' | 'foreignLoad'>, Pick<RunReport, 'fired' | 'story'> {
   readonly began: number;
   readonly violations: Broken[];
   /** Faults that had no effect. */
@@ -187,7 +187,7 @@ async function load(run: ChaosRun): Promise<void> {
   const { lab, scenario, requests, args, incarnations } = run;
   if (scenario.objects === true) await lab.startObjectServer();
   incarnations.add((await lab.startCoordinator()).incarnation);
-  const jobs = scenario.load ?? usualLoad;
+  const jobs = scenario.load ?? defaultLoad;
   const begin = async (some: readonly JobName[]): Promise<void> => {
     for (const job of some)
       requests.set(job, await (job === 'dwell' ? dwell(run) : lab.begin('scatter', job, args, everywhere)));

@@ -6,7 +6,7 @@ import type { LinkFault, LinkFaultKind } from '../proxy/link-fault.ts';
 export type Victim = 'coordinator' | 'guardian' | 'agent' | 'reaper' | 'executors' | 'objects';
 
 /** ms: a number, or a range for a random one. */
-export type Span = number | readonly [least: number, most: number];
+export type Span = number | readonly [min: number, max: number];
 
 /** One action on a cluster, as data. */
 export type Step =

@@ -26,7 +26,7 @@ export class Watch {
   }
 
   begin(): void {
-    void this.#look();
+    void this.#poll();
   }
 
   /** Checks again. */
@@ -83,7 +83,7 @@ export class Watch {
     }
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     for (let look = 0; !this.#over; look += 1) {
       if (look % 20 === 0) this.#lookForGuardians(now());
       this.#lookForDeaths();

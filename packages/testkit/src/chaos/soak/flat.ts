@@ -19,7 +19,7 @@ export interface Course {
 }
 
 /** Minimum number of samples for a verdict. */
-const least = 9;
+const min = 9;
 /** Share of the samples that is ignored as warming up, while code is compiled and heaps grow. */
 const warmUp = 1 / 4;
 /** Memory may grow by this amount and a tenth, because heaps vary. */
@@ -35,7 +35,7 @@ export function courseOf(name: string, samples: readonly Sample[]): Course {
   const of = (fact: 'memory' | 'descriptors'): readonly [number, number] => [median(first, fact), median(last, fact)];
   const [memory, descriptors] = [of('memory'), of('descriptors')];
   const verdict =
-    samples.length < least
+    samples.length < min
       ? 'too young'
       : memory[1] > memory[0] * 1.1 + breath
         ? 'memory grows'

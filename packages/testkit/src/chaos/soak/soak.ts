@@ -29,7 +29,7 @@ export interface SoakReport {
 const callMs = 20;
 const share = 0.6;
 /** Maximum number of open calls. */
-const mostOpen = 200;
+const maxOpen = 200;
 const betweenFaults = 60_000;
 const jobsFile = new URL('../runs/jobs.js', import.meta.url);
 
@@ -66,7 +66,7 @@ export async function soak({ minutes, seed, say }: SoakOptions): Promise<SoakRep
   const met: Record<string, number> = {};
   let load: LoadState = { answered: 0, open: 0, held: 0, failed: {}, refusedWithin: 0 };
   try {
-    await lab.coordinator.load(callMs / (share * availableParallelism()), mostOpen, 'work', {
+    await lab.coordinator.load(callMs / (share * availableParallelism()), maxOpen, 'work', {
       ms: callMs,
       bytes: 2_000,
     });
@@ -135,7 +135,7 @@ class Samples {
 
   begin(): void {
     this.#began = now();
-    void this.#look();
+    void this.#poll();
   }
 
   end(): void {
@@ -146,7 +146,7 @@ class Samples {
     return Array.from(this.#by.values(), ({ name, samples }) => courseOf(name, samples));
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     while (!this.#over) {
       const { coordinator, nodes } = this.#lab;
       this.#take(coordinator.pid, 'coordinator');

@@ -32,7 +32,7 @@ type LocalNodes = Required<Pick<ScriptOptions, 'jobs' | 'nodes' | 'args' | 'env'
 };
 
 /** What a service does before its first request. Some have no port, and some connect only when they need to. */
-interface Habits {
+interface ServiceTraits {
   readonly connects: boolean;
   readonly listens: boolean;
 }
@@ -75,7 +75,7 @@ export class Deployment {
   /** Several processes of the service use its database, for which no folder can stand. So they share a node of the sweep. */
   #sharesState = false;
   #isOpen = false;
-  #habits: Habits | undefined;
+  #habits: ServiceTraits | undefined;
 
   constructor(options: ScriptOptions) {
     this.#options = options;
@@ -407,7 +407,7 @@ export class Deployment {
     return this.service;
   }
 
-  async #learnHabits(): Promise<Habits> {
+  async #learnHabits(): Promise<ServiceTraits> {
     const { load } = this.#options;
     let listens = false;
     const hasListened = (): boolean => (listens ||= this.#listens());

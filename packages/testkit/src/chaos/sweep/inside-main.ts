@@ -10,7 +10,7 @@
 import { formatRef, type Link, type LinkHandler, type Message, type Transport } from '@muster/rexi';
 import type { WorkerNode } from '@muster/worker';
 import { connect, type Socket } from 'node:net';
-import { NodeCommands, type Order } from '../lab/orders.ts';
+import { NodeCommands, type NodeCommand } from '../lab/orders.ts';
 import { eachLine, now } from '../process/child.ts';
 
 export interface TapOptions {
@@ -46,7 +46,7 @@ class Tap {
     this.#socket = connect(options.socket).setEncoding('utf8');
     this.#socket.on(
       'data',
-      eachLine((line) => this.#heard(JSON.parse(line) as Order)),
+      eachLine((line) => this.#heard(JSON.parse(line) as NodeCommand)),
     );
     // A sweep that was killed cannot end its service.
     this.#socket.on('error', () => undefined).on('close', () => process.kill(process.pid, 'SIGKILL'));
@@ -87,7 +87,7 @@ class Tap {
     this.#socket.write(`${JSON.stringify(line, only)}\n`);
   }
 
-  #heard(order: Order | 'pass' | 'reload'): void {
+  #heard(order: NodeCommand | 'pass' | 'reload'): void {
     if (order === 'pass') this.#waiting.shift()?.();
     else if (order === 'reload')
       void this.#node?.reload().then(

@@ -57,10 +57,10 @@ export class Probe {
   }
 
   /** What has failed of the requests that arrived in this period, without the ids in their paths. Undefined: none arrived. */
-  failures(from: number, to: number, least: 400 | 500): string[] | undefined {
+  failures(from: number, to: number, min: 400 | 500): string[] | undefined {
     const notes = this.#read<{ id: number; at: number; what: string; status?: number }>('log');
     const latest = new Map(notes.filter(({ at }) => at >= from - 1 && at <= to).map((note) => [note.id, note]));
-    const failed = [...latest.values()].filter(({ status = Infinity }) => status >= least);
+    const failed = [...latest.values()].filter(({ status = Infinity }) => status >= min);
     return latest.size > 0
       ? failed.map(({ what, status }) => `${what.replaceAll(/\/[^/]*\d[^/]*/g, '/*')}: ${status ?? 'cut off'}`)
       : undefined;

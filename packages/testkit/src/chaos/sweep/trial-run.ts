@@ -147,8 +147,8 @@ export class TrialRun {
   #measure(): void {
     const { lengths, span } = this.baseline;
     const latest = workloadOf(runsSince(this.#deployment, this.#load.begun), []);
-    const least = Array.from(lengths, ([job, ms]) => [job, Math.min(ms, latest.lengths.get(job) ?? ms)] as const);
-    this.baseline = { ...this.baseline, lengths: new Map(least), span: Math.min(span, latest.span) };
+    const min = Array.from(lengths, ([job, ms]) => [job, Math.min(ms, latest.lengths.get(job) ?? ms)] as const);
+    this.baseline = { ...this.baseline, lengths: new Map(min), span: Math.min(span, latest.span) };
   }
 
   /** Runs a trial, or else the load alone, and suspects a leak if there are more objects or files afterwards. */

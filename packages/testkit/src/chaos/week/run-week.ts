@@ -8,7 +8,7 @@ import { ForeignLoad } from '../process/foreign.ts';
 import { LateError } from '../process/wait.ts';
 import { Database } from '../queue/database.ts';
 import { broken, type Broken } from '../runs/judge.ts';
-import { endRun, type RunOrder } from '../runs/run.ts';
+import { endRun, type RunRequest } from '../runs/run.ts';
 import type { RunReport } from '../runs/run-report.ts';
 import { Service } from './service.ts';
 import { jobs, WeekCluster } from './site.ts';
@@ -17,7 +17,7 @@ import type { Judge } from './user.ts';
 import { uses } from './uses.ts';
 
 /** Takes a cluster under load through the steps of the week-long test, and checks all effects after each. */
-export async function runWeek({ scenario, seed, week = {} }: RunOrder): Promise<RunReport> {
+export async function runWeek({ scenario, seed, week = {} }: RunRequest): Promise<RunReport> {
   const began = now();
   const lab = await chaosLab({ nodes: [], jobs, coordinator: false, seed });
   const [weekCluster, database, foreignLoad] = [

@@ -1,6 +1,6 @@
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import { messageOf, onAbort } from '@muster/base';
-import type { ActorFacts, FailedMessage, FailedOrder } from '@muster/rexi';
+import type { ActorFacts, FailedMessage, FailedMessageCommand } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole, Executor } from '../../contract/executor.ts';
 import type { Draining, HandOver } from '../../contract/hand-over.ts';
@@ -217,7 +217,7 @@ export class Actors implements HandOver {
   }
 
   /** Repeats or discards failed messages of an actor. Resolves with their number. @throws ClusterError */
-  async resolveFailed(kind: string, key: string, failed: FailedOrder): Promise<number> {
+  async resolveFailed(kind: string, key: string, failed: FailedMessageCommand): Promise<number> {
     const name = nameOf({ kind, key });
     const role = this.#roleOf(kind);
     const args = new ValueCodec().pack({ failed });

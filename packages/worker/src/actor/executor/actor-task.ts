@@ -1,5 +1,5 @@
 import { shown, systemEntropy, within } from '@muster/base';
-import type { ChildBegin, SubscriptionPlace, Timer } from '@muster/rexi';
+import type { ChildBegin, SubscriptionPosition, Timer } from '@muster/rexi';
 import { ClusterError, withConversion } from '@muster/rexi';
 import type { InitContext, ActorEnd, ActorOptions, Handler } from '../define/actor.ts';
 import { isSubscription, overdue, remindOf, trapOf } from '../define/orders.ts';
@@ -171,7 +171,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     const handler = (job as MessageJob).handler as unknown as (...all: unknown[]) => unknown;
     const plain: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#shownState, args, ctx]);
     const follow: LoadedJob['run'] = (from, { signal }) =>
-      handler(this.#published.follow(from as SubscriptionPlace | undefined, () => this.#greeting(), signal));
+      handler(this.#published.follow(from as SubscriptionPosition | undefined, () => this.#greeting(), signal));
     const run = isSubscription(job) ? follow : this.#checked(plain, job);
     const remind: LoadedJob['run'] = (args, ctx) => {
       const reminder = args as { readonly message: Uint8Array };

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@muster/base';
-import type { SubscriptionPlace, SubscriptionRow } from '@muster/rexi';
+import type { SubscriptionPosition, SubscriptionRow } from '@muster/rexi';
 
 /** The maximum that an actor keeps for subscribers that are behind. */
 const [maxMessages, maxBytes] = [10_000, 8 * 1024 * 1024];
@@ -25,7 +25,7 @@ export class Publications {
   #isOver = false;
 
   /** `before`: where the earlier activations have ended, as far as that is known. */
-  constructor(clock: Clock, before: SubscriptionPlace) {
+  constructor(clock: Clock, before: SubscriptionPosition) {
     this.#clock = clock;
     this.#series = before.series;
     this.count = this.#released = before.seen;
@@ -63,7 +63,7 @@ export class Publications {
 
   /** The stream of one subscriber. Without `from` it is new, and first gets the result of `greet`. */
   async *follow(
-    from: SubscriptionPlace | undefined,
+    from: SubscriptionPosition | undefined,
     greet: () => readonly unknown[],
     signal: AbortSignal,
   ): AsyncGenerator<SubscriptionRow> {

@@ -1,7 +1,7 @@
 import type { Span } from '@muster/base';
 import { AsyncResource } from 'node:async_hooks';
 import { ClusterError, droppedResult, isQueuedPart, withConversion } from '@muster/rexi';
-import { escortOf, handOver, isHoldToken, isObjectRef, soleMark } from '@muster/store';
+import { pinOf, handOver, isHoldToken, isObjectRef, soleMark } from '@muster/store';
 import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
 import type { Failure } from '../../contract/executor.ts';
@@ -363,7 +363,7 @@ export abstract class RunningTask implements HostedTask {
   #packed(value: unknown, most: number): Packed | undefined {
     try {
       const packed = this.pack(value, false);
-      return packed.value.length <= most || escortOf(packed) !== undefined ? packed : undefined;
+      return packed.value.length <= most || pinOf(packed) !== undefined ? packed : undefined;
     } catch {
       return undefined; // The store reports the error, if any.
     }

@@ -1,5 +1,5 @@
 // The executor's side of a request of `groups`: one step replaces sending a job's rows, and one replaces the job itself.
-import type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow } from '@muster/rexi';
+import type { Bundle, BundleRow, PageRow, ReducerCommand, ReducerRow } from '@muster/rexi';
 import { ClusterError, Reducer, Slicer } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import type { Columns } from '../../job/handing-over.ts';
@@ -72,7 +72,7 @@ function* bundlesOf(all: readonly Uint8Array[][]): Generator<Omit<Bundle, 'key'>
 }
 
 /** Yields the pages of a reducer. A failure that is not the job's fault is a row too, so that the node does not count it. */
-export async function* reduced(task: RunningTask, order: ReducerOrder): AsyncGenerator<ReducerRow> {
+export async function* reduced(task: RunningTask, order: ReducerCommand): AsyncGenerator<ReducerRow> {
   const { store, signal, startAfter } = task.context;
   // The coordinator resumes by itself if the job is declared resumable.
   const from = (startAfter as Partial<PageRow> | undefined)?.to ?? order.from;

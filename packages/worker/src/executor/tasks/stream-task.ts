@@ -1,4 +1,4 @@
-import type { ShuffleOrder, Timer } from '@muster/rexi';
+import type { ShuffleCommand, Timer } from '@muster/rexi';
 import { handOver } from '@muster/store';
 import { withConversion } from '@muster/rexi';
 import type { Failure, Totals } from '../../contract/executor.ts';
@@ -86,7 +86,7 @@ export class StreamTask extends RunningTask {
     return this.job.run(this.args, this.context) as AsyncGenerator;
   }
 
-  async *#shuffle(order: ShuffleOrder): AsyncGenerator {
+  async *#shuffle(order: ShuffleCommand): AsyncGenerator {
     const loaded = await (shuffling ??= loadShuffling()).catch((error: unknown) => this.#lacksShuffling(error));
     if (loaded === undefined) return;
     const { partitioned, reduced } = loaded;

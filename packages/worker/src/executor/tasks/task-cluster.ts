@@ -2,7 +2,7 @@ import { isUntraced } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import type { TransferPin } from '@muster/store';
-import { holdingHook, refHook, soleMark } from '@muster/store';
+import { holdTokenHook, refHook, soleMark } from '@muster/store';
 import type { HostedTask } from '../host.ts';
 import type { ChildPort } from '../../nested/child-call.ts';
 import type { JobCluster } from '../../nested/job-cluster.ts';
@@ -29,7 +29,7 @@ export class TaskCluster {
       decode: (key) =>
         host.soleRefs && key.startsWith(soleMark) ? host.soleRefs.hook.decode(key) : host.store.ref(key),
     };
-    const holding = holdingHook(refs, (held) => this.#held.push(held));
+    const holding = holdTokenHook(refs, (held) => this.#held.push(held));
     const finishes = task.job.kind?.outlivesCaller(task.job) === true;
     this.cluster = new Cluster({
       argsCodec: new ValueCodec({

@@ -1,5 +1,5 @@
 import { shown } from '@muster/base';
-import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
+import type { Queued, QueuedPart, ShuffleCommand, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
 import { FinalizedRefs, type ObjectRef } from '@muster/store';
 import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
@@ -26,7 +26,7 @@ interface JobPart {
   /** The row after which it resumes. */
   readonly after: unknown;
   readonly groupLevel: number | undefined;
-  readonly shuffle: ShuffleOrder | undefined;
+  readonly shuffle: ShuffleCommand | undefined;
   readonly takesBlocks: boolean;
 }
 
@@ -145,7 +145,7 @@ export class TaskContext implements JobContext {
   }
 
   /** The executor's step in a request of `groups`. */
-  get shuffle(): ShuffleOrder | undefined {
+  get shuffle(): ShuffleCommand | undefined {
     return this.#packedShard.length === 0 ? undefined : this.#unpacked.shuffle;
   }
 

@@ -1,4 +1,4 @@
-import { CloseCode, mostTombstones, ProtocolError } from '@muster/rexi';
+import { CloseCode, maxTombstones, ProtocolError } from '@muster/rexi';
 import { DeadlineHeap } from '../../supervisor/agenda.ts';
 
 /**
@@ -33,10 +33,10 @@ export class CastDeduplicator {
    */
   killed(counter: number): void {
     if (counter <= this.#highest || this.#tombstones.has(counter)) return;
-    if (this.#tombstones.size >= mostTombstones) {
+    if (this.#tombstones.size >= maxTombstones) {
       throw new ProtocolError(
         CloseCode.badState,
-        `The peer killed ${mostTombstones} jobs before casting them, which is the limit.`,
+        `The peer killed ${maxTombstones} jobs before casting them, which is the limit.`,
       );
     }
     this.#tombstones.set(counter, counter);

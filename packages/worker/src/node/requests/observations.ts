@@ -1,7 +1,7 @@
 /** The reports for observers about a node's recent past and its parts. Nothing changes, and every list has a maximum length. */
 import { messageOf } from '@muster/base';
 import type { ExecutorFacts, NodeEvents, OperationAnswers, PartFacts, Peer } from '@muster/rexi';
-import { mostListed } from '@muster/rexi';
+import { maxListed } from '@muster/rexi';
 import type { Executor, ExecutorProcess, Usage } from '../../contract/executor.ts';
 import type { ChildInfo } from '../../supervisor/spec.ts';
 import { fieldsOf, whole } from './question.ts';
@@ -20,7 +20,7 @@ export const maxChildren = 500;
 
 export function events({ agent }: RequestedNode, peer: Peer, value: unknown): NodeEvents | Promise<NodeEvents> {
   const fields = { after: whole(0, Number.MAX_SAFE_INTEGER), wait: whole(0, maxWait), limit, rate: whole(1, maxRate) };
-  const { after, wait = 0, limit: most = mostListed, rate = defaultRate } = fieldsOf(value, fields);
+  const { after, wait = 0, limit: most = maxListed, rate = defaultRate } = fieldsOf(value, fields);
   return agent.jobs.history.ask(peer, { after, wait, limit: most, rate });
 }
 

@@ -1,7 +1,7 @@
 import { badOptions, within } from '@muster/base';
 /** The changes that operators can make to a node. The node's history records each with the operator. */
 import type { OperationAnswers, Peer } from '@muster/rexi';
-import { logLevels, mostListed, parseRef, shownJobs } from '@muster/rexi';
+import { logLevels, maxListed, parseRef, shownJobs } from '@muster/rexi';
 import type { Job, Reason } from '../jobs/job.ts';
 import { aText, fieldsOf, oneOf, texts, whole } from './question.ts';
 import type { RequestedNode } from './requested-node.ts';
@@ -18,7 +18,7 @@ export async function kill(node: RequestedNode, { id }: Peer, value: unknown): P
   const ended = agent.jobs.termination.killAll(found, reasonOf(id, why));
   await within(ended, { ms: constants.killGrace + constants.kill, clock });
   const left = found.filter((job) => !job.isOver).map(({ task }) => task.ref);
-  return { killed: found.length - left.length, unknown, left: left.slice(0, mostListed) };
+  return { killed: found.length - left.length, unknown, left: left.slice(0, maxListed) };
 }
 
 function selectJobs(

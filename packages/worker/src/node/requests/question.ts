@@ -1,6 +1,6 @@
 // Validates the fields of operators' and observers' requests.
 import { badOptions, isInteger } from '@muster/base';
-import { mostListed } from '@muster/rexi';
+import { maxListed } from '@muster/rexi';
 
 /** The type of a field, as a test and as text. */
 export interface FieldType<T> {
@@ -20,8 +20,8 @@ export const aSwitch: FieldType<boolean> = {
 
 export const texts: FieldType<readonly string[]> = {
   matches: (value): value is readonly string[] =>
-    Array.isArray(value) && value.length <= mostListed && value.every((one) => aText.matches(one)),
-  is: `a list of at most ${mostListed} strings`,
+    Array.isArray(value) && value.length <= maxListed && value.every((one) => aText.matches(one)),
+  is: `a list of at most ${maxListed} strings`,
 };
 
 export function oneOf<T extends string>(...known: readonly T[]): FieldType<T> {

@@ -1,6 +1,6 @@
 /** The reports for operators and observers. They change nothing, and every list has a maximum length. */
 import type { FailureFacts, HoldFacts, JobFacts, NodeFacts, OperationAnswers, Peer, SessionFacts } from '@muster/rexi';
-import { featuresOfKinds, mostListed, ownBuild, shownName } from '@muster/rexi';
+import { featuresOfKinds, maxListed, ownBuild, shownName } from '@muster/rexi';
 import type { JobEntry } from '../../contract/executor.ts';
 import { isShown } from '../../contract/own-jobs.ts';
 import type { Job } from '../jobs/job.ts';
@@ -12,7 +12,7 @@ import type { Session } from '../sessions.ts';
 
 /** Default length of a list. */
 export const defaultLimit = 1_000;
-export const limit: FieldType<number> = whole(1, mostListed);
+export const limit: FieldType<number> = whole(1, maxListed);
 
 /** The value for a node without inline jobs. */
 export const noHolds: HoldFacts = { times: 0, longest: 0 };

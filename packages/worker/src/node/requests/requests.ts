@@ -1,6 +1,6 @@
 import { badOptions } from '@muster/base';
 import type { OperationName, Peer, Request, Response } from '@muster/rexi';
-import { ClusterError, mayAsk, mostListed, operationsOf, ProtocolError, ValueCodec } from '@muster/rexi';
+import { ClusterError, mayAsk, maxListed, operationsOf, ProtocolError, ValueCodec } from '@muster/rexi';
 import { drain, kill, logLevel, reload } from './orders.ts';
 import { aSwitch, aText, fieldsOf } from './question.ts';
 import { events, executorFacts, failureGroups, objectFacts, partFacts } from './observations.ts';
@@ -105,7 +105,7 @@ export async function answer(node: RequestedNode, { peer, send }: Requester, req
 /** Maximum size of a request's value: the longest list of references. */
 const maxValueBytes = 262_144;
 /** A request is a record of texts and numbers, and of one list. The agent reads it, and must not stand still meanwhile. */
-const questionCodec = new ValueCodec({ limits: { depth: 2, items: mostListed + 64, entries: 0 } });
+const questionCodec = new ValueCodec({ limits: { depth: 2, items: maxListed + 64, entries: 0 } });
 
 function valueOf({ name, value }: Request): unknown {
   if (value.length > maxValueBytes) {

@@ -1,12 +1,12 @@
 import { badOptions } from '@muster/base';
-import type { Peer, ShardOrder } from '@muster/rexi';
+import type { Peer, ShardCommand } from '@muster/rexi';
 import type { FieldType } from './question.ts';
 import { fieldsOf, oneOf, texts, whole } from './question.ts';
 import type { RequestedNode } from './requested-node.ts';
 
 const aTerm = whole(0, Number.MAX_SAFE_INTEGER);
 const someBytes: FieldType<Uint8Array> = { matches: (value) => value instanceof Uint8Array, is: 'bytes' };
-const anOrder = oneOf<ShardOrder['do']>(
+const anOrder = oneOf<ShardCommand['do']>(
   'claim',
   'release',
   'readers',
@@ -42,7 +42,7 @@ export async function shardOrder(
   const session = sessions.open(incarnation);
   const isThere = (): boolean => session !== undefined && sessions.open(incarnation) === session;
   // The bytes of a message are used again.
-  const order = (what === 'store' ? { do: what, map: Buffer.from(map ?? []) } : { do: what, shards }) as ShardOrder;
+  const order = (what === 'store' ? { do: what, map: Buffer.from(map ?? []) } : { do: what, shards }) as ShardCommand;
   const answer = await agent.jobs.replicas.obey(order, { incarnation, term, isThere });
   return typeof answer === 'object' && what !== 'claim' ? true : answer;
 }

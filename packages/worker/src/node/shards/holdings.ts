@@ -1,9 +1,9 @@
-import type { Holdings, ShardOrder } from '@muster/rexi';
+import type { Holdings, ShardCommand } from '@muster/rexi';
 
 export const noHoldings: Holdings = { term: 0, map: undefined, held: undefined, stale: [] };
 
 /** Returns a node's holdings after a command of the mover with this term. */
-export function holdingsAfter(before: Holdings, order: ShardOrder, term: number): Holdings {
+export function holdingsAfter(before: Holdings, order: ShardCommand, term: number): Holdings {
   if (order.do === 'claim') return { ...before, term };
   if (order.do === 'store') return { ...before, map: { term, bytes: order.map } };
   if (!('shards' in order)) return before;

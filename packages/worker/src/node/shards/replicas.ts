@@ -1,6 +1,6 @@
 import { inflateRawSync } from 'node:zlib';
 import { ClusterError } from '@muster/base';
-import type { Holdings, ShardOrder, ShardPart, StoredMap } from '@muster/rexi';
+import type { Holdings, ShardCommand, ShardPart, StoredMap } from '@muster/rexi';
 import { mayBeStoredPart, replicasKey, shardKey, shardPartOf, ValueCodec } from '@muster/rexi';
 import type { HoldingsStore } from './holdings-file.ts';
 import { holdingsAfter, noHoldings } from './holdings.ts';
@@ -66,13 +66,13 @@ export class Replicas {
    * Undefined: it is another mover's turn.
    * @throws ClusterError `unavailable` if the holdings cannot be written
    */
-  obey(order: ShardOrder, mover: Mover): Promise<Holdings | number | undefined> {
+  obey(order: ShardCommand, mover: Mover): Promise<Holdings | number | undefined> {
     const answer = this.#orders.then(() => this.#obey(order, mover));
     this.#orders = answer.catch(() => undefined);
     return answer;
   }
 
-  async #obey(order: ShardOrder, mover: Mover): Promise<Holdings | number | undefined> {
+  async #obey(order: ShardCommand, mover: Mover): Promise<Holdings | number | undefined> {
     const isOther = this.#mover !== undefined && this.#mover.incarnation !== mover.incarnation && this.#mover.isThere();
     const { term } = this.#holdings;
     if (isOther || (order.do === 'claim' ? mover.term <= term : mover.term !== term)) return undefined;

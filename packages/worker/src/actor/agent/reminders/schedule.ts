@@ -1,5 +1,5 @@
 import { backoffDelay, systemEntropy } from '@muster/base';
-import type { Delivery, FailedOrder, Receipt, WakeArgs } from '@muster/rexi';
+import type { Delivery, FailedMessageCommand, Receipt, WakeArgs } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { PendingWorkChange, Reminder } from './agenda.ts';
 import { readChange } from './agenda.ts';
@@ -214,7 +214,7 @@ export class Schedule {
   }
 
   /** Does what an operator has decided. Returns how many failures that concerns. */
-  #resolve({ do: what, number }: FailedOrder): number {
+  #resolve({ do: what, number }: FailedMessageCommand): number {
     const { journal } = this.#options;
     const all = [...journal.pendingWork.failed.values()].filter(({ failed }) => failed.why !== undefined);
     const chosen = all.filter(({ failed }) => failed.number === (number ?? failed.number));

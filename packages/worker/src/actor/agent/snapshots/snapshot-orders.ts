@@ -1,5 +1,5 @@
 import { badOptions, ClusterError, pause } from '@muster/base';
-import type { SnapshotAnswer, SnapshotOrder, SnapshotPiece } from '@muster/rexi';
+import type { SnapshotAnswer, SnapshotCommand, SnapshotPiece } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import type { JobView, SessionView } from '../../../contract/views.ts';
 import type { ActorsOptions } from '../actors-options.ts';
@@ -77,7 +77,7 @@ export class SnapshotCommands {
   }
 
   async perform(name: string, { task, session }: JobView): Promise<SnapshotAnswer> {
-    const order = codec.unpack(task.args) as SnapshotOrder;
+    const order = codec.unpack(task.args) as SnapshotCommand;
     const id = digestOf(name);
     if (order.do === 'store') return { store: await this.#copies.store(), ...this.#otherNodes() };
     if (order.do === 'release' || order.do === 'await') return this.#release(order.nodes, order.do === 'release');
