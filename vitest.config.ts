@@ -1,11 +1,12 @@
 import { availableParallelism } from 'node:os';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { ProjectConfig, TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
 import { plainExports } from './test/harness/plain-exports.ts';
 import { Progress } from './test/harness/progress.ts';
 import { Report } from './test/harness/report.ts';
+import { root } from './test/harness/root.ts';
 
 const source = ['@muster/source', 'module', 'node', 'default'];
 
@@ -16,14 +17,16 @@ const setupFiles = ['processor-time', 'empty-tables', 'assertions', 'patience'].
 /** By default `expect.poll` gives up after a second, for which a busy machine may stand still. */
 const expect = { poll: { timeout: 20_000 } };
 
-/** What start real processes from dist, which is what ships: Node loads that as it is, and nothing transforms it again. */
+const built = new RegExp(`^${join(root, 'lib').replaceAll(/\W/g, '\\$&')}`);
+
+/** Tests that start real processes from lib/, which is what ships. Node loads that as it is, and nothing transforms it again. */
 export const endToEnd = {
   setupFiles: [...setupFiles, 'test/harness/equal-bytes.ts', 'test/harness/no-test-runner.ts'],
   // Only for what hangs: tests wait for each step with a deadline of its own, and a busy machine makes two minutes of ten seconds.
   testTimeout: 300_000,
   hookTimeout: 300_000,
   expect,
-  server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
+  server: { deps: { external: [built] } },
 };
 
 const unitFiles = (ending: string): string[] => [`{packages,apps}/*/{src,test}/**/*${ending}`];

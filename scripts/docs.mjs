@@ -3,15 +3,15 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { runInNewContext } from 'node:vm';
 import ts from 'typescript';
-import { batchCodes } from '../packages/batch/dist/errors.js';
-import { engineCodes } from '../packages/engine/dist/errors.js';
-import { logCodes } from '../packages/log/dist/errors.js';
-import { codes, defaults, largeLimits, valueLimits } from '../packages/rexi/dist/index.js';
-import { catalogue, durationBounds, sources } from '../packages/metrics/dist/index.js';
-import { queueCodes } from '../packages/queue/dist/errors.js';
-import { storeCodes } from '../packages/store/dist/index.js';
-import { commands, usage as musterUsage } from '../packages/muster/dist/cli/main.js';
-import { usage } from '../packages/worker/dist/bin/options.js';
+import { batchCodes } from '../lib/batch/errors.js';
+import { engineCodes } from '../lib/engine/errors.js';
+import { logCodes } from '../lib/log/errors.js';
+import { codes, defaults, largeLimits, valueLimits } from '../lib/rexi/index.js';
+import { catalogue, durationBounds, sources } from '../lib/metrics/index.js';
+import { queueCodes } from '../lib/queue/errors.js';
+import { storeCodes } from '../lib/store/index.js';
+import { commands, usage as musterUsage } from 'muster/cli';
+import { usage } from '@muster/worker/usage';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 

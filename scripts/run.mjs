@@ -1,7 +1,18 @@
 // npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz and model on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -208,22 +219,31 @@ async function nx(words, { quiet = true } = {}) {
   forget();
 }
 
-/** Builds what the task needs. Most need no declarations. */
+/** Node finds a part's built entries only inside its folder. So each part links to lib/, for the tests and the demo that import it by name. */
+async function linkParts() {
+  const { parts } = await import('./build/entries.mjs');
+  for (const folder of parts.keys()) {
+    const link = join(root, folder, 'lib');
+    if (lstatSync(link, { throwIfNoEntry: false }) === undefined) symlinkSync('../../lib', link, 'junction');
+  }
+}
+
+/** Builds what the task needs. Most need no declarations, and nx would take longer to start than the bundler takes. */
 async function build() {
   // These ask nx themselves, or read the sources.
   if (['check', 'pack', 'model'].includes(task)) return;
   if (['build', 'prepare', 'docs', 'test:full', 'test:long'].includes(task)) {
     // The tests of released builds run only on Linux.
     const released = task.startsWith('test:') && process.platform === 'linux' ? ['released'] : [];
-    await nx(['run-many', '-t', ['build', 'declarations', ...released].join()]);
-  } else await run(process.execPath, ['scripts/bundle-all.mjs', ...(task === 'start' ? ['@muster/demo'] : [])]);
+    await nx(['run-many', '-t', ['build', ...released].join()]);
+  } else await run(process.execPath, ['scripts/build/bundle.mjs']);
 }
 
 /** Checks the packages that differ from origin/main and those that use them; all, if there is nothing to compare with. */
 function check() {
   const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
   const which = hasBase && isTracked() ? 'affected' : 'run-many';
-  const all = ['build', 'declarations', 'types', 'lint', 'test', 'unused', 'pages'];
+  const all = ['build', 'types', 'lint', 'test', 'unused', 'pages'];
   const lists = args.join(' ').matchAll(/(?:^| )(?:-t|--targets?)[ =](.+?)(?= -|$)/g);
   const targets = [...lists].flatMap(([, list]) => list.split(/[ ,]/));
   // nx would succeed without a task, also if it got two lists.
@@ -232,12 +252,6 @@ function check() {
     return nx([which, ...(targets.length > 0 ? [] : ['-t', all.join()]), ...args], { quiet: false });
   console.error(`There is no step "${unknown}"; there are ${all.join(', ')}, pack, released and native.`);
   return process.exit(2);
-}
-
-/** The one package that people install, made of what is built. npm calls this where it installs from a Git URL. */
-async function prepare() {
-  const { assemble } = await import('./assemble.mjs');
-  assemble();
 }
 
 async function pack() {
@@ -285,6 +299,7 @@ if (task === 'docs') await install({ folder: `${root}scripts/site/`, what: 'the 
 // on asks anybody beyond this machine. But benchmarks install what they compare with, and long tests give them back to npm.
 if (process.env.NODE_EXTRA_CA_CERTS) process.env.REGISTRY_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
+await linkParts();
 if (!isBuilt) await build();
 // Files that the user names are named from where npm was called.
 if (task === 'start')
@@ -294,22 +309,21 @@ else if (task === 'test:full') await testProjects('unit-full', 'e2e', 'browser',
 else if (task === 'test:long') await run(...tool('vitest', 'run', '--config=vitest.long.config.ts', ...args));
 else if (task === 'check') await check();
 else if (task === 'pack') await pack();
-else if (task === 'prepare') await prepare();
-else if (task === 'build')
+else if (task === 'build' || task === 'prepare')
   console.error(process.exitCode ? 'The build may be wrong.' : 'Everything is installed and built.');
 else if (task === 'docs') await run(process.execPath, ['scripts/site/main.mjs', ...args]);
 else if (task === 'bench') await run(process.execPath, ['test/bench/main.mjs', ...args]);
 else if (task === 'sim')
-  await run(process.execPath, ['--conditions=@muster/failpoints', 'packages/testkit/dist/bin/muster-sim.js', ...args]);
+  await run(process.execPath, ['--conditions=@muster/failpoints', 'lib/testkit/bin/muster-sim.js', ...args]);
 else if (task === 'chaos' || task === 'soak')
   await run(
     process.execPath,
-    [`${root}packages/testkit/dist/bin/muster-chaos.js`, ...(task === 'soak' ? ['--soak'] : []), ...args],
+    [`${root}lib/testkit/bin/muster-chaos.js`, ...(task === 'soak' ? ['--soak'] : []), ...args],
     {
       cwd: process.env.INIT_CWD,
     },
   );
-else if (task === 'differ') await run(process.execPath, ['packages/testkit/dist/bin/muster-differ.js', ...args]);
+else if (task === 'differ') await run(process.execPath, ['lib/testkit/bin/muster-differ.js', ...args]);
 else if (task === 'fuzz') await run(process.execPath, ['test/fuzz/main.mjs', ...args]);
 else if (task === 'model') await model();
 else {

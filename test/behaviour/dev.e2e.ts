@@ -31,7 +31,7 @@ afterAll(async () => {
   await Promise.all(started.map(({ ended }) => ended));
   await lab.close();
 });
-const muster = join(root, 'packages/muster/dist/bin/muster.js');
+const muster = join(root, 'lib/muster/bin/muster.js');
 
 /** A project with a jobs module, and `muster dev` in its directory. */
 class Project {
@@ -191,7 +191,7 @@ describe('muster dev', () => {
   it('keeps the state of actors in --data when the number of nodes changes, also from an earlier build', async () => {
     const counting = 'init: () => ({ count: 0 }), restore: (_, state) => state';
     const project = new Project('kept', {
-      'jobs.mjs': `import { actor } from '${pathToFileURL(join(root, 'packages/muster/dist/jobs.js')).href}';
+      'jobs.mjs': `import { actor } from '${pathToFileURL(join(root, 'lib/muster/jobs.js')).href}';
         // The first snapshots take longer than a node that closes usually waits.
         const snapshot = (state) => new Promise((resolve) => setTimeout(resolve, state.count === 1 ? 700 : 0, state));
         export const plain = actor({ ${counting}, snapshot, isolation: 'shared', handlers: { add: async (state) => (state.count += 1) } });
@@ -225,7 +225,7 @@ describe('muster dev', () => {
     const project = new Project('interrupted', {
       'jobs.mjs': `import { existsSync } from 'node:fs';
         import { setTimeout as sleep } from 'node:timers/promises';
-        import { actor } from '${pathToFileURL(join(root, 'packages/muster/dist/jobs.js')).href}';
+        import { actor } from '${pathToFileURL(join(root, 'lib/muster/jobs.js')).href}';
         while (process.env.MUSTER_EXECUTOR.startsWith('n2/') && !existsSync(new URL('go', import.meta.url))) await sleep(20);
         export const plain = actor({ init: () => ({ count: 0 }), restore: (_, state) => state, snapshotMs: 3_600_000, stopMs: 30_000,
           snapshot: (state) => sleep(2_000, state), handlers: { add: async (state) => (state.count += 1) } });`,

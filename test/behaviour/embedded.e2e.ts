@@ -21,7 +21,7 @@ import { failureOf, throughout, until } from '../harness/wait.ts';
 const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
 
-const built = (file: string): string => join(root, 'packages/muster/dist', file);
+const built = (file: string): string => join(root, 'lib/muster', file);
 const plainJobs = `
   import { existsSync, writeFileSync } from 'node:fs';
   import { setTimeout as sleep } from 'node:timers/promises';

@@ -3,9 +3,9 @@ import { readFileSync, rmSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { groupOf, parentOfGroups, parentOfMemoryGroups } from '../../packages/worker/dist/reaper/group-parents.js';
+import { groupOf, parentOfGroups, parentOfMemoryGroups } from '@muster/worker/cgroups';
 import { capacity } from '../../packages/worker/src/pool/capacity.ts';
-import { startPool } from '../../packages/worker/dist/pool/pool.js';
+import { startPool } from '@muster/worker/pool';
 import { codec, DataDir, eventually, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
 import { skipsFor } from '../harness/skips.ts';
 

@@ -10,7 +10,7 @@ import { root } from '../harness/pages.ts';
 const lab = suiteFolder('muster-imprint-');
 
 const urlOf = (path: string): string => JSON.stringify(pathToFileURL(path).href);
-const built = (name: string): string => urlOf(join(root, `packages/worker/dist/imprint/${name}.js`));
+const built = (name: string): string => urlOf(join(root, `lib/worker/imprint/${name}.js`));
 
 /** A project whose jobs module has one job, `run`. */
 class Project {

@@ -1,5 +1,5 @@
+import guardian from '@muster/coordinator/guardian';
 import { execFile, spawn } from 'node:child_process';
-import { statSync } from 'node:fs';
 import Module from 'node:module';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
@@ -10,9 +10,9 @@ const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.m
 const withLogs = fileURLToPath(new URL('../fixtures/cluster/log-clients.mjs', import.meta.url));
 const withParts = fileURLToPath(new URL('../fixtures/cluster/loading-parts.mjs', import.meta.url));
 const withNode = fileURLToPath(new URL('../fixtures/cluster/loading-start.mjs', import.meta.url));
-const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.url).href;
+const muster = new URL('../../lib/muster/bin/muster.js', import.meta.url).href;
 
-/** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
+/** Modules of Node show which files of ours were loaded. If these tests fail, look at `stages` in scripts/build/entries.mjs. */
 let loaded: {
   readonly service: readonly string[];
   readonly executor: readonly string[];
@@ -25,7 +25,7 @@ beforeAll(async () => {
   loaded = JSON.parse(stdout) as typeof loaded;
 }, 60_000);
 
-const built = (file: string): string => fileURLToPath(new URL(`../../packages/${file}`, import.meta.url));
+const built = (file: string): string => fileURLToPath(new URL(`../../lib/${file}`, import.meta.url));
 
 /** The bytes that a program loads, if it has nothing to do. A reaper ends since its pipe is closed. */
 async function bytesOf(file: string, ...args: readonly string[]): Promise<number> {
@@ -40,14 +40,14 @@ async function bytesOf(file: string, ...args: readonly string[]): Promise<number
 }
 
 describe('a process that starts', () => {
-  // Most of a start goes to compiling. Before you raise a bound, look at the imports in dist for a file that the process does not need.
+  // Most of a start goes to compiling. Before you raise a bound, look at the imports in lib/ for a file that the process does not need.
   it.each([
     [890, 'a service that has not connected yet', () => loaded.sizes.imported],
     [1_820, 'a service', () => loaded.sizes.service],
-    [230, 'a guardian', () => statSync(built('coordinator/dist/guardian/program.js')).size],
-    [1_200, 'an agent before its first executor', () => bytesOf('worker/dist/bin/muster-worker.js', '--version')],
+    [230, 'a guardian', () => guardian.length],
+    [1_200, 'an agent before its first executor', () => bytesOf('worker/bin/muster-worker.js', '--version')],
     [2_100, 'an agent that serves', () => loaded.sizes.agent],
-    [70, 'a reaper', () => bytesOf('worker/dist/reaper/main.js')],
+    [70, 'a reaper', () => bytesOf('worker/reaper/main.js')],
     [725, 'an executor', () => loaded.sizes.executor],
     [1_200, 'an executor whose jobs module imports muster', () => loaded.sizes.executorWithMuster],
   ])('loads at most %i KiB of code if it is %s', async (bound, _, measure) => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'muster';
 import { expect, it, onTestFinished } from 'vitest';
-import { startPool } from '../../packages/worker/dist/pool/pool.js';
+import { startPool } from '@muster/worker/pool';
 import type { Executors } from '../../packages/worker/src/contract/executor.ts';
 import { NodeTree } from '../../packages/worker/src/node/tree.ts';
 

@@ -1,7 +1,7 @@
 import { operate } from '@muster/coordinator';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
-import { statOf } from '../../packages/worker/dist/reaper/processes.js';
+import { statOf } from '@muster/worker/processes';
 import { Lab } from '../harness/lab.ts';
 
 const lab = new Lab({ spares: 0 });

@@ -297,7 +297,7 @@ describe('muster reload --rolling', () => {
 
 it('The commands of the guide release jobs under systemd, with their files, and roll them back', async () => {
   const app = join(lab.dir, 'app');
-  const bin = (name: string): string => join(root, `packages/muster/dist/bin/${name}.js`);
+  const bin = (name: string): string => join(root, `lib/muster/bin/${name}.js`);
   mkdirSync(join(lab.dir, 'installed/.bin'), { recursive: true });
   symlinkSync(bin('muster-worker'), join(lab.dir, 'installed/.bin/muster-worker'));
   writeFileSync(join(lab.dir, 'installed/.bin/muster'), `#!/bin/sh\nexec node '${bin('muster')}' "$@"`, {

@@ -16,8 +16,8 @@ import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
 const withActor = fileURLToPath(new URL('../fixtures/engine/with-actor.mjs', import.meta.url));
-const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
-const engineJobs = fileURLToPath(new URL('../../packages/engine/dist/jobs.js', import.meta.url));
+const muster = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
+const engineJobs = fileURLToPath(new URL('../../lib/engine/jobs.js', import.meta.url));
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 

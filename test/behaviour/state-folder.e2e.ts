@@ -86,7 +86,7 @@ describe('The default folder', () => {
     const project = new Project(stateful);
     const lab = new Lab();
     onTestFinished(() => lab.close());
-    const command = [join(root, 'packages/worker/dist/bin/muster-worker.js'), '--id', 'a', '--jobs', 'jobs.js'];
+    const command = [join(root, 'lib/worker/bin/muster-worker.js'), '--id', 'a', '--jobs', 'jobs.js'];
     const node = project.node([...command, '--secret', lab.secretFile, '--peers', 'none', '--spares', '0'], production);
     const address = await until('it is ready', () => /ws:\/\/\S+\d/.exec(node.output)?.[0], 100_000);
     await using cluster = await lab.cluster([address]);
@@ -120,7 +120,7 @@ describe('The default folder', () => {
     const body = `const cluster = await start();
       writeFileSync('jobs.js', ${JSON.stringify(stateful)});
       const { execFile } = await import('node:child_process');
-      await new Promise((done) => execFile(process.execPath, [${JSON.stringify(join(root, 'packages/muster/dist/bin/muster.js'))}, 'reload', '--all'], done));
+      await new Promise((done) => execFile(process.execPath, [${JSON.stringify(join(root, 'lib/muster/bin/muster.js'))}, 'reload', '--all'], done));
       for (let look = 0; look < 500 && !cluster.nodes()[0].jobs.includes('account.add'); look += 1)
         await new Promise((go) => setTimeout(go, 20));
       return [await count(cluster), await count(start())];`;

@@ -12,13 +12,13 @@ import { lacks, startBroker, startRedis } from '@muster/rigs/servers';
 import { muster } from '../harness/command.ts';
 import { root } from '../harness/pages.ts';
 
-const built = (path: string): string => JSON.stringify(pathToFileURL(join(root, 'packages', path)).href);
+const built = (path: string): string => JSON.stringify(pathToFileURL(join(root, 'lib', path)).href);
 
 /** The exit code, the output and the errors. */
 type Said = readonly [code: unknown, output: string, errors: string];
 
 function asProcess(...args: string[]): Promise<Said> {
-  const program = join(root, 'packages/muster/dist/bin/muster.js');
+  const program = join(root, 'lib/muster/bin/muster.js');
   return new Promise((resolve) => {
     execFile(process.execPath, [program, 'topics', ...args], (error, ...said) => resolve([error?.code ?? 0, ...said]));
   });
@@ -71,8 +71,8 @@ it.for(['redis-server', 'nats-server'] as const)(
     ]);
     const [file, opener] = [join(dir, 'events.mjs'), isRedis ? 'redisStreams' : 'jetStream'];
     const lines = [
-      `import { registerStore } from ${built('store/dist/index.js')};`,
-      `import { ${opener} } from ${built(`stream/dist/${isRedis ? 'redis' : 'nats'}/index.js`)};`,
+      `import { registerStore } from ${built('store/index.js')};`,
+      `import { ${opener} } from ${built(`stream/${isRedis ? 'redis' : 'nats'}/index.js`)};`,
       `registerStore(${JSON.stringify(config)});`,
       `export default ${opener}(${JSON.stringify(isRedis ? { url: server.url } : { servers: [server.url] })});`,
     ];
@@ -127,7 +127,7 @@ it.each([
   [/muster topics remove-group TOPIC GROUP/, ['remove-group', 'a']],
   [/--group is an option of resend/, ['move', 'a', '--group', 'b']],
   [/cannot be loaded/, ['--events', 'missing.mjs']],
-  [/default export/, ['--events', join(root, 'packages/base/dist/index.js')]],
+  [/default export/, ['--events', join(root, 'lib/base/index.js')]],
 ])('muster topics says what is wrong with its options: %s', async (text, args) => {
   expect(await topics(...args)).toEqual([2, '', expect.stringMatching(text)]);
 });

@@ -7,6 +7,7 @@ import { serve } from '@hono/node-server';
 import type { Cluster, Operator } from '@muster/coordinator';
 import { operate } from '@muster/coordinator';
 import type { Dashboard, DashboardServer, ServeOptions } from '@muster/dashboard';
+import builtPage from '@muster/dashboard/page';
 import { dashboard, serveDashboard } from '@muster/dashboard';
 import type { ClusterError } from '@muster/rexi';
 import { formatRoleKey } from '@muster/rexi';
@@ -78,8 +79,7 @@ function answerTo(
 
 describe('The page of the dashboard', () => {
   it('has at most 60 KB of script, packed, so that it opens at once', () => {
-    const built = readFileSync(join(root, 'packages/dashboard/dist/page.js'), 'utf8');
-    const { script } = JSON.parse(built.replace(/^export default /, '').replace(/;\s*$/, '')) as { script: string };
+    const { script } = builtPage;
     expect(script.length).toBeGreaterThan(10_000);
     expect(gzipSync(script).length).toBeLessThan(60_000);
   });

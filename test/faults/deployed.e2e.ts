@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
 import { lacksFullDisk, withLargestFile } from '../../packages/store/test/full-disk.ts';
 import { lacks } from '@muster/rigs/servers';
-import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
+import { Cgroup, hasCgroup } from '@muster/testkit/cgroup';
 import { Lab } from '../harness/lab.ts';
 import { skipsFor } from '../harness/skips.ts';
 import { failureOf, until } from '../harness/wait.ts';
@@ -16,7 +16,7 @@ const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/deployed.mjs', import.meta.url));
-const objects = fileURLToPath(new URL('../../packages/store/dist/bin/muster-objects.js', import.meta.url));
+const objects = fileURLToPath(new URL('../../lib/store/bin/muster-objects.js', import.meta.url));
 
 interface Surroundings {
   /** A command that runs the node's. */

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { within } from '../harness/wait.ts';
 
-const dist = new URL('../../packages/worker/dist/', import.meta.url).href;
+const worker = new URL('../../lib/worker/', import.meta.url).href;
 
 /** Runs a module in a process that may open few files, with `exhaust()` and `release()`; what it says as JSON. */
 async function withFewDescriptors(program: string): Promise<unknown> {
@@ -13,7 +13,7 @@ async function withFewDescriptors(program: string): Promise<unknown> {
     import { once } from 'node:events';
     import { setTimeout as pause } from 'node:timers/promises';
     import { systemClock } from '@muster/rexi';
-    import { processes, statOf } from '${dist}reaper/processes.js';
+    import { processes, statOf } from '${worker}reaper/processes.js';
     const held = [];
     function exhaust() {
       try {
@@ -43,7 +43,7 @@ async function withFewDescriptors(program: string): Promise<unknown> {
 describe('A node that may open few files', () => {
   it('takes no jobs while few are left, and some again when there are more', async () => {
     const said = await withFewDescriptors(`
-      const { Descriptors } = await import('${dist}node/health/descriptors.js');
+      const { Descriptors } = await import('${worker}node/health/descriptors.js');
       // Three, since a look counts for a while; made as a node makes its own, when there are descriptors.
       const [before, without, after] = [1, 2, 3].map(() => new Descriptors(systemClock));
       const looks = [before.full];

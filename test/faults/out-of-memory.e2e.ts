@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
+import { Cgroup, hasCgroup } from '@muster/testkit/cgroup';
 import { Project } from '../harness/project.ts';
 import { skipsFor } from '../harness/skips.ts';
 

@@ -92,7 +92,7 @@ describe.each(Object.entries(endings))('After %s', (name, ending) => {
   });
 
   it('muster dev has stored its last snapshots', async () => {
-    const dev = [join(root, 'packages/muster/dist/bin/muster.js'), 'dev', jobs, '--count', '1'];
+    const dev = [join(root, 'lib/muster/bin/muster.js'), 'dev', jobs, '--count', '1'];
     expect(await counts([...dev, '--port', String(await freePort()), '--data', data], ending)).toEqual([1, 2]);
   });
 });
@@ -143,7 +143,7 @@ it('The listener of tsx still hears a signal, or tsx would kill the node', async
 it('muster-worker reload does not kill a service with a node of its own', async () => {
   const dataDir = join(lab.dir, 'embedded');
   const options = { id: 'c', jobs, secret: lab.secret, dataDir, listen: 'ws://127.0.0.1:0', pool: { spares: 0 } };
-  const muster = JSON.stringify(pathToFileURL(join(root, 'packages/muster/dist/index.js')).href);
+  const muster = JSON.stringify(pathToFileURL(join(root, 'lib/muster/index.js')).href);
   const code = `process.on('SIGHUP', () => process.exit(1)); import(${muster}).then(({ startNode }) => startNode(${JSON.stringify(options)})).then(() => console.log('ready'))`;
   const service = start('--eval', code);
   await until('it is ready', () => service.output.includes('ready'), 60_000);

@@ -3,8 +3,8 @@ import type { ChildProcess } from 'node:child_process';
 import { spawn, spawnSync } from 'node:child_process';
 import { systemClock } from '@muster/rexi';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { ProcessTree } from '../../packages/worker/dist/reaper/processes.js';
-import { processes, statOf } from '../../packages/worker/dist/reaper/processes.js';
+import type { ProcessTree } from '@muster/worker/processes';
+import { processes, statOf } from '@muster/worker/processes';
 import { eventually, marked, sweep } from '../harness/executor-rig.ts';
 
 /** A clock of which the process dies after its first turn: what it was to do later it never does. */
@@ -17,7 +17,7 @@ const mortal = {
 /** Says how much a process that ends itself stands back while it is at it, and whether it may change that at all. */
 const lastWords = `
   import { getPriority, setPriority } from 'node:os';
-  import { processes } from ${JSON.stringify(new URL('../../packages/worker/dist/reaper/processes.js', import.meta.url))};
+  import { processes } from ${JSON.stringify(new URL('../../lib/worker/reaper/processes.js', import.meta.url))};
   let may = true;
   setPriority(11);
   try { setPriority(10); } catch { may = false; }

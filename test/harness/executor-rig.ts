@@ -15,9 +15,9 @@ import type {
   Isolation,
   Task,
   Totals,
-} from '../../packages/worker/dist/contract/executor.js';
-import type { PoolOptions } from '../../packages/worker/dist/pool/pool-options.js';
-import { startPool } from '../../packages/worker/dist/pool/pool.js';
+} from '../../packages/worker/src/contract/executor.ts';
+import type { PoolOptions } from '../../packages/worker/src/pool/pool-options.ts';
+import { startPool } from '@muster/worker/pool';
 import { countWait } from './assertion-count.ts';
 
 /** References arrive as their keys. */

@@ -1,7 +1,7 @@
-import { chmodSync, copyFileSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble } from '../../scripts/assemble.mjs';
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { root } from './root.ts';
 
 /** Makes a `node_modules` as users have it: the one package `muster`, beside the workspace's dependencies. */
@@ -11,8 +11,7 @@ export function installMuster(project: string): void {
   mkdirSync(muster, { recursive: true });
   for (const name of readdirSync(join(root, 'node_modules')))
     if (name !== 'muster' && name !== '.bin') symlinkSync(join(root, 'node_modules', name), join(modules, name));
-  assemble(muster);
-  copyFileSync(join(root, 'package.json'), join(muster, 'package.json'));
+  copyPackage(muster);
   linkCommands(modules);
 }
 

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble, copyPackage, packageOf } from '../../scripts/assemble.mjs';
+import { copyPackage, packageOf } from '../../scripts/build/manifest.mjs';
 import { type Lab, withoutSpares } from './lab.ts';
 import { root } from './root.ts';
 
@@ -44,7 +44,6 @@ export function packedIn(lab: Lab) {
   async function installPackage(): Promise<void> {
     const to = join(modules, 'muster');
     mkdirSync(to, { recursive: true });
-    assemble();
     const folder = copyPackage(join(lab.dir, 'package')) as string;
     const packed = await outputOf('npm', [
       'pack',

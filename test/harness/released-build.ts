@@ -34,7 +34,12 @@ export const lastRelease = '8f9dd76';
 const jobs = join(root, 'test/released', lastRelease, 'jobs.mjs');
 
 /** What is checked out here. */
-export const ownBuild: Build = buildIn(root, 'this build', jobs);
+export const ownBuild: Build = {
+  name: 'this build',
+  worker: join(root, 'lib/worker/bin/muster-worker.js'),
+  muster: join(root, 'lib/muster/index.js'),
+  jobs,
+};
 
 /** Whether a released commit cannot be built here. Then the tests that need it are skipped. */
 export function lacksRelease(commit: string): boolean {

@@ -10,7 +10,7 @@ import { lacks } from '@muster/rigs/servers';
 import { spawnNode } from '../harness/child.ts';
 import { jobsFile } from '../harness/worker.ts';
 
-const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-chaos.js', import.meta.url));
+const command = fileURLToPath(new URL('../../lib/testkit/bin/muster-chaos.js', import.meta.url));
 
 /** What the command says, and how it ended. */
 async function chaos(...args: string[]): Promise<{ code: number; out: string }> {

@@ -17,7 +17,7 @@ const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/durable.mjs', import.meta.url));
-const objects = fileURLToPath(new URL('../../packages/store/dist/bin/muster-objects.js', import.meta.url));
+const objects = fileURLToPath(new URL('../../lib/store/bin/muster-objects.js', import.meta.url));
 const password = `hidden-${process.pid}`;
 const redis = new RedisLab('redis-server');
 

@@ -8,7 +8,7 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import sharp from 'sharp';
 import { expect, it, onTestFinished } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble } from '../../scripts/assemble.mjs';
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { spawnNode } from '../harness/child.ts';
 import { lacksPhoto, realPhoto } from '../harness/photo.ts';
 import { forRegistry } from '../harness/registry.ts';
@@ -185,9 +185,7 @@ class App {
         env: { ...process.env, ...forRegistry },
       });
     const folder = join(this.dir, 'package');
-    assemble(folder);
-    const description = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
-    writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...description, scripts: undefined }));
+    copyPackage(folder);
     const { stdout } = await npm('pack', '--silent', '--pack-destination', this.dir, folder);
     await npm('install', join(this.dir, stdout.trim()), 'sharp@0.35.6', 'lmdb@3.5.9');
     await npm('install', '--save-dev', 'esbuild@0.28.2', 'typescript@5.9.3', ...this.#framework.packages);

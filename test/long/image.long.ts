@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble, copyPackage } from '../../scripts/assemble.mjs';
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { Lab } from '../harness/lab.ts';
 import { blocksOf, readPage, root } from '../harness/pages.ts';
 import { forRegistry } from '../harness/registry.ts';
@@ -38,7 +38,6 @@ async function writeProject(): Promise<void> {
     `import { readFileSync } from 'node:fs';
     export const look = async () => [process.getuid(), readFileSync('next/prices.txt', 'utf8')];`,
   );
-  assemble();
   const tarball = await run('npm', 'pack', '--ignore-scripts', '--silent', copyPackage(join(lab.dir, 'package')));
   await run('npm', 'install', '--no-audit', '--package-lock-only', `./${tarball}`);
   await run('npm', 'ci', '--no-audit', '--omit=dev', `--cache=${join(base, 'cache')}`);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble, copyPackage } from '../../scripts/assemble.mjs';
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { spawnNode } from '../harness/child.ts';
 import { expectJestToPass } from '../harness/jest.ts';
 import { Lab } from '../harness/lab.ts';
@@ -43,7 +43,6 @@ async function install(): Promise<void> {
   fixture('jest/jobs.cjs', 'jobs.cjs');
   fixture('jest/cases.cjs', 'service.test.js');
   renameSync(join(project, 'src/cases.ts'), join(project, 'src/app.spec.ts'));
-  assemble();
   const { stdout } = await run(
     'npm',
     'pack',

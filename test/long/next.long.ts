@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePort } from '@muster/rigs/servers';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble } from '../../scripts/assemble.mjs';
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { forRegistry } from '../harness/registry.ts';
@@ -70,9 +70,7 @@ beforeAll(async () => {
   const npm = (...words: string[]): Promise<{ stdout: string }> =>
     promisify(execFile)('npm', words, { cwd: project, env: { ...process.env, ...lab.env, ...forRegistry } });
   const folder = join(lab.dir, 'package');
-  assemble(folder);
-  const description = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as object;
-  writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...description, scripts: undefined }));
+  copyPackage(folder);
   const { stdout } = await npm('pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, folder);
   const packages = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', join(lab.dir, stdout.trim())];
   await npm('install', '--no-audit', '--no-fund', '--ignore-scripts', ...packages);

@@ -43,7 +43,7 @@ it.skipIf(lacksPostgres())(
     onTestFinished(() => server.stop());
     const inbox = { url: server.url };
     await prepareInbox('work', inbox);
-    const muster = pathToFileURL(join(root, 'packages/muster/dist/index.js')).href;
+    const muster = pathToFileURL(join(root, 'lib/muster/index.js')).href;
     const { stdout } = await run(
       process.execPath,
       'main.mjs',

@@ -4,7 +4,7 @@ import { Child } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
+import { Cgroup, hasCgroup } from '@muster/testkit/cgroup';
 import { blocksOf, copyPrograms } from '../harness/pages.ts';
 import { lacksPhoto, realPhoto } from '../harness/photo.ts';
 import { errorsOf, Project } from '../harness/project.ts';

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble } from '../../scripts/assemble.mjs';
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, firstPrograms, root } from '../harness/pages.ts';
 import type { Platform, System } from '../harness/systems.ts';
@@ -33,9 +33,7 @@ const descriptionOf = (folder: string) =>
 /** Makes a project that has installed the tarball with the npm of the system. */
 async function install(system: System, platform: Platform, dir: string): Promise<string> {
   const [project, packed] = [join(system.home, 'a project'), join(dir, 'package')];
-  assemble(packed);
-  const { scripts: _, ...description } = descriptionOf('.');
-  writeFileSync(join(packed, 'package.json'), JSON.stringify(description));
+  copyPackage(packed);
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{ "scripts": { "help": "muster --help && muster-worker --help" } }');
   const npm = ownNpm(dir);

@@ -6,7 +6,7 @@ import { lacksRelease, lastRelease, releasedBuild } from '../harness/released-bu
 import { root } from '../harness/root.ts';
 
 async function expectToPass(...args: string[]): Promise<void> {
-  const chaos = spawnNode([join(root, 'packages/testkit/dist/bin/muster-chaos.js'), '--beside', '1', ...args], {});
+  const chaos = spawnNode([join(root, 'lib/testkit/bin/muster-chaos.js'), '--beside', '1', ...args], {});
   onTestFinished(() => void chaos.signal('SIGTERM'));
   const { code } = await chaos.ended;
   expect(code, chaos.output + chaos.errors).toBe(0);

@@ -19,7 +19,7 @@ it.each([
 });
 
 it('muster-differ runs a program on processes of its own, and ends with them', async () => {
-  const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-differ.js', import.meta.url));
+  const command = fileURLToPath(new URL('../../lib/testkit/bin/muster-differ.js', import.meta.url));
   // A command that does not end is killed, which rejects.
   const { stdout } = await promisify(execFile)(process.execPath, [command, '--seeds', '1'], { timeout: 90_000 });
   expect(stdout).toContain('1 programs from seed 1 on, 0 failed');

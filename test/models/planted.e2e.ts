@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { threads } from '../harness/threads.ts';
 
-const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-sim.js', import.meta.url));
+const command = fileURLToPath(new URL('../../lib/testkit/bin/muster-sim.js', import.meta.url));
 
 describe('The checker of the simulation', () => {
   // It only computes, and a busy machine may give it a tenth of a processor.

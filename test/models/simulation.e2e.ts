@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { threads } from '../harness/threads.ts';
 
-const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-sim.js', import.meta.url));
+const command = fileURLToPath(new URL('../../lib/testkit/bin/muster-sim.js', import.meta.url));
 const testBuild = '--conditions=@muster/failpoints';
 
 /** What the command says, and how it ended. */

@@ -3,10 +3,10 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFi
 import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commands, usage } from '../../packages/muster/dist/cli/main.js';
+import { commands, usage } from 'muster/cli';
 import { holdPort } from '@muster/rigs/held-port';
 import { freePort, lacks, startBroker } from '@muster/rigs/servers';
-import { usage as workerUsage } from '../../packages/worker/dist/bin/options.js';
+import { usage as workerUsage } from '@muster/worker/usage';
 import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
 import {
@@ -234,7 +234,7 @@ describe('The program in', () => {
 
 describe('The package that users install', () => {
   it("has the worker's own command", () => {
-    const main = join(root, 'packages/muster/dist/bin/muster-worker.js');
+    const main = join(root, 'lib/worker/bin/muster-worker.js');
     const { stdout } = spawnSync(process.execPath, [main, '--help'], { encoding: 'utf8' });
     expect(stdout).toContain('muster-worker --id NAME --jobs FILE --secret FILE');
   });
@@ -260,10 +260,10 @@ describe('The pages', () => {
     const helpOf = (program: string): string =>
       spawnSync(process.execPath, [join(root, program), '--help'], { encoding: 'utf8' }).stdout;
     const help = [
-      'packages/store/dist/bin/muster-objects.js',
-      'packages/testkit/dist/bin/muster-sim.js',
-      'packages/testkit/dist/bin/muster-chaos.js',
-      'packages/testkit/dist/bin/muster-differ.js',
+      'lib/store/bin/muster-objects.js',
+      'lib/testkit/bin/muster-sim.js',
+      'lib/testkit/bin/muster-chaos.js',
+      'lib/testkit/bin/muster-differ.js',
       'apps/demo/dist/main.js',
       'test/bench/main.mjs',
     ].map((program) => helpOf(program));

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type * as TypeScript from 'typescript';
 import { describe, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble } from '../../scripts/assemble.mjs';
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { root } from '../harness/root.ts';
 
 // An import would first search all of the compiler for the names that it exports.
@@ -16,8 +16,7 @@ const project = suiteFolder('muster-exports-');
 
 // Without its dependencies and the types of Node, which are three times as much to read.
 const folder = join(project, 'node_modules/muster');
-assemble(folder);
-copyFileSync(join(root, 'package.json'), join(folder, 'package.json'));
+copyPackage(folder);
 const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
   exports: Record<string, { types?: string }>;
 };

@@ -5,7 +5,7 @@ import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { packageOf, staleFields } from '../../scripts/assemble.mjs';
+import { packageOf, staleFields } from '../../scripts/build/manifest.mjs';
 import { Lab } from '../harness/lab.ts';
 import { linkDependencies, packedIn } from '../harness/packed.ts';
 import { pages, readPage, root } from '../harness/pages.ts';

@@ -123,7 +123,7 @@ it('A service whose first connection finds the code for that missing is told so,
     'dialling',
     `import { readFileSync, readdirSync } from 'node:fs';
     import { connect } from 'muster';
-    const late = lib + '/' + readdirSync(lib, { recursive: true }).find((file) => /^rexi.*ws-dial.js$/.test(file));
+    const late = lib + '/' + readdirSync(lib, { recursive: true }).find((file) => /ws-dial.js$/.test(file));
     const options = { nodes: ['${node.address}'], secret: readFileSync('${lab.secretFile}') };
     move(late, 'away');
     await connect({ ...options, constants: { connect: 1_000 } }).catch(({ message }) => console.log(message));
@@ -143,7 +143,7 @@ it('A node replaces an executor that has missed the code for groups while the pa
     const shards = [{ id: 0, nodes: ['n1'] }];
     const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, shards, output: false });
     const groups = () => cluster.jobs.keys.groups().toArray().then(({ length }) => length, ({ message }) => message);
-    const late = lib + '/worker/shared/shuffle.js';
+    const late = lib + '/shared/shuffle.js';
     move(late, 'away');
     console.log(await groups());
     move('away', late);
@@ -200,7 +200,7 @@ it('A reload mends a job that has imported a package while a part of that was aw
   const command = join(folder, 'node_modules/.bin/muster-worker');
   const node = await lab.node('half', { command, jobs: join(folder, 'jobs.mjs'), args: ['--spares', '0'] });
   const cluster = await lab.cluster([node.address]);
-  const [part, away] = [join(folder, 'node_modules/muster/lib/stream/shared'), join(folder, 'away')];
+  const [part, away] = [join(folder, 'node_modules/muster/lib/shared/stream-consumer.js'), join(folder, 'away')];
   renameSync(part, away);
   await expect(cluster.call('imports')).rejects.toThrow('Cannot find module');
   renameSync(away, part);

@@ -26,7 +26,7 @@ export type { Build, Capability } from './capabilities.ts';
 export { holdProcess, onAbort, systemClock, systemEntropy } from '@muster/base';
 export { placeOf, rendezvous, ringSize } from './key-hash.ts';
 export { storedVersion } from './formats.ts';
-export { chance, spoil } from '#chance';
+export { chance, spoil } from './failpoint/selected.ts';
 export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';
 

@@ -4,10 +4,10 @@ import { systemClock, ValueCodec } from '@muster/rexi';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { median, repeat } from '../harness/figures.mjs';
-import { startPool } from '../../../packages/worker/dist/pool/pool.js';
-import { openInline } from '../../../packages/worker/dist/inline/open-inline.js';
+import { startPool } from '@muster/worker/pool';
+import { openInline } from '@muster/worker/inline';
 
-/** @typedef {import('../../../packages/worker/dist/contract/executor.js').Executor} Executor */
+/** @typedef {import('../../../lib/worker/contract/executor.js').Executor} Executor */
 /** @typedef {'inline' | 'shared' | 'exclusive'} Isolation */
 
 const codec = new ValueCodec();

@@ -6,11 +6,6 @@ import { fileURLToPath } from 'node:url';
 import type { Original } from './file-copies.ts';
 import { FileCopies } from './file-copies.ts';
 
-/** Packages that jobs may import. They must be the same ones that their executor runs. */
-const sharedPackages = [
-  'muster',
-  ...['coordinator', 'worker', 'log', 'store', 'rexi'].map((name) => `@muster/${name}`),
-];
 /** Packages for logging and certificates, which later processes do not need. */
 const unneeded = ['pino', 'node-forge'];
 /** Folders without code that runs in a cluster. */
@@ -21,7 +16,7 @@ const skipped = ['node_modules', 'src', 'test', 'testkit', 'types'];
 const processStart = performance.timeOrigin;
 
 interface KeptFile extends Original {
-  /** `@muster/rexi/dist/index.js` */
+  /** `muster/lib/rexi/index.js` */
   readonly name: string;
   /** Changes with the file. */
   version: string;
@@ -56,12 +51,15 @@ export class PinnedBuild {
       const packages = await packagesFrom(fileURLToPath(module));
       for (const [name, dir] of packages) {
         await turn();
-        listAll(dir, name, files);
+        if (name === 'muster') listOwn(dir, files);
+        else listAll(dir, name, files);
       }
       const copies = new FileCopies([...files.values()]);
       if ([...files.values()].some(({ path, version }) => versionOf(statsOf(path)) !== version)) return undefined;
       await loadRest?.();
-      const [others = ''] = [...packages].filter(([name]) => !isOurs(name)).map(([name, dir]) => parentOf(name, dir));
+      const [others = ''] = [...packages]
+        .filter(([name]) => name !== 'muster')
+        .map(([name, dir]) => parentOf(name, dir));
       return new PinnedBuild(files, copies, others);
     } catch {
       return undefined;
@@ -101,10 +99,6 @@ function link(target: string, path: string): void {
   }
 }
 
-function isOurs(name: string): boolean {
-  return name === 'muster' || name.startsWith('@muster/');
-}
-
 /** The folder that contains a package and its siblings. */
 function parentOf(name: string, dir: string): string {
   return name.startsWith('@') ? dirname(dirname(dir)) : dirname(dir);
@@ -121,10 +115,6 @@ async function packagesFrom(path: string): Promise<Map<string, string>> {
     for (const each of Object.keys(dependencies)) if (!unneeded.includes(each)) await add(each, await find(each, dir));
   };
   await add(describe(own).name, own);
-  for (const name of sharedPackages)
-    await find(name, own)
-      .then((dir) => add(name, dir))
-      .catch(() => undefined);
   return found;
 }
 
@@ -151,6 +141,13 @@ function up(dir: string): string {
   const parent = dirname(dir);
   if (parent === dir) throw new Error('the package was not found');
   return parent;
+}
+
+/** In a checkout of Muster, the package's folder has much besides. */
+function listOwn(dir: string, files: Map<string, KeptFile>): void {
+  const description = join(dir, 'package.json');
+  files.set(description, entryOf(description, 'muster/package.json'));
+  listAll(join(dir, 'lib'), 'muster/lib', files);
 }
 
 /** Every node does this. With promises and `node:path`, it would take twice the processor time. */

@@ -1,7 +1,7 @@
 // Starts the process in which guardians run.
 
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the guardians' process */
-import program from '#guardian';
+import program from './program.ts';
 import { ClusterError, systemClock } from '@muster/base';
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
-import page from '#page';
+import page from '../page.ts';
 import type { PageRequest, Reply } from './exchange.ts';
 import { reply, text } from './exchange.ts';
 

@@ -58,5 +58,5 @@ process.on('message', (order: 'end' | { readonly do?: string }) => {
 });
 if (process.connected) {
   process.on('disconnect', () => void end());
-  await import(new URL('./bin/muster-worker.js', import.meta.resolve('@muster/worker')).href);
+  await import(import.meta.resolve('@muster/worker/muster-worker'));
 } else await end();

@@ -66,7 +66,5 @@ let replaying: Promise<void> | undefined;
 export async function useCopies(imprint: Imprint, dir: string): Promise<void> {
   // Loaded only when needed.
   const { replay } = await import('./replay.ts');
-  // A job must share these with its executor, which has loaded only a part of them. The imprint may have those of another build.
-  await Promise.all([import('@muster/rexi'), import('@muster/rexi/reduction'), import('@muster/store')]);
   await (replaying ??= replay(imprint, dir));
 }

@@ -2,7 +2,7 @@
 export const keptFolder = 'muster-kept-build';
 
 /** Otherwise this executor runs from the installed build. */
-const runsKept: boolean = new RegExp(`/${keptFolder}/node_modules/(?:@muster/worker|muster)/`).test(import.meta.url);
+const runsKept: boolean = import.meta.url.includes(`/${keptFolder}/node_modules/muster/`);
 
 /** Names that must resolve to the build of this process are resolved from here. */
 export const insideOwn: string = import.meta.url;

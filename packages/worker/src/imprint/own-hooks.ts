@@ -4,7 +4,7 @@ import type { Hook } from './register.ts';
 import { either } from './register.ts';
 
 /** `lib/` of the installed package. */
-const ownFolder = insideOwn.replace(/(?:[^/]+\/){2}[^/]+$/, '');
+const ownFolder = insideOwn.replace(/shared\/[^/]+$/, '');
 let jobs = '';
 
 /** `from`: the URL of the jobs module. */

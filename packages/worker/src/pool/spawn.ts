@@ -69,7 +69,7 @@ const resolving = ['--experimental-import-meta-resolve'].filter((flag) =>
 const helpers = `--v8-pool-size=${capacity.helpers}`;
 
 /** The URL of what an executor runs. */
-export const executorModule: string = new URL('../executor/main.js', import.meta.url).href;
+export const executorModule: string = new URL('../start/executor.js', import.meta.url).href;
 
 /**
  * Starts the process of an executor, in a session and group of its own. It has nothing to run yet.

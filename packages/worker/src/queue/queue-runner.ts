@@ -386,8 +386,8 @@ function send(child: RunnerChild, message: ToRunner): void {
  * program is.
  */
 function forkRunner(): RunnerChild {
-  const program = createRequire(import.meta.url).resolve('#runner');
-  return fork(ownFile(pathToFileURL(program)), [], {
+  const program = new URL('../../../muster/src/runner/main.js', import.meta.url);
+  return fork(ownFile(program), [], {
     detached: true,
     ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
     execArgv: [],

@@ -14,7 +14,7 @@ import { until } from '../process/wait.ts';
 
 /** The installed command of the worker. */
 export function workerCommand(): string {
-  return join(dirname(createRequire(import.meta.url).resolve('@muster/worker')), 'bin/muster-worker.js');
+  return createRequire(import.meta.url).resolve('@muster/worker/muster-worker');
 }
 
 const ofLab = fileURLToPath(new URL('./node-main.js', import.meta.url));

@@ -17,7 +17,7 @@ export class ObjectServerProcess extends Child {
   #isReady = false;
 
   constructor({ name, secret, env }: ObjectServerOptions) {
-    const command = join(dirname(createRequire(import.meta.url).resolve('@muster/store')), 'bin/muster-objects.js');
+    const command = createRequire(import.meta.url).resolve('@muster/store/muster-objects');
     const child: ChildProcess = fork(command, ['--owned'], { execArgv: [], silent: true, env });
     super(child);
     child.on('message', (word: { readonly is?: string }) => (this.#isReady ||= word.is === 'ready'));

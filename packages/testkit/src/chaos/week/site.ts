@@ -130,7 +130,7 @@ export class WeekCluster {
   }
 
   async #run(...words: readonly string[]): Promise<void> {
-    const command = join(dirname(createRequire(import.meta.url).resolve('muster')), 'bin/muster.js');
+    const command = createRequire(import.meta.url).resolve('muster/muster');
     this.lab.timeline.note('lab', 'note', `muster ${words.join(' ')}`);
     await promisify(execFile)(process.execPath, [command, ...words], { env: this.lab.env, timeout: 120_000 });
   }
@@ -150,5 +150,5 @@ export class WeekCluster {
 }
 
 export function workerIn(checkout: string): string {
-  return resolve(checkout, 'packages/worker/dist/bin/muster-worker.js');
+  return resolve(checkout, 'lib/worker/bin/muster-worker.js');
 }

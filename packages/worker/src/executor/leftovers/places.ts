@@ -11,9 +11,9 @@ const frames = 24;
 
 const ownFolder = folderOf(import.meta.url);
 
-/** Where Muster is: `lib/` of the installed package, or this package in the workspace. Without a scheme, since a source map makes a path of a URL. */
+/** Where Muster is: `lib/` of the installed package, or else the bundle that has it. Without a scheme, since a source map makes a path of a URL. */
 export function folderOf(url: string): string {
-  const folder = /^(.*\/lib\/)worker\/[^/]+\/[^/]+$/.exec(url) ?? /^(.*\/)(?:dist|src)\//.exec(url);
+  const folder = /^(.*\/lib\/)shared\/[^/]+$/.exec(url);
   return decodeURI((folder?.[1] ?? url).replace(/^file:\/+/, ''));
 }
 

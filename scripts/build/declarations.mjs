@@ -1,14 +1,13 @@
-// Joins the declarations of the package that users install into few files. Entries share them, so a class is one type through every
-// entry, and for `import` and `require` alike. `assemble.mjs` runs this.
-//
-//   node scripts/declarations.mjs < { "files": { PATH: TEXT }, "entries": [PATH] } > { PATH: TEXT }
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+// Adds the declarations to lib/, joined into few files. Entries share them, so a class is one type through every entry, and for `import`
+// and `require` alike.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join, posix } from 'node:path';
-import { json } from 'node:stream/consumers';
 import { rollup } from 'rollup';
 import { dts } from 'rollup-plugin-dts';
+import { partEntries, published, root } from './entries.mjs';
+import { forRequire, typesOf } from './manifest.mjs';
 
 const ts = createRequire(import.meta.url)('typescript');
 
@@ -17,11 +16,22 @@ const shared = './lib/types/shared';
 /** `store-public` for `./lib/store/public.d.ts`. */
 const flat = (entry) => entry.slice('./lib/'.length, -'.d.ts'.length).replaceAll('/', '-');
 
-async function chunksOf(folder, entries) {
+/** Where the compiler has written the declarations of a source: see tsconfig.build.json. */
+const emitted = (source) => join(root, '.temp/types', source.replace(/ts$/, 'd.ts'));
+
+/** The emitted declarations of each published entry, by its path in lib/. */
+const entries = new Map(Object.values(published).map((source) => [typesOf(source), emitted(source)]));
+
+const compilerOptions = {
+  module: ts.ModuleKind.Preserve,
+  paths: Object.fromEntries(partEntries.map(({ id, source }) => [id, [emitted(source)]])),
+};
+
+async function chunksOf() {
   const bundle = await rollup({
-    input: Object.fromEntries(entries.map((entry) => [flat(entry), join(folder, entry)])),
-    external: (id) => !id.startsWith('.') && !isAbsolute(id),
-    plugins: [dts({ respectExternal: true })],
+    input: Object.fromEntries(Array.from(entries, ([entry, file]) => [flat(entry), file])),
+    external: (id) => !id.startsWith('.') && !isAbsolute(id) && !(id in compilerOptions.paths),
+    plugins: [dts({ respectExternal: true, compilerOptions })],
     onwarn(warning) {
       if (warning.code === 'UNRESOLVED_IMPORT') throw new Error(warning.message);
     },
@@ -85,28 +95,26 @@ function importsOf(entry) {
 }
 
 /** The chunks, and for each entry one list of its names for `import`, and one for `require`. */
-function* filesOf(chunks, folder, entries) {
-  const roots = entries.map((entry) => join(folder, entry));
-  const program = ts.createProgram(roots, { module: ts.ModuleKind.Preserve, noLib: true, types: [] });
+function* filesOf(chunks) {
+  const program = ts.createProgram([...entries.values()], { ...compilerOptions, noLib: true, types: [] });
+  yield ['./lib/types/package.json', '{ "type": "commonjs" }\n'];
   for (const chunk of chunks)
     yield [`${shared}/${chunk.fileName}`, withAugmentationsPlaced(withExportsOfSources(chunk, program), chunks)];
-  for (const entry of entries) {
-    const names = exportsOf(program.getTypeChecker(), program.getSourceFile(join(folder, entry)));
-    for (const file of [entry, entry.replace('./lib/', './lib/types/')]) {
+  for (const [entry, declarations] of entries) {
+    const names = exportsOf(program.getTypeChecker(), program.getSourceFile(declarations));
+    for (const file of [entry, forRequire(entry)]) {
       const from = posix.relative(posix.dirname(file), `${shared}/${flat(entry)}.js`);
       yield [file, `${importsOf(entry)}export {\n${names.map((name) => `  ${name},\n`).join('')}} from '${from}';\n`];
     }
   }
 }
 
-const { files, entries } = await json(process.stdin);
-const folder = realpathSync(mkdtempSync(join(tmpdir(), 'muster-declarations-')));
-try {
-  for (const [file, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, file)), { recursive: true });
-    writeFileSync(join(folder, file), text);
-  }
-  console.log(JSON.stringify(Object.fromEntries(filesOf(await chunksOf(folder, entries), folder, entries))));
-} finally {
-  rmSync(folder, { recursive: true, force: true });
+rmSync(join(root, '.temp/types'), { recursive: true, force: true });
+execFileSync(process.execPath, ['node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.build.json'], {
+  cwd: root,
+  stdio: 'inherit',
+});
+for (const [file, text] of filesOf(await chunksOf())) {
+  mkdirSync(dirname(join(root, file)), { recursive: true });
+  writeFileSync(join(root, file), text);
 }

@@ -1,0 +1,124 @@
+// What the build makes: the one table of the package's entries and chunks. Paths start at the workspace's root.
+import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+export const root = fileURLToPath(new URL('../..', import.meta.url));
+
+export const readJson = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
+
+/** The paths that users import, and their sources. */
+export const published = {
+  '.': 'packages/muster/src/index.ts',
+  './jobs': 'packages/muster/src/jobs.ts',
+  './http': 'packages/muster/src/http/index.ts',
+  './reduce': 'packages/muster/src/reduce/index.ts',
+  './sql': 'packages/muster/src/sql/index.ts',
+  './testing': 'packages/muster/src/testing.ts',
+  './vite': 'packages/muster/src/plugin/vite.ts',
+  './nitro': 'packages/muster/src/plugin/nitro.ts',
+  './next': 'packages/muster/src/plugin/next.ts',
+  './store': 'packages/store/src/public.ts',
+  './store/server': 'packages/store/src/connectors/server.ts',
+  './store/file': 'packages/store/src/connectors/file.ts',
+  './store/lmdb': 'packages/store/src/connectors/lmdb.ts',
+  './store/redis': 'packages/store/src/connectors/redis.ts',
+  './store/nats': 'packages/store/src/connectors/nats.ts',
+  './store/postgres': 'packages/store/src/connectors/postgres.ts',
+  './store/s3': 'packages/store/src/connectors/s3.ts',
+  './store/multi': 'packages/store/src/connectors/multi.ts',
+  './store/testing': 'packages/store/src/testing/index.ts',
+  './testkit/chaos': 'packages/testkit/src/chaos/public.ts',
+  './testkit/differ': 'packages/testkit/src/differ/index.ts',
+  './log': 'packages/log/src/public.ts',
+  './log/lmdb': 'packages/log/src/stores/lmdb.ts',
+  './log/nats': 'packages/log/src/stores/nats.ts',
+  './log/postgres': 'packages/log/src/stores/postgres.ts',
+  './log/redis': 'packages/log/src/stores/redis.ts',
+  './log/testing': 'packages/log/src/testing/index.ts',
+  './stream': 'packages/stream/src/public.ts',
+  './stream/redis': 'packages/stream/src/redis/index.ts',
+  './stream/nats': 'packages/stream/src/nats/index.ts',
+  './stream/server': 'packages/stream/src/server/index.ts',
+  './stream/testing': 'packages/stream/src/testing/index.ts',
+  './engine': 'packages/engine/src/public.ts',
+  './engine/jobs': 'packages/engine/src/jobs.ts',
+  './batch': 'packages/batch/src/index.ts',
+  './batch/testing': 'packages/batch/src/testing/index.ts',
+  './queue': 'packages/queue/src/index.ts',
+  './metrics': 'packages/metrics/src/public.ts',
+  './dashboard': 'packages/dashboard/src/index.ts',
+};
+
+/** The commands that users get. */
+export const commands = {
+  muster: 'packages/muster/src/bin/muster.ts',
+  'muster-worker': 'packages/worker/src/bin/muster-worker.ts',
+  'muster-objects': 'packages/store/src/bin/muster-objects.ts',
+  'muster-sim': 'packages/testkit/src/bin/muster-sim.ts',
+  'muster-chaos': 'packages/testkit/src/bin/muster-chaos.ts',
+  'muster-differ': 'packages/testkit/src/bin/muster-differ.ts',
+};
+
+/** Imports that are empty functions, unless Node runs with the condition `@muster/failpoints`. Each folder has `on.ts` and `off.ts`. */
+export const failpoints = {
+  '#chance': 'packages/rexi/src/failpoint',
+  '#failpoint': 'packages/coordinator/src/failpoint',
+};
+
+const executor = 'packages/worker/src/start/executor.ts';
+
+/**
+ * The modules that are loaded at each stage of a process's start. Code that the same stages need becomes one chunk. So a process opens few
+ * files, and loads no code that only others need. `test/behaviour/loading.e2e.ts` bounds the result.
+ */
+export const stages = {
+  check: ['packages/base/src/one-build.ts'],
+  reaper: ['packages/worker/src/reaper/main.ts'],
+  watchdog: [executor],
+  executor: ['packages/worker/src/executor/serve.ts', 'packages/worker/src/start/load-module.ts', published['./jobs']],
+  muster: [published['.']],
+  service: [
+    published['.'],
+    'packages/muster/src/start/defaults.ts',
+    'packages/worker/src/start/service-pool.ts',
+    'packages/worker/src/start/start.ts',
+    'packages/worker/src/start/extensions.ts',
+    'packages/worker/src/node/agent.ts',
+    'packages/coordinator/src/api/open.ts',
+  ],
+  coordinator: [published['.'], 'packages/coordinator/src/api/open.ts'],
+  agent: ['packages/worker/src/bin/command.ts'],
+};
+
+/** A source's file in `lib/`: `./lib/store/connectors/file.js` for `packages/store/src/connectors/file.ts`. */
+export function builtFrom(source) {
+  // Running agents of all releases start this path.
+  if (source === executor) return './lib/worker/executor/main.js';
+  return source.replace(/^\w+\/([\w-]+)\/src\/(.+)\.ts$/, './lib/$1/$2.js');
+}
+
+/** The folders of the product's parts, with their `package.json`. */
+export const parts = new Map(
+  ['libs', 'packages', 'features', 'tools']
+    .filter((layer) => existsSync(join(root, layer)))
+    .flatMap((layer) => readdirSync(join(root, layer)).map((name) => `${layer}/${name}`))
+    .filter((folder) => existsSync(join(root, folder, 'package.json')))
+    .map((folder) => [folder, readJson(`${folder}/package.json`)]),
+);
+
+/** The entries by which parts and tests import a part. One with a `default` is built, so that other processes can load it. */
+export const partEntries = [...parts].flatMap(([folder, { name, exports }]) =>
+  Object.entries(exports)
+    .filter(([, to]) => to['@muster/source'] !== undefined)
+    .map(([path, to]) => ({
+      id: name + path.slice(1),
+      source: posix.join(folder, to['@muster/source']),
+      isBuilt: to.default !== undefined,
+    })),
+);
+
+/** The one that nodes announce. The parts have none of their own. */
+export const [, version] = /const version = '(.+)'/.exec(
+  readFileSync(join(root, 'packages/rexi/src/capabilities.ts'), 'utf8'),
+);
