@@ -71,7 +71,7 @@ const mayImport = {
     operations: ['contract', 'explain', 'hub', 'limits', 'placement', 'request', 'session'],
     move: ['hub', 'operations', 'placement'],
     actor: ['contract', 'placement', 'request'],
-    children: ['actor', 'contract', 'explain', 'type hub', 'request', 'session'],
+    children: ['contract', 'explain', 'type hub', 'request', 'session'],
     api: [
       'actor',
       'children',

@@ -8,6 +8,7 @@ import { capacity } from '../../packages/worker/src/pool/capacity.ts';
 import { startPool } from '@muster/worker/pool';
 import { codec, DataDir, eventually, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
 import { skipsFor } from '../harness/skips.ts';
+import { program } from '../harness/root.ts';
 
 /**
  * For tests that need no pool of their own. Its executors keep their priority: behind other tests, one that stands back
@@ -359,7 +360,7 @@ describe('the pool', () => {
 
   it('says why the jobs module cannot be loaded, and leaves nothing behind', async () => {
     using data = new DataDir();
-    const started = startPool({ jobs: jobsFile('broken.mjs'), node: 'broken', dataDir: data.path });
+    const started = startPool({ program, jobs: jobsFile('broken.mjs'), node: 'broken', dataDir: data.path });
     await expect(started).rejects.toMatchObject({
       code: 'unavailable',
       message: expect.stringContaining('this module is broken on purpose') as string,
@@ -372,7 +373,7 @@ describe('the pool', () => {
     'says what to do about jobs in TypeScript that Node cannot run',
     async () => {
       using data = new DataDir();
-      const started = startPool({ jobs: jobsFile('typed.ts'), node: 'typed', dataDir: data.path });
+      const started = startPool({ program, jobs: jobsFile('typed.ts'), node: 'typed', dataDir: data.path });
       await expect(started).rejects.toThrow(/cannot run this TypeScript by itself; run "npm install -D tsx"/);
     },
   );

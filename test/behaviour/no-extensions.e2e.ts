@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { connect } from 'muster';
 import { expect, it, onTestFinished } from 'vitest';
 import { startPool } from '@muster/worker/pool';
-import type { Executors } from '../../packages/worker/src/contract/executor.ts';
 import { NodeTree } from '../../packages/worker/src/node/tree.ts';
+import { program } from '../harness/root.ts';
 
 const jobsOf = (version: number): string => `
   export const version = async () => ${version};
@@ -27,11 +27,9 @@ it('A node without actors and queues answers a call and a scatter, kills a job, 
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
   const [jobs, secret] = [join(dataDir, 'jobs.mjs'), 'a secret of some length'];
   writeFileSync(jobs, jobsOf(1));
-  // Only the built pool finds the program of its executors.
-  const pool: unknown = await startPool({ jobs, node: 'a', dataDir, spares: 0, lease: 60_000 });
-  const executors = pool as Executors;
+  const executors = await startPool({ program, jobs, node: 'a', dataDir, spares: 0, lease: 60_000 });
   const options = { id: 'a', listen: 'ws://127.0.0.1:0', secret, jobs, dataDir, seams: { executors } };
-  const node = new NodeTree(options, { extend: () => [] });
+  const node = new NodeTree(options, { program, extend: () => [] });
   await node.start();
   onTestFinished(() => node.close());
   const cluster = await connect({ nodes: [node.listener.address], secret });

@@ -1,7 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { createServer, request as ask } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { serve } from '@hono/node-server';
 import type { Cluster, Operator } from '@muster/coordinator';
@@ -18,7 +16,6 @@ import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { lacksBrowser, openPage, startBrowser } from '../harness/browser.ts';
 import { Lab } from '../harness/lab.ts';
-import { root } from '../harness/root.ts';
 import { serviceWithPage, views } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';

@@ -19,6 +19,7 @@ import type {
 import type { PoolOptions } from '../../packages/worker/src/pool/pool-options.ts';
 import { startPool } from '@muster/worker/pool';
 import { countWait } from './assertion-count.ts';
+import { program } from './root.ts';
 
 /** References arrive as their keys. */
 export const codec = new ValueCodec({ refs: { encode: () => undefined, decode: (key) => ({ key }) } });
@@ -187,6 +188,7 @@ export class Rig implements AsyncDisposable {
     // That the jobs take long to load is the machine's doing.
     const warn = (line: string): void => void (line.includes(' is still loading ') || warnings.push(line));
     const pool = await startPool({
+      program,
       jobs: jobsFile('misbehaving.mjs'),
       node,
       dataDir: data.path,

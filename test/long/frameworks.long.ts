@@ -2,7 +2,7 @@ import { testFolder } from '@muster/rigs/cleanup';
 import { freePort } from '@muster/rigs/servers';
 import { type Child, childrenOf, isAlive, processesWith } from '@muster/testkit/chaos';
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import sharp from 'sharp';
@@ -12,7 +12,6 @@ import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { spawnNode } from '../harness/child.ts';
 import { lacksPhoto, realPhoto } from '../harness/photo.ts';
 import { forRegistry } from '../harness/registry.ts';
-import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
 interface Framework {

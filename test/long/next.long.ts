@@ -1,6 +1,6 @@
 import { type Child, processesWith } from '@muster/testkit/chaos';
 import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -10,7 +10,6 @@ import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { spawnNode } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { forRegistry } from '../harness/registry.ts';
-import { root } from '../harness/root.ts';
 import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab({ timeouts: 'real' });

@@ -41,7 +41,7 @@ async function install(system: System, platform: Platform, dir: string): Promise
   // This fills the cache, from which the system's npm installs. The imitation of macOS needs the addons of Linux.
   const cache = (await npm(project, 'config', 'get', 'cache', '--silent')).trim();
   const options = [`--os=${platform === 'win32' ? platform : process.platform}`, '--no-audit', '--ignore-scripts'];
-  const wanted = [`muster-${description.version}.tgz`, `lmdb@${descriptionOf('node_modules/lmdb').version}`];
+  const wanted = [`muster-${descriptionOf('.').version}.tgz`, `lmdb@${descriptionOf('node_modules/lmdb').version}`];
   await npm(project, 'install', '--omit-lockfile-registry-resolved=false', '--prefer-offline', ...options, ...wanted);
   rmSync(join(project, 'node_modules'), { recursive: true });
   await system.npm(project, 'ci', '--offline', '--cache', system.pathOf(cache), ...options);

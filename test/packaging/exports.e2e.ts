@@ -1,6 +1,6 @@
 // What an editor sees of the package that users install: its names, and what it says about them.
 import { suiteFolder } from '@muster/rigs/cleanup';
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type * as TypeScript from 'typescript';

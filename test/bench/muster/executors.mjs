@@ -22,6 +22,7 @@ export async function pool({ dir, executors, spares }) {
     dataDir: dir,
   };
   const processes = await startPool({
+    program: new URL('../../../lib/worker/executor/main.js', import.meta.url).href,
     ...around,
     limits: { executors, shared: executors },
     spares,

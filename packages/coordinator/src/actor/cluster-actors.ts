@@ -7,7 +7,8 @@ import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.t
 import type { RequestTarget } from '../request/request-spec.ts';
 import { ChildArgs } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
-import type { ActorHost, ActorName } from './placement/actor-place.ts';
+import type { ActorName } from '../contract/actor-name.ts';
+import type { ActorHost } from './placement/actor-place.ts';
 import { keysOf } from './placement/actor-keys.ts';
 import { actorPart, checkActorName, formerHomes, hasKind, homeOf, mayRun, withKey } from './placement/actor-place.ts';
 import { LogLocator } from './placement/holders.ts';

@@ -1,7 +1,8 @@
 import type { Clock, Timer } from '@muster/base';
 import { messageOf, pause, Semaphore, within } from '@muster/base';
 import type { Delivery, Receipt, WakeArgs } from '@muster/rexi';
-import type { ActorHost, ActorName } from './placement/actor-place.ts';
+import type { ActorName } from '../contract/actor-name.ts';
+import type { ActorHost } from './placement/actor-place.ts';
 
 export interface WakeUpsOptions {
   readonly clock: Clock;

@@ -3,8 +3,7 @@ import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
 import type { Ask, Caller, ChildAsk, ChildBegin, RefHook } from '@muster/rexi';
 import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import { passingSole } from '@muster/store';
-import type { ActorName } from '../actor/placement/actor-place.ts';
-import type { PlainActor } from '../actor/typed-actor.ts';
+import type { ActorName, ActorSender } from '../contract/actor-name.ts';
 import type { RequestOptions } from '../contract/options.ts';
 import type { MapFollower } from '../hub/map-follower.ts';
 import type { ChildArgs } from '../request/request-spec.ts';
@@ -22,7 +21,7 @@ import { Unawaited } from './unawaited.ts';
 export interface ChildrenOptions {
   /** The cluster handle that started the jobs. It runs their requests. */
   readonly caller: Caller;
-  readonly actor: (name: ActorName) => PlainActor;
+  readonly actor: (name: ActorName) => ActorSender;
   readonly isLeaving: IsLeaving;
   /** For the objects in values and rows. */
   readonly refs: RefHook;
@@ -204,7 +203,7 @@ export class Children {
     sender: Parent,
     handler: string,
     { kind, key, node }: { kind: string; key: string; node: string | undefined },
-  ): PlainActor | undefined {
+  ): ActorSender | undefined {
     const holder = this.#parents.latestHolderOf({ kind, key });
     if (holder?.holds?.concurrent.includes(handler) !== true || !waitsFor(this.#parents, holder, sender))
       return undefined;

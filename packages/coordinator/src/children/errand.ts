@@ -1,7 +1,6 @@
 import { ClusterError, type Carrier } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { castTrace, castTraced, droppedResult, isCarrier, rowsName, spanIn } from '@muster/rexi';
-import { rostersOf } from '../actor/placement/log-keepers.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';
@@ -53,7 +52,6 @@ export class DirectCasts {
 
   constructor(cluster: object) {
     this.#coordinator = coordinatorOf.get(cluster) as Coordinator;
-    Object.assign(rostersOf.get(cluster) ?? {}, { beginsQueues: true });
   }
 
   /** The longest time after which a node of this handle has killed the jobs of a session that nobody renews. 0: none is up. */

@@ -1,4 +1,5 @@
 import { messageOf } from '@muster/base';
+import { connect } from '@muster/coordinator';
 import type { ToRunner } from '@muster/rexi';
 import type { RunnerChild } from '@muster/worker';
 import { EventEmitter } from 'node:events';
@@ -29,7 +30,7 @@ export class InProcessRunner extends EventEmitter implements RunnerChild {
     const exit = (error?: unknown): void => this.#exit(error);
     const say = (message: unknown): void => void Promise.resolve().then(() => this.emit('message', message));
     this.#runner = import('../runner/serve.ts')
-      .then(({ serveRunner }) => serveRunner(order.setup, { say, exit, inside: this.#inside }))
+      .then(({ serveRunner }) => serveRunner(order.setup, { connect, say, exit, inside: this.#inside }))
       .catch(exit);
   }
 

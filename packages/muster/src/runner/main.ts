@@ -2,6 +2,7 @@
 // The entry point of a runner: the process beside an agent that runs the queued jobs of its node. It gets its setup and
 // commands over its pipe.
 import { holdProcess, messageOf } from '@muster/base';
+import { connect } from '@muster/coordinator';
 import type { FromRunner, ToRunner } from '@muster/rexi';
 import type { ServedRunner } from './serve.ts';
 import { serveRunner } from './serve.ts';
@@ -20,7 +21,7 @@ let runner: ServedRunner | undefined;
 function obey(order: ToRunner): void {
   if (runner !== undefined || order.do !== 'begin') return runner?.obey(order);
   holdProcess();
-  runner = serveRunner(order.setup, { say, exit });
+  runner = serveRunner(order.setup, { connect, say, exit });
 }
 
 // Process managers send these to all processes of a node. The agent says when the runner ends.

@@ -1,6 +1,6 @@
 import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
-import type { Cluster, ConnectOptions, DirectCastEnd } from '@muster/coordinator';
-import { connect, DirectCasts, RosterAdmin } from '@muster/coordinator';
+import type { ConnectOptions, DirectCastEnd, DiscoveryInfo, NodeInfo, PlainActor, ShardMap } from '@muster/coordinator';
+import { DirectCasts, RosterAdmin } from '@muster/coordinator';
 import { glanceAt, queuesAt } from '@muster/queue/client';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import {
@@ -20,6 +20,26 @@ import { Predecessors } from './predecessors.ts';
 
 const pollMs = 100;
 
+/** The part of a cluster handle that a runner uses. */
+interface RunnerCluster {
+  readonly discovery: DiscoveryInfo | undefined;
+  nodes(): NodeInfo[];
+  on(event: 'node' | 'trouble' | 'fenced', listener: () => void): RunnerCluster;
+  actor(kind: string, key: string): PlainActor;
+  queue(name: string, options: { readonly timeout: number }): Parameters<typeof glanceAt>[0];
+  close(): Promise<void>;
+}
+
+/** Where a runner runs. */
+export interface RunnerHost {
+  readonly connect: (options: ConnectOptions) => Promise<RunnerCluster>;
+  readonly say: (message: FromRunner) => void;
+  /** It has ended, or must end because of this error. */
+  exit(error?: unknown): void;
+  /** Undefined: it has a process of its own. */
+  readonly inside?: Inside;
+}
+
 /** The extra options of a runner that runs in the same process as its node. */
 export interface Inside {
   readonly seams: NonNullable<ConnectOptions['seams']>;
@@ -28,7 +48,7 @@ export interface Inside {
   /** What queues call this copy of a service, since the nodes of all copies have one name. */
   readonly copy: string | undefined;
   /** The service's shard map, which queued jobs use too. The runner sets `changed`. */
-  readonly map: { shards: ConnectOptions['shards']; changed?: Cluster['reshard'] };
+  readonly map: { shards: ConnectOptions['shards']; changed?: (map: ShardMap) => void };
 }
 
 /**
@@ -41,6 +61,7 @@ export class NodeRunner {
   refusal: string | undefined;
   readonly #setup: RunnerSetup;
   readonly #say: (message: FromRunner) => void;
+  readonly #connect: RunnerHost['connect'];
   readonly #inside: Inside | undefined;
   readonly #name: string;
   readonly #predecessors: Predecessors;
@@ -49,8 +70,8 @@ export class NodeRunner {
   readonly #renames: Renames;
   /** By queue: why it cannot read its inbox. */
   readonly #inboxes: Map<string, { readonly since: number; readonly why: string }> = new Map();
-  #connecting: Promise<Cluster> | undefined;
-  #link: { readonly cluster: Cluster; readonly directCasts: DirectCasts } | undefined;
+  #connecting: Promise<RunnerCluster> | undefined;
+  #link: { readonly cluster: RunnerCluster; readonly directCasts: DirectCasts } | undefined;
   #queues: readonly string[] = [];
   #jobs: readonly string[] = [];
   #dead: readonly string[] | undefined;
@@ -69,7 +90,8 @@ export class NodeRunner {
   /** Called when all queues were left. */
   #finished: (() => void) | undefined;
 
-  constructor(setup: RunnerSetup, say: (message: FromRunner) => void, inside?: Inside) {
+  constructor(setup: RunnerSetup, { connect, say, inside }: RunnerHost) {
+    this.#connect = connect;
     this.#inside = inside;
     this.#say = say;
     this.#setup = setup;
@@ -133,7 +155,7 @@ export class NodeRunner {
   }
 
   /** Without all peers, a message could begin a second queue. */
-  get #cluster(): Cluster | undefined {
+  get #cluster(): RunnerCluster | undefined {
     return this.#isUp && !this.#isRedialling ? this.#link?.cluster : undefined;
   }
 
@@ -146,7 +168,7 @@ export class NodeRunner {
   async meet(peers: string | readonly string[]): Promise<void> {
     const { node, constants, tls } = this.#setup;
     const { id = `queues-${node}`.slice(0, 64), ...certificates } = tls ?? {};
-    this.#connecting = connect({
+    this.#connecting = this.#connect({
       id,
       nodes: nodesOf(peers, this.#setup),
       secret: this.keyring.first,
@@ -166,6 +188,7 @@ export class NodeRunner {
     });
     const cluster = await this.#connecting;
     if (this.#isClosed) return;
+    new RosterAdmin(cluster).allowNewQueues();
     const directCasts = new DirectCasts(cluster);
     this.#link = { cluster, directCasts };
     if (this.#inside?.map.shards) directCasts.useShards(this.#inside.map.shards);
@@ -274,7 +297,7 @@ export class NodeRunner {
     }
   }
 
-  #add(queue: string, cluster: Cluster, directCasts: DirectCasts): Runner {
+  #add(queue: string, cluster: RunnerCluster, directCasts: DirectCasts): Runner {
     const { node } = this.#setup;
     const actor = cluster.actor(queue, actorKey);
     const noteInbox = (answer: unknown): unknown => {

@@ -1,16 +1,7 @@
 import { messageOf, systemClock as clock, within } from '@muster/base';
-import type { FromRunner, RunnerSetup, ToRunner } from '@muster/rexi';
-import type { Inside } from './node-runner.ts';
+import type { RunnerSetup, ToRunner } from '@muster/rexi';
+import type { RunnerHost } from './node-runner.ts';
 import { NodeRunner } from './node-runner.ts';
-
-/** Where a runner runs. */
-export interface RunnerHost {
-  say(message: FromRunner): void;
-  /** It has ended, or must end because of this error. */
-  exit(error?: unknown): void;
-  /** Undefined: it has a process of its own. */
-  readonly inside?: Inside;
-}
 
 export interface ServedRunner {
   obey(order: ToRunner): void;
@@ -20,8 +11,8 @@ export interface ServedRunner {
 
 /** Creates a runner that carries out its agent's commands and sends it heartbeats. */
 export function serveRunner(setup: RunnerSetup, host: RunnerHost): ServedRunner {
-  const say = (message: FromRunner): void => host.say(message);
-  const runner = new NodeRunner(setup, say, host.inside);
+  const { say } = host;
+  const runner = new NodeRunner(setup, host);
   const { heartbeat, kill } = setup.constants;
   let isOver = false;
   const exit = (error?: unknown): void => {

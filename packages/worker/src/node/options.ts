@@ -19,8 +19,6 @@ export interface NodeRules {
   readonly executors?: Executors;
   /** Where it counts. Default: in a registry of its own. */
   readonly registry?: Registry;
-  /** Default: the runner of queues is a child process. */
-  readonly startRunner?: () => RunnerChild;
   /** It ends when no executor starts any more, so that somebody restarts it. Default: yes. */
   readonly endsWithPool?: boolean;
   /** Other copies of its service may have nodes of the same names. Default: no. */

@@ -60,6 +60,8 @@ export interface NodeParts {
 
 /** The dependencies from which a node is assembled. */
 export interface Assembly<Extensions> {
+  /** The URL of the program that its executors run. */
+  readonly program: string;
   /** Makes its extensions, before it listens. */
   readonly extend: (node: NodeParts) => Extensions | Promise<Extensions>;
   /** For inline jobs. */
@@ -134,7 +136,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
 
   /** The parts of a node with these options, in order. */
   static plan(options: BaseNodeOptions): readonly string[] {
-    return new NodeTree({ ...options, secret: new Uint8Array(32) }, { extend: () => [] })
+    return new NodeTree({ ...options, secret: new Uint8Array(32) }, { program: '', extend: () => [] })
       .#children()
       .map(({ id }) => id);
   }
@@ -300,6 +302,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       spawnLimits: this.#limits.defaultSpawnLimits,
       secrets: this.#keys.secrets,
       warn,
+      program: this.#assembly.program,
       jobs,
       node: id,
       dataDir,

@@ -24,7 +24,7 @@ async function openLauncher() {
   onTestFinished(() => void vi.restoreAllMocks());
   const dataDir = mkdtempSync(join(tmpdir(), 'muster-launcher-'));
   const around = { clock: systemClock, warn: () => undefined };
-  const launcher = await Launcher.open({ node: 'a', dataDir, jobs: 'unused.mjs' }, around);
+  const launcher = await Launcher.open({ program: import.meta.url, node: 'a', dataDir, jobs: 'unused.mjs' }, around);
   onTestFinished(() => launcher.close().finally(() => rmSync(dataDir, { recursive: true, force: true })));
   return { launcher, reaper };
 }

@@ -23,9 +23,11 @@ import { RuntimeFiles } from './own-modules.ts';
 import { writePortGuard } from './port-guard.ts';
 import { SocketPairs } from './socket-pairs.ts';
 import { capacity, youngSpaceFlags } from './capacity.ts';
-import { currentDirectory, executorModule, spawnExecutor } from './spawn.ts';
+import { currentDirectory, spawnExecutor } from './spawn.ts';
 
 export interface LaunchOptions extends ReuseOptions {
+  /** The URL of the program that executors run. */
+  readonly program: string;
   /** The jobs module: a path or a `file:` URL. */
   readonly jobs: string;
   /** The node's id. */
@@ -174,7 +176,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const cwd = this.#dir(id);
     await this.#serially(() => mkdir(cwd, { recursive: true }));
     const mark = `${this.#incarnation.mark}-${id}`;
-    const main = this.#modules.pathOf(executorModule);
+    const main = this.#modules.pathOf(this.#options.program);
     // oxlint-disable-next-line no-restricted-globals -- executors inherit these options
     const young = this.#groups.hidesMemoryLimit ? youngSpaceFlags(capacity.memory, process.env['NODE_OPTIONS']) : [];
     const spawned = await spawnExecutor({

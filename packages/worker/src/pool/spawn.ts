@@ -21,7 +21,7 @@ export interface SpawnOptions {
    * enters the directory of jobs before it loads anything else.
    */
   readonly from?: string | undefined;
-  /** The path of the executor's own module, `executorModule`, or of a copy. */
+  /** The path of the executor's program, or of a copy. */
   readonly main: string;
   /** `<node id>/<life>-<number>`, unique; see `Incarnation`. */
   readonly mark: string;
@@ -67,9 +67,6 @@ const resolving = ['--experimental-import-meta-resolve'].filter((flag) =>
 );
 
 const helpers = `--v8-pool-size=${capacity.helpers}`;
-
-/** The URL of what an executor runs. */
-export const executorModule: string = new URL('../start/executor.js', import.meta.url).href;
 
 /**
  * Starts the process of an executor, in a session and group of its own. It has nothing to run yet.

@@ -1,6 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 import { hostAndPort, isLoopback, messageOf, orUndefined, within } from '@muster/base';
-import { ownFile } from '@muster/base/files';
 import { readGiven, withPipeTexts } from '@muster/base/os';
 import type {
   Clock,
@@ -15,13 +14,10 @@ import type {
   ToRunner,
 } from '@muster/rexi';
 import { authorityOf, checkTls, ClusterError, isOfQueue, shownJobs, temporaryMark, workHandler } from '@muster/rexi';
-import { fork } from 'node:child_process';
 import type { X509Certificate } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { hasSnapshots, wakes } from '../actor/define/actor-rules.ts';
 import type { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
 import type { JobEntry } from '../contract/executor.ts';
@@ -34,7 +30,10 @@ import type { StorageOptions } from '../actor/options.ts';
 import type { CoreOptions, RunnerChild } from '../node/options.ts';
 import { keepsSnapshotsInLogs } from '../actor/log-code.ts';
 
-export type RunnerOptions = CoreOptions & StorageOptions;
+export interface RunnerOptions extends CoreOptions, StorageOptions {
+  /** Starts the runner: a child process, or its stand-in in a service. */
+  readonly startRunner: () => RunnerChild;
+}
 type Table = ReadonlyMap<string, JobEntry>;
 type Seen = Extract<FromRunner, { is: 'seen' }>;
 
@@ -67,9 +66,6 @@ const searchMs = 2_000;
 const reviewMs = 15_000;
 const inspectTimeoutMs = 4_000;
 const maxErrorOutput = 2_000;
-/** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
-const removedVariables: ReadonlySet<string> = new Set(['NODE_OPTIONS', 'NODE_V8_COVERAGE', 'NODE_EXTRA_CA_CERTS']);
-
 const awayEvents = {
   level: 'warn',
   begun: 'a queue cannot be reached',
@@ -278,7 +274,7 @@ export class QueueRunner {
   }
 
   #spawn(): RunnerProcess {
-    const child = this.#options.rules?.startRunner?.() ?? forkRunner();
+    const child = this.#options.startRunner();
     const { id: node, advertise = [], dataDir, peers = [], tls } = this.#options;
     const address = this.#around.address();
     const certified = tls && orUndefined(() => certifiedAddresses(withPipeTexts(tls).cert, address, advertise));
@@ -379,21 +375,6 @@ function queuesIn(table: Table): string[] {
 
 function send(child: RunnerChild, message: ToRunner): void {
   if (child.connected) child.send(message, () => undefined);
-}
-
-/**
- * The runner is a coordinator, which this package may not import. The package that assembles both says where its
- * program is.
- */
-function forkRunner(): RunnerChild {
-  const program = new URL('../../../muster/src/runner/main.js', import.meta.url);
-  return fork(ownFile(program), [], {
-    detached: true,
-    ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
-    execArgv: [],
-    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !removedVariables.has(name))),
-    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-  });
 }
 
 function readCertificate(given: string): X509Certificate {

@@ -5,6 +5,7 @@ import type { StorageOptions } from '../actor/options.ts';
 import type { BaseNodeOptions, CoreOptions } from '../node/options.ts';
 import type { NodeParts } from '../node/tree.ts';
 import { QueueExtension } from '../queue/extension.ts';
+import { forkRunner } from './programs.ts';
 import type { Embedding } from './rules.ts';
 
 export interface NodeOptions extends BaseNodeOptions, StorageOptions {
@@ -20,13 +21,14 @@ type Extensions = readonly [ActorExtension, QueueExtension];
 const lateCodeMs = 1_000;
 
 /** @throws ClusterError `bad_options` if the stores of actors cannot be used */
-export async function extend(options: CoreOptions & StorageOptions, node: NodeParts): Promise<Extensions> {
+export async function extend(options: CoreOptions & NodeOptions, node: NodeParts): Promise<Extensions> {
   const actors = new ActorExtension({ ...node, places: options }, async (host) =>
     (await import('../actor/agent/open.ts')).openActors(options, host, node),
   );
   // A mistake in the options of such a store must stop the start.
   if (typeof options.snapshots === 'object') await actors.load();
-  return [actors, new QueueExtension(options, node, actors)];
+  const startRunner = options.embedding?.startRunner ?? forkRunner;
+  return [actors, new QueueExtension({ ...options, startRunner }, node, actors)];
 }
 
 /**

@@ -24,7 +24,7 @@ export function rulesOf({ embedding, hasService, copies, logs }: Place): NodeRul
   const hasCopies = copies !== undefined && logs?.kind === 'postgres';
   if (embedding === undefined) return { wakesActors: !hasService, hasCopies };
   return {
-    ...embedding,
+    executors: embedding.executors,
     registry: embedding.metrics,
     wakesActors: !hasService,
     hasCopies,

@@ -8,17 +8,17 @@ import { beginIncarnation } from '../pool/life.ts';
 import type { ServiceOptions, Suspension } from '../pool/launcher.ts';
 import type { PoolOptions } from '../pool/pool-options.ts';
 import { startPool } from '../pool/pool.ts';
-import { executorModule } from '../pool/spawn.ts';
 import { processes } from '../reaper/processes.ts';
 import { removeTree } from '../reaper/remove-tree.ts';
 import type { RunMessage } from '../wire/messages.ts';
 import { findJobFiles } from './check-options.ts';
+import { executorProgram } from './programs.ts';
 import type { Embedding } from './rules.ts';
 import type * as Start from './start.ts';
 
 export { tidy, truncate } from '../log/tidy.ts';
 
-export interface ServicePoolOptions extends Omit<PoolOptions, 'service'> {
+export interface ServicePoolOptions extends Omit<PoolOptions, 'program' | 'service'> {
   readonly service: Omit<ServiceOptions, 'isLeased' | 'lock' | 'suspension'>;
   readonly warn: (line: string) => void;
   /** Whether other copies of the service may take over its queued jobs and durable actors. */
@@ -42,7 +42,7 @@ export interface ServicePool extends Pick<Embedding, 'executors' | 'metrics'> {
  * @throws ClusterError `bad_options` if the jobs module is not there; `unavailable` if it cannot be loaded
  */
 export async function startServicePool(options: ServicePoolOptions): Promise<ServicePool> {
-  ownFile(executorModule);
+  ownFile(executorProgram);
   await findJobFiles(options.jobs, options.directory);
   const metrics = new Registry();
   let known: { readonly of: ReadonlyMap<string, JobEntry>; readonly names: ReadonlyMap<string, boolean> } | undefined;
@@ -64,7 +64,7 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
     isLeased: options.hasCopies ? isLeased : undefined,
     suspension: suspends ? suspension : undefined,
   };
-  const executors = await startPool({ ...options, service, metrics });
+  const executors = await startPool({ ...options, program: executorProgram, service, metrics });
   const lock: ServicePool['lock'] = async (dataDir) => {
     const { node, warn } = options;
     const { scratch, end } = await beginIncarnation({ node, dataDir, treeKiller: processes.killer(clock), warn });

@@ -7,7 +7,7 @@ import { checkOptions, listenWarning, prepareFiles, withAbsoluteFiles } from './
 import { isSharedKind, loadLogClient } from '../actor/log-code.ts';
 import { withDefaults } from './defaults.ts';
 import type { NodeOptions } from './extensions.ts';
-import { executorModule } from '../pool/spawn.ts';
+import { executorProgram } from './programs.ts';
 import { rulesOf } from './rules.ts';
 import { NodeTree } from '../node/tree.ts';
 
@@ -76,12 +76,13 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
   checkOptions(given);
   if (given.seams?.executors === undefined) {
     expectNodeForJobs();
-    ownFile(executorModule);
+    ownFile(executorProgram);
   }
   const options = { ...withAbsoluteFiles(withDefaults(given)), rules: rulesOf(given) };
   if (isSharedKind(options.logs?.kind ?? '') && options.hasService !== true && !(options.peers instanceof Promise))
     await (await import('./former-service.ts')).expectStateMoved(options);
   const tree = new NodeTree(options, {
+    program: executorProgram,
     extend: async (node) => (await import('./extensions.ts')).extend(options, node),
     loadModule: async (module) => (await import('./load-module.ts')).loadModule(module),
     meanwhile: () => import('./extensions.ts').then(work),

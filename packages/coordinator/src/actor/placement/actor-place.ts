@@ -3,6 +3,7 @@ import type { ValueCodec } from '@muster/rexi';
 import { rendezvous } from '@muster/rexi';
 import type { PartSpec } from '../../placement/placement.ts';
 import type { RequestTarget } from '../../request/request-spec.ts';
+import type { ActorName } from '../../contract/actor-name.ts';
 
 /** A node, as far as it matters for the placement of actors. */
 export interface ActorHost {
@@ -32,21 +33,6 @@ export const settling = 60_000;
 const maxKeyBytes = 512;
 /** The maximum bytes of a sender's name in an address. */
 const maxFromBytes = 200;
-
-/** The identity of an actor. */
-export interface ActorName {
-  readonly kind: string;
-  readonly key: string;
-  /** The node that the actor is pinned to. Undefined: its key decides. */
-  readonly node?: string | undefined;
-  /**
-   * The messages are concurrent ones for which a running message on `node` may wait. They go there even if the actor is
-   * about to move.
-   */
-  readonly joins?: true;
-  /** The actor, as `kind/key`, whose running handler sends the messages. Copies of a service find their deadlocks by it. */
-  readonly from?: string | undefined;
-}
 
 /** `checkActorName` checks `node`. @throws ClusterError `bad_options` for an unknown option */
 export function checkActorOptions(options: Pick<ActorName, 'node'>): void {

@@ -1,5 +1,6 @@
 import { ClusterError, warn } from '@muster/base';
-import type { ActorHost, ActorName } from './actor-place.ts';
+import type { ActorName } from '../../contract/actor-name.ts';
+import type { ActorHost } from './actor-place.ts';
 import { hasKind, homeOf, mayRun } from './actor-place.ts';
 import { expectOne, hasNoCopies, outdatedOf } from './left-copies.ts';
 import type { AskAboutLog, Heard, LogAnswer } from './log-answer.ts';

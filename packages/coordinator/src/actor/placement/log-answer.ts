@@ -1,5 +1,6 @@
 import type { Roster } from '@muster/rexi';
-import type { ActorHost, ActorName } from './actor-place.ts';
+import type { ActorName } from '../../contract/actor-name.ts';
+import type { ActorHost } from './actor-place.ts';
 
 /** A node's answer about a log. The other fields depend on the command: see PROTOCOL.md, "Messages to actors". */
 export interface LogAnswer {

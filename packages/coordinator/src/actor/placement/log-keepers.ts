@@ -1,7 +1,7 @@
 import { badOptions, ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
 import { sharedStoreOf } from '@muster/rexi';
-import type { ActorName } from './actor-place.ts';
+import type { ActorName } from '../../contract/actor-name.ts';
 import type { Heard } from './log-answer.ts';
 import { noActor } from './log-answer.ts';
 import type { LogMoves } from './log-moves.ts';
@@ -32,6 +32,11 @@ export class RosterAdmin {
     this.#rosters = rostersOf.get(cluster) as Rosters;
     this.#moves = logMovesOf.get(cluster) as LogMoves;
     this.#snapshots = snapshotMovesOf.get(cluster) as SnapshotMoves;
+  }
+
+  /** From now on, a message may begin a queue that no node has. Only the runner of a queue knows enough for that. */
+  allowNewQueues(): void {
+    this.#rosters.beginsQueues = true;
   }
 
   /** Declares the array of nodes complete: actors may begin even if the roster names a node outside it. */

@@ -1,6 +1,7 @@
 import type { Roster, RosterEntry } from '@muster/rexi';
 import { changeRoster, digestOfRoster, isRoster, mergeRosters, workHandler } from '@muster/rexi';
-import type { ActorHost, ActorName } from './actor-place.ts';
+import type { ActorName } from '../../contract/actor-name.ts';
+import type { ActorHost } from './actor-place.ts';
 import { hasActors } from './actor-place.ts';
 import type { AskAboutLog, Heard } from './log-answer.ts';
 import { isConnected, noActor } from './log-answer.ts';

@@ -2,7 +2,8 @@ import type { Clock } from '@muster/base';
 import { ClusterError, messageOf, pause } from '@muster/base';
 import type { SnapshotAnswer, SnapshotCommand, SnapshotPiece } from '@muster/rexi';
 import { movingMark } from '@muster/rexi';
-import type { ActorHost, ActorName } from './actor-place.ts';
+import type { ActorName } from '../../contract/actor-name.ts';
+import type { ActorHost } from './actor-place.ts';
 import { noActor } from './log-answer.ts';
 import type { RostersOptions } from './rosters.ts';
 
