@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 
-/** As Node says it; and as webpack and Yarn do. */
+/** The error codes for a missing module in Node, webpack and Yarn. */
 const missing: ReadonlySet<string> = new Set(['ERR_MODULE_NOT_FOUND', 'MODULE_NOT_FOUND']);
 
 /**
@@ -19,7 +19,9 @@ export async function importPeer<T>(user: string, name: string, load: () => Prom
   }
 }
 
-/** What the library itself lacks may have its name in it, as `pg-types` has, and so may the paths of the files that asked. */
+/**
+ * The library's name may also occur in a dependency that it lacks, such as `pg-types`, and in the paths of the importing files.
+ */
 function isAbout(name: string, message: string): boolean {
   const [lacking = ''] = message.split(/\n| imported from /);
   return new RegExp(String.raw`(?<![\w-])${name}(?![\w-])`).test(lacking);

@@ -4,7 +4,7 @@ import type { Clock } from '@muster/base';
 const minPause = 60_000;
 
 interface OutageOptions {
-  /** What fails, as the start of a sentence: `The store connector "redis"`. */
+  /** The failing component, as the start of a sentence: `The store connector "redis"`. */
   readonly subject: string;
   readonly clock: Clock;
   readonly report: (text: string) => void;

@@ -18,7 +18,7 @@ export function isInterruption(error: unknown): error is ClusterError {
 }
 
 /**
- * The exit of a job as it is told while a node is away, drains or reloads. The code that comes next may have the job, or a working
+ * Adjusts the exit of a job while a node is unavailable, drains or reloads. The next deployment may have the job, or a working
  * `init`, so the exit blames neither.
  */
 export function duringDeployment<Exit extends { code: string; detail: string; error: Uint8Array }>(exit: Exit): Exit {

@@ -44,7 +44,7 @@ export interface Trace {
   readonly correlationId?: string | undefined;
 }
 
-/** What an error is about, as far as it is known. */
+/** The context of an error, as far as it is known. */
 export interface ErrorContext {
   job?: string | undefined;
   node?: string | undefined;
@@ -53,7 +53,7 @@ export interface ErrorContext {
   ref?: string | undefined;
   /** The detail of the code, such as the killer, limit or timeout. */
   detail?: string | undefined;
-  /** What the caller has said that the request belongs to; of a cast, with the span of that. */
+  /** The trace that the caller gave for the request. For a cast, it has the span of that cast. */
   trace?: Trace | undefined;
   /** Milliseconds after which another try is worth it. */
   retryAfter?: number | undefined;

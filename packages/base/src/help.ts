@@ -1,6 +1,6 @@
-/** What the help says of a flag. */
+/** The help text of a flag. */
 export interface FlagHelp {
-  /** What stands for its value, such as `FILE`. Absent: it takes none. */
+  /** The placeholder for its value, such as `FILE`. Absent: it takes none. */
   readonly value?: string;
   /** Empty: the help leaves the flag out. */
   readonly help: string;

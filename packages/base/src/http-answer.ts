@@ -1,4 +1,4 @@
-/** What web frameworks read from an error that a route throws. */
+/** The fields that web frameworks read from an error that a route throws. */
 interface HttpAnswer {
   readonly message: string;
   readonly fields: object;

@@ -1,4 +1,4 @@
-// Executors load this entry, as one file. What they do not need has entries of its own, such as `cli`, `files` and `text`.
+// Executors load this entry, as one file. Code that they do not need has separate entries, such as `cli`, `files` and `text`.
 export { onAbort, whenAborted } from './abort.ts';
 export { delayAfter, duringDeployment, isInterruption, spacedWarnings, type SpacedWarnings } from './attempts.ts';
 export { authority, hostAndPort, isLoopback } from './authority.ts';

@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import { ClusterError, type ErrorContext } from './cluster-error.ts';
 
-/** What a value must be, as a test and as text. */
+/** The rule for an option's value, as a test and as text. */
 export interface Rule {
   readonly holds: (value: unknown) => boolean;
   readonly is: string;

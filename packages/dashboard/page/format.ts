@@ -1,3 +1,5 @@
+// Formats numbers, times and sizes for the page.
+
 const whole = new Intl.NumberFormat('en-US');
 const short = new Intl.NumberFormat('en-US', { notation: 'compact', maximumFractionDigits: 1 });
 

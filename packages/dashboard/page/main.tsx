@@ -1,3 +1,4 @@
+// The entry point of the page: renders the menu and the current view.
 import { useSignal } from '@preact/signals';
 import { render } from 'preact';
 import type { ComponentType, JSX } from 'preact';

@@ -21,7 +21,7 @@ export class LastHour<Name extends string> {
     for (const column of this.#columns.values()) column.shift();
   }
 
-  /** The points. Where nobody has looked, there are none. */
+  /** The points. There are none for times when no page was open. */
   read(now: number): { readonly now: number } & Readonly<Record<Name | 'at', readonly number[]>> {
     const columns = Object.fromEntries(this.#columns) as Record<Name, number[]>;
     return { now: Math.round(now), at: this.#at, ...columns };

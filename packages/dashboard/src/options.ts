@@ -31,7 +31,7 @@ export interface DashboardOptions {
   readonly may: (request: IncomingMessage | Request) => Admission | Promise<Admission>;
   /** The names by which browsers may ask for the page, beside those of loopback and `publicUrl`. Others get a 421. Default: any name. */
   readonly hosts?: readonly string[];
-  /** What is shown of the message of a failure, which may hold personal data. Default: all of it. */
+  /** Redacts the message of a failure, which may hold personal data. Default: all of it is shown. */
   readonly format?: (message: string) => string;
   /**
    * Asks nodes every 10 s while no page is open, so that the last hour has no gaps. Default: nodes are asked only while a page is

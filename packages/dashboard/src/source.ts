@@ -17,5 +17,5 @@ export type Source = Pick<
   | 'config'
 >;
 
-/** What the dashboard does to nodes for people who may. */
+/** The operations that authorised users can run on nodes. */
 export type Actions = Pick<Operator, 'kill' | 'drain' | 'reload' | 'logLevel'>;

@@ -31,7 +31,7 @@ export interface LogErrorContext {
   readonly log?: string | undefined;
   /** The name of the store. */
   readonly store?: string | undefined;
-  /** What exactly was found. */
+  /** The exact finding. */
   readonly detail?: string | undefined;
   readonly cause?: unknown;
 }

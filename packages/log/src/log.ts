@@ -19,7 +19,7 @@ export interface ReadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a writer needs whose log others may remove. */
+/** The fence for a writer whose log others may remove. */
 export interface LogFence {
   /** The newest entry, with one question to the store. Undefined: the log is empty. @throws LogError */
   newest(): Promise<LogEntry | undefined>;

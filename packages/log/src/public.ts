@@ -1,4 +1,4 @@
-// What users import as `muster/log`. The workspace imports `index.ts`, which has more.
+// The API that users import as `muster/log`. The workspace imports `index.ts`, which has more.
 export type { AppendOptions, Log, LogEntry, LogFence, LogStore, ReadOptions } from './log.ts';
 export { LogError } from './errors.ts';
 export type { LogErrorCode } from './errors.ts';

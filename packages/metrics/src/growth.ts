@@ -28,7 +28,7 @@ export class GrowthReport {
     this.#registry = registry;
   }
 
-  /** What has grown since the last call, and all gauges, as JSON. Undefined: nothing has changed. */
+  /** Returns the growth since the last call, and all gauges, as JSON. Undefined: nothing has changed. */
   next(): string | undefined {
     const series = this.#registry
       .collect()

@@ -51,7 +51,7 @@ interface NoResource {
   getRawAttributes(): [];
 }
 
-/** What readers of the OpenTelemetry SDK accept as one of their `metricProducers`. */
+/** The interface that readers of the OpenTelemetry SDK accept as one of their `metricProducers`. */
 export interface OpenTelemetryProducer {
   collect(): Promise<{
     readonly resourceMetrics: {

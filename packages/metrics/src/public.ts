@@ -1,4 +1,4 @@
-// What users import as `muster/metrics`. The other packages import `index.ts`, which may change.
+// The API that users import as `muster/metrics`. The other packages import `index.ts`, which may change.
 export { metricProducer, MetricsSnapshot } from './index.ts';
 export type {
   Exemplar,

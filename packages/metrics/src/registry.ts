@@ -23,7 +23,7 @@ export type Observation<Name extends MetricName> = readonly [
   value: Name extends NameOf<'histogram'> ? HistogramValue : number,
 ];
 
-/** What a gauge of another process has shown last. */
+/** The last value of a gauge of another process. */
 export interface Reading {
   readonly name: NameOf<'gauge'>;
   /** The values of its labels. */
@@ -107,5 +107,8 @@ function named(labels: readonly string[], values: readonly string[]): Record<str
   return Object.fromEntries(labels.map((label, at) => [label, values[at] ?? '']).filter(([, value]) => value !== ''));
 }
 
-/** What stores, logs, streams, batches, queues and runs count in this process. It is a part of what every node, service and object server shows. */
+/**
+ * The registry of this process for stores, logs, streams, pipelines, queues and workflows. Every node, service and object server
+ * includes it in its metrics.
+ */
 export const shared: Registry = new Registry();

@@ -88,7 +88,7 @@ export const capabilities: Readonly<
 
 export type Capability = keyof typeof capabilities;
 
-/** What a side announces about its build during the handshake. */
+/** The facts about its build that a peer announces during the handshake. */
 export interface Build {
   /** Empty: it has announced none, or an invalid one. */
   readonly version: string;

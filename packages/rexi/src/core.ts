@@ -1,4 +1,4 @@
-// What an executor needs of this package. Nobody imports it by name: see scripts/bundle.mjs.
+// The exports that an executor needs of this package. No code imports this file by name: see scripts/bundle.mjs.
 export { spoil } from '#chance';
 // By name, because the bundler drops `export *` of another package from a flat core.
 export {

@@ -3,7 +3,7 @@
 /** The messages with which Muster finds out whether a node has runs or pipelines. */
 export const firstQuestions: ReadonlySet<string> = new Set(['runs.runs', 'catalog.ask']);
 
-/** By kind: what a node with such actors lists in `uses`. */
+/** By kind: the features that a node with such actors lists in `uses`. */
 export const featuresOfKinds: ReadonlyMap<string, string> = new Map([
   ['catalog', 'pipelines'],
   ['runs', 'runs'],

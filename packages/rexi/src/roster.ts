@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { isInteger, isObject } from '@muster/base';
 
-/** What the cluster remembers of one log store on a node. */
+/** The cluster's record of one log store on a node. */
 export interface RosterEntry {
   /** The identity of the store. */
   readonly store: string;
@@ -15,7 +15,9 @@ export interface RosterEntry {
   readonly kinds: readonly string[];
   /** Grows when logs have left the store or arrived there. A store that has counted fewer is an older copy of itself. */
   readonly moves?: number;
-  /** Where a service has reached the node, so that one that does not list it can find out whether it lives. */
+  /**
+   * The address at which a service has reached the node, so that a service that does not list it can find out whether it lives.
+   */
   readonly address?: string;
 }
 

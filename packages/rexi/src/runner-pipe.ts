@@ -14,12 +14,12 @@ export function isOfQueue(name: string, jobs: { has(name: string): boolean }): b
   return name.includes('.') && jobs.has(`${name.slice(0, name.indexOf('.'))}.${workHandler}`);
 }
 
-/** What logs, commands and the dashboard say of a queue that only has a log. */
+/** The text that loggers, commands and the dashboard show for a queue that only has a log. */
 export function aboutFormerQueue(name: string): string {
   return `The queue "${name}" is no longer exported, so any jobs in it do not run. Let another take them over: queue({ renamedFrom: ['${name}'] }).`;
 }
 
-/** What an observer wants to see of a queue. */
+/** An observer's request for the data of a queue. */
 export interface QueueRequest {
   readonly queue: string;
   readonly id?: string | undefined;
@@ -50,7 +50,7 @@ export type ToRunner =
   | { readonly do: 'peers'; readonly peers: string | readonly string[] }
   /** The node's secrets from now on, in base64. */
   | { readonly do: 'secrets'; readonly secrets: readonly string[] }
-  /** What the jobs module has now. */
+  /** The current content of the jobs module. */
   | {
       readonly do: 'serve';
       readonly queues: readonly string[];

@@ -178,7 +178,7 @@ export interface Listener {
    * `bad_options` if they are invalid; the old ones then stay in use.
    */
   reload?(): Promise<void>;
-  /** Those in use, as PEM. @internal */
+  /** The certificates in use, as PEM. @internal */
   certificates?(): { readonly ca: string; readonly cert: string };
   /** Also accepts links over connections that this side opens to a service at `host:port`, which accepts nodes there. */
   dial?(to: string, options: ServiceDialOptions): ServiceDial;

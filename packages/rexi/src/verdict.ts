@@ -11,7 +11,7 @@ export interface AttemptEnd {
   readonly isOwn?: boolean | undefined;
   /** It came from a queue. */
   readonly isQueued?: boolean | undefined;
-  /** What the job has thrown. */
+  /** The value that the job has thrown. */
   readonly thrown?: unknown;
 }
 

@@ -1,4 +1,4 @@
-// What an executor needs of this package. Nobody imports it by name: see scripts/bundle.mjs.
+// The exports that an executor needs of this package. No code imports this file by name: see scripts/bundle.mjs.
 export * from './errors.ts';
 export * from './given-away.ts';
 export * from './id-source.ts';

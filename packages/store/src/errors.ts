@@ -67,12 +67,12 @@ export type StoreErrorCode = keyof typeof storeCodes;
 
 const retryable: ReadonlySet<StoreErrorCode> = new Set(['lost', 'full', 'timeout', 'borrowed', 'pending']);
 
-/** What a store error is about, if known. */
+/** The context of a store error, if known. */
 export interface StoreErrorContext {
   readonly key?: string | undefined;
   /** The name of the store, or of the node that holds the object. */
   readonly store?: string | undefined;
-  /** What exactly was found, in a few words. */
+  /** The exact finding, in a few words. */
   readonly detail?: string | undefined;
   readonly cause?: unknown;
 }

@@ -4,11 +4,11 @@ import { isRetryable } from './pause.ts';
 
 /** Milliseconds. */
 export const producerTimes = {
-  /** Between two signs of life of a producer. */
+  /** The time between two heartbeats of a producer. */
   beat: 8_000,
   /** The same while the broker is away. */
   hurry: 500,
-  /** Of silence, after which a later producer succeeds it. */
+  /** The silence after which a later producer succeeds it. */
   life: 30_000,
   /** For which the broker must have worked at the end of that silence. After an outage, all producers look dead at first. */
   grace: 5_000,
@@ -72,7 +72,7 @@ export function limitsOf({ ms, bytes }: TopicSettings['keep'] = {}): Keep {
   };
 }
 
-/** What `muster topics` shows of a topic. */
+/** The data that `muster topics` shows for a topic. */
 export interface TopicReport {
   readonly topic: string;
   /** Stored events, also acknowledged ones. */
@@ -84,7 +84,7 @@ export interface TopicReport {
   readonly needsMove: boolean;
 }
 
-/** What brokers offer to `muster topics`. It is not public. */
+/** The interface that brokers offer to `muster topics`. It is not public. */
 export interface Topics extends DurablePublisher, Subscriber {
   list(): Promise<readonly TopicReport[]>;
   describe(topic: string): Promise<TopicReport | undefined>;

@@ -56,7 +56,7 @@ export interface Publisher {
   close(): Promise<void>;
 }
 
-/** What holds for a topic, whoever sends to it. */
+/** The settings of a topic, which apply to all its producers. */
 export interface TopicSettings {
   /** Consumer groups that must exist before the first event, so that no event is accepted without them. */
   readonly groups?: readonly string[] | undefined;
@@ -115,7 +115,7 @@ export interface SubscribeOptions {
 /** A message that has arrived. */
 export interface Delivery {
   readonly bytes: Uint8Array;
-  /** Where the message is in its topic; empty if the event system stores nothing. */
+  /** The position of the message in its topic; empty if the event system stores nothing. */
   readonly position: string;
   /**
    * 1 plus the attempts that have counted: each `retry`, and each death of a reader that had called `begin`. A `handBack`, a `close`,

@@ -21,7 +21,7 @@ export interface PackedEvent {
   readonly metadata: Uint8Array | undefined;
   /** The deduplication key that the sender chose. */
   readonly id: string | undefined;
-  /** Of an object that this process has stored: the number of its draft. Does not travel. */
+  /** The draft number of an object that this process has stored. It is not sent. */
   readonly draft?: number | undefined;
   /** The body is in the encoding of its store, and must go there. Does not travel. */
   readonly isVerbatim?: true;

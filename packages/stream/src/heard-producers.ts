@@ -34,7 +34,7 @@ export class EndOfTopicTracker {
   readonly #known = new Set<string>();
   /** By name, or by id without one: the producer that was the last to appear. */
   readonly #latest = new Map<string, Heard>();
-  /** Those of them that send signs of life. */
+  /** Those of them that send heartbeats. */
   readonly #living = new Set<Heard>();
   #now = 0;
 

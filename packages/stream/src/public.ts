@@ -1,4 +1,4 @@
-// What users import as `muster/stream`. The workspace imports `index.ts`, which has more.
+// The API that users import as `muster/stream`. The workspace imports `index.ts`, which has more.
 export { StreamProducer } from './producer/stream-producer.ts';
 export type { SendOptions } from './producer/stream-producer.ts';
 export type { StreamProducerOptions } from './producer/options.ts';

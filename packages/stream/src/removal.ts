@@ -31,7 +31,7 @@ export class Removal {
     void this.#removals.add(removing.then((areOver) => (areOver.every(Boolean) ? done?.() : undefined)));
   }
 
-  /** The same after `ms`, for readers that tell nobody when they are done. */
+  /** Removes the objects after `ms`, for readers that do not acknowledge. */
   removeLater(refTo: RefTo, keys: readonly string[], ms: number): void {
     const lease = pause(ms, { clock: this.#clock, signal: this.#stop.signal, holdsProcess: true });
     void this.#leases.add(lease.then(() => this.remove(refTo, keys)));

@@ -1,7 +1,7 @@
 import type { Counter, Histogram } from '@muster/metrics';
 import { shared } from '@muster/metrics';
 
-/** What the producers of a topic add to the metrics of their process. */
+/** The metrics of a topic's producers in this process. */
 export interface SentMetrics {
   readonly events: Counter;
   readonly duration: Histogram;
@@ -14,7 +14,7 @@ export function sentMetrics(topic: string): SentMetrics {
   };
 }
 
-/** What the consumers of a topic add to the metrics of their process. */
+/** The metrics of a topic's consumers in this process. */
 export interface ReceivedMetrics {
   readonly received: Counter;
   readonly acknowledged: Counter;

@@ -74,7 +74,7 @@ export interface SimulateOptions {
   readonly seed: number | string;
   /** Number of worker nodes. Default: 2 to 4, depending on the seed. */
   readonly nodes?: number;
-  /** What callers do. Default: depends on the seed, mostly `mixed`. */
+  /** The callers' workload. Default: depends on the seed, mostly `mixed`. */
   readonly scenario?: ScenarioName | Scenario;
   /** The jobs of the nodes. Default: `simJobs`. */
   readonly jobs?: Readonly<Record<string, Script>>;

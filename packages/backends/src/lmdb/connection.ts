@@ -21,7 +21,7 @@ const noSpace: ReadonlySet<unknown> = new Set([-30_792, EDQUOT, EFBIG, EIO, ENOS
 export class LmdbConnection {
   readonly path: string;
   readonly database: Database;
-  /** By which LMDB knows this process. */
+  /** The id by which LMDB knows this process. */
   // oxlint-disable-next-line no-restricted-globals -- it is in the lock file
   readonly pid: number = process.pid;
   readonly #shared: SharedDatabase;
@@ -104,7 +104,7 @@ export class LmdbConnection {
     return () => preallocator.done(change);
   }
 
-  /** What the pages of the entries take. */
+  /** The bytes that the pages of the entries use. */
   usedBytes(): number {
     this.database.resetReadTxn();
     const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = this.database.getStats() as Pages;

@@ -14,7 +14,7 @@ export interface Flag {
 }
 
 export interface OpenLockOptions {
-  /** Of the database, for messages. */
+  /** The path of the database, for messages. */
   readonly path: string;
   readonly writing: Flag;
   readonly opening: Flag;
@@ -36,8 +36,8 @@ interface Write {
 }
 
 /**
- * Keeps the opening of a database apart from the writes of all processes. Each side raises its flag and then looks at the other's, so
- * at least one sees the other. Writers give way. Nobody blocks the thread.
+ * Keeps the opening of a database apart from the writes of all processes. Each side raises its flag and then checks the other's,
+ * so at least one sees the other. Writers give way. Nobody blocks the thread.
  */
 export class OpenLock {
   readonly #options: OpenLockOptions;

@@ -7,7 +7,7 @@ import { checkSpaceForReader, reserveLockFile, maxReaders } from './lock-file.ts
 
 export type Database = Lmdb.RootDatabase<Uint8Array>;
 
-/** What `openAsClass` returns. The library declares an instance of it. */
+/** The class that `openAsClass` returns. The library declares an instance of it. */
 interface StoreClass {
   new (name: null, options: object): Database;
   readonly prototype: Database;

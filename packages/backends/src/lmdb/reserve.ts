@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, writeSync } from 'node:fs';
 import { systemClock } from '@muster/base';
 
-/** What `getStats` of lmdb tells of the pages. */
+/** The page statistics from `getStats` of lmdb. */
 export interface Pages {
   readonly pageSize: number;
   readonly lastPageNumber: number;
@@ -16,10 +16,10 @@ interface Paged {
   readerCheck(): unknown;
 }
 
-/** What a write changes. */
+/** The size of a write's changes. */
 export interface Change {
   readonly entries: number;
-  /** Of the new values. Undefined: it only removes. */
+  /** The size of the new values. Undefined: it only removes. */
   readonly bytes?: number;
 }
 
@@ -40,7 +40,7 @@ export class Preallocator {
   /** Only appends, which never overwrites what another process has written. */
   readonly #file: number;
   readonly #database: Paged;
-  /** Of the writes that are not committed yet. */
+  /** The entries of the writes that are not committed yet. */
   #entries = 0;
   #bytes = 0;
   /** The result of the last check. */

@@ -37,7 +37,7 @@ interface Sending extends RequestTimeout {
   readonly padding?: Padding;
 }
 
-/** What happens to a connection. */
+/** Is notified of the events of a connection. */
 interface NatsObserver {
   /** Messages on their way are lost, and the server may have restarted. */
   lost?(): void;
@@ -70,7 +70,7 @@ export class NatsConnection {
   readonly #observers = new Set<NatsObserver>();
   readonly #ticksOfTimeout: number;
   #current: ServerConnection | undefined;
-  /** What the last server has said about itself. */
+  /** The server info of the last connection. */
   #info: Transport.ServerInfo | undefined;
   /** Why there is no line. */
   #down = new BackendError('unreachable', 'there is no connection to NATS');
@@ -124,7 +124,7 @@ export class NatsConnection {
     return this.#info?.max_payload ?? 2 ** 20;
   }
 
-  /** How many connections were replaced because they were silent. What was sent over them may still arrive. */
+  /** How many connections were replaced because they were silent. Messages that were sent over them may still arrive. */
   get silences(): number {
     return this.#silences;
   }
@@ -133,7 +133,7 @@ export class NatsConnection {
     return this.#info?.cluster !== undefined;
   }
 
-  /** Of the server, such as `2.9.10`. */
+  /** The version of the server, such as `2.9.10`. */
   get version(): string {
     return this.#info?.version ?? '';
   }
@@ -152,13 +152,13 @@ export class NatsConnection {
     this.#release = is && !this.#isClosed ? holdProcess() : undefined;
   }
 
-  /** Until the returned function is called. */
+  /** Notifies the observer until the returned function is called. */
   observe(observer: NatsObserver): () => void {
     this.#observers.add(observer);
     return () => void this.#observers.delete(observer);
   }
 
-  /** For features whose readers wait for as long as the server is away, so that nothing else would tell why. */
+  /** For features whose readers wait for as long as the server is unavailable, so that no error would report it. */
   reportOutages(subject: string, report: (text: string) => void): void {
     const outage = new Outage({ subject, clock: this.clock, report });
     this.observe({ failed: (error) => outage.failed(error), back: () => outage.worked() });
@@ -231,8 +231,8 @@ export class NatsConnection {
   }
 
   /**
-   * Subscribes, also on later connections, until the returned function is called. `flush` tells when the server knows it. `drain` ends
-   * the subscription too, but still hears what is on its way.
+   * Subscribes, also on later connections, until the returned function is called. `flush` tells when the server knows it. `drain`
+   * ends the subscription too, but still receives messages in flight.
    */
   listen(subject: string, hear: (message: Msg) => void): (() => void) & { readonly drain: () => Promise<void> } {
     const listener: Listener = { subject, hear };

@@ -52,7 +52,7 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
   throw new BackendError(code === 'timeout' ? 'unreachable' : code, text, { cause: refusal });
 }
 
-/** What the server has said before it closed is lost if the client is still writing. */
+/** The server's last error message is lost if the client is still writing. */
 function explained(cause: unknown): unknown {
   const { code, message } = innermost(cause) as NodeJS.ErrnoException;
   if ((code !== 'EPIPE' && code !== 'ECONNRESET') || message.includes('TLS')) return cause;

@@ -27,7 +27,7 @@ const full: ReadonlySet<number> = new Set([10_023, 10_028, 10_047, 10_122]);
 const [storeFailed] = meanings.notStored;
 /** No servers for a new stream; a stream or consumer is offline; an earlier write is still being replicated. */
 const passing: ReadonlySet<number> = new Set([10_005, 10_118, 10_119, 10_158, 10_164]);
-/** What to do about errors that trying again does not change. */
+/** Advice for permanent errors. */
 const advice: Readonly<Record<number, string>> = {
   10_039: 'give the account JetStream',
   10_054: 'raise max_msg_size of the stream',

@@ -3,7 +3,7 @@ import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
 import { refusalOf, type ApiError } from './errors.ts';
 
-/** Where a part of a sorted list lies in the whole. */
+/** The position of a page in a sorted list. */
 interface Paged {
   readonly total?: number;
   /** Most items in one answer. */

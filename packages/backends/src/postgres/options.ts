@@ -2,7 +2,10 @@ import { anInteger, isObject, type Rules } from '@muster/base';
 
 /** How to reach PostgreSQL, directly or through a pooler. Connectors and logs take these options. */
 export interface PostgresOptions {
-  /** `postgres://user:password@host:port/database`, or another form that `pg` takes. What it leaves out comes from `PGPASSWORD` and the like. */
+  /**
+   * `postgres://user:password@host:port/database`, or another form that `pg` takes. Missing parts come from `PGPASSWORD` and the
+   * like.
+   */
   readonly url: string;
   /** The schema of Muster's tables. It and they are created if they are missing. Default `muster`. */
   readonly schema?: string | undefined;

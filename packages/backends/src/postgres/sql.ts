@@ -13,7 +13,7 @@ export interface Request {
 
 export interface Table {
   readonly name: string;
-  /** What `create table` has in brackets. */
+  /** The column definitions for `create table`. */
   readonly columns: string;
   /** A column that PostgreSQL should not try to compress. */
   readonly bulky?: string;

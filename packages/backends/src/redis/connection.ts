@@ -24,13 +24,13 @@ export interface RedisUser {
 
 export interface Listener {
   hear(message: Buffer): void;
-  /** Called each time that it begins to listen. What was published before is lost. */
+  /** Called each time that it begins to listen. Messages that were published before are lost. */
   listening(): void;
   /** An attempt to listen has failed. Another one follows if the error is retryable. */
   failed(error: BackendError): void;
 }
 
-/** What the lanes of a connection have in common. */
+/** The state that the socket sets of a connection share. */
 interface Shared {
   readonly servers: RedisServers;
   readonly clock: Clock;
@@ -39,7 +39,7 @@ interface Shared {
   readonly user: RedisUser;
 }
 
-/** How many requests may be under way on each socket. Those that wait end with their socket, and hold up no other server's. */
+/** How many requests may be in flight on each socket. Those that wait end with their socket, and hold up no other server's. */
 interface Bound {
   readonly count: number;
   readonly slots: WeakMap<RedisSocket, Semaphore>;

@@ -10,7 +10,7 @@ import { Refusal } from './refusals.ts';
 
 export type Argument = string | Buffer;
 
-/** What is used of the client. */
+/** The methods of the Redis client that Muster uses. */
 interface Client {
   on(event: 'error', heard: (error: unknown) => void): void;
   connect(): Promise<unknown>;
@@ -53,7 +53,7 @@ export class RedisSocket {
   readonly #options: SocketOptions;
   readonly #client: Client;
   readonly #ending = new AbortController();
-  /** Those who wait until it takes no more requests. */
+  /** Callbacks for when it stops taking requests. */
   readonly #watchers = new Set<() => void>();
   /** The last change of each subscription that is under way. */
   readonly #changes = new Map<string, Promise<unknown>>();

@@ -18,7 +18,7 @@ export interface Topology {
   addressOf(key: Argument): string;
   /** Which server has each slot now, if there are several. @throws BackendError, also while slots are moving */
   owners?(): Promise<readonly (string | undefined)[]>;
-  /** What a request waits for first, if the addresses may be out of date. It never fails. */
+  /** The promise that a request waits for first, if the addresses may be out of date. It never fails. */
   catchingUp?(): Promise<void> | undefined;
   /** Makes sure that no other server takes the place of one that has confirmed a write. @throws BackendError `unconfirmed` */
   vouch?(address: string): Promise<void>;

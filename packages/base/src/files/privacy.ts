@@ -18,7 +18,7 @@ export function privacyOf(path: string, { mode, uid }: Pick<Stats, 'mode' | 'uid
   if (isSheltered !== undefined) return isSheltered ? 'private' : 'doubtful';
   if ((mode & 0o077) === 0) return 'private';
   const isChangeable = canChange(path, mode);
-  // Root can change every file that is not on a read-only mount. It tells a mounted secret by that nobody may write to it.
+  // Root can change every file that is not on a read-only mount. It recognises a mounted secret by its lack of write permissions.
   const isMounted = uid === 0 && (mode & 0o022) === 0 && (!isChangeable || (mode & 0o222) === 0);
   if (isMounted) return 'private';
   if (!isChangeable) return 'doubtful';

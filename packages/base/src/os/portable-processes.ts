@@ -2,7 +2,7 @@
 import { setPriority } from 'node:os';
 import type { Forks } from './processes.ts';
 
-/** Knows only what Node has started. What native code starts is found when the executor ends. */
+/** Tracks only the children that Node has started. Those of native code are found when the executor ends. */
 export function notedForks(): Forks {
   let hasForked = false;
   return {

@@ -24,7 +24,7 @@ export interface TreeKiller {
   died(): void;
 }
 
-/** What a process and its descendants use. */
+/** The resource usage of a process and its descendants. */
 export interface TreeUsage {
   /** Bytes that are resident, with pages that several of its processes share counted for each of them. */
   readonly memory: number;
@@ -100,13 +100,13 @@ export interface Resident {
 }
 
 export interface Abilities {
-  /** What `UsageMeter` measures. */
+  /** The resources that `UsageMeter` measures. */
   readonly measures: readonly ('memory' | 'cpu' | 'files' | 'processes')[];
   /** Time between two measurements in ms. */
   readonly sampleMs: number;
   /** How descendants are found, for people. */
   readonly finds: string;
-  /** What a kill misses, for people. */
+  /** A description of the processes that can escape a kill. */
   readonly escapes: string;
   /** Set if the system does less than it usually does. */
   readonly warning?: string;

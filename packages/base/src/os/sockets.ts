@@ -12,7 +12,7 @@ export interface HeldName {
  * end: on Linux and Windows any user can take a free one, so both ends have to show a secret.
  */
 export interface Sockets {
-  /** Where to connect to the owner of a name. Without an owner, that gives ECONNREFUSED or ENOENT. */
+  /** The path at which to connect to the owner of a name. Without an owner, that gives ECONNREFUSED or ENOENT. */
   pathOf(name: string): string;
   /**
    * Makes the server the one owner of the name, until it gives the name up or its process ends in any way. Of several that ask at once,

@@ -5,7 +5,7 @@ import { capacity } from './task-bars.ts';
 /** Rows that are lower than this cannot be told apart, so that their executors are counted. */
 export const minRowHeight = 2.5;
 
-/** Where the rows of a node are. */
+/** The position of a node's rows. */
 export interface Group {
   readonly node: string;
   readonly top: number;
@@ -13,7 +13,7 @@ export interface Group {
   readonly lines: number;
 }
 
-/** Where everything is in the picture, in CSS pixels and milliseconds. */
+/** The geometry of the picture, in CSS pixels and milliseconds. */
 export interface Layout {
   readonly width: number;
   readonly height: number;

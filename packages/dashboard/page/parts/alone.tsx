@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { hello } from '../state/server.ts';
 
-/** What to do to see a view that needs a service. */
+/** Explains how to see a view that needs a service. */
 export function Alone({ what }: { readonly what: string }): JSX.Element | null {
   if (hello.value?.isInService !== false) return null;
   return (

@@ -21,7 +21,7 @@ function inWords(place: number): string {
   return `${tasks.jobs.get(tasks.job[place] ?? 0)} ${how} ${took} on ${row?.node}${isLost ? ' when that was lost' : ''}`;
 }
 
-/** What a bar is, beside the pointer. */
+/** The tooltip of a bar, beside the pointer. */
 export function Tip({ place, x, y }: { readonly place: number; readonly x: number; readonly y: number }): JSX.Element {
   return (
     <div class="tip" style={{ left: `${x}px`, top: `${y + 18}px` }}>
@@ -30,7 +30,7 @@ export function Tip({ place, x, y }: { readonly place: number; readonly x: numbe
   );
 }
 
-/** What is known of the chosen bar. */
+/** The details of the chosen bar. */
 export function Details({ place, id }: ChosenBar): JSX.Element {
   const facts = useSignal<BarFacts | undefined>(undefined);
   useEffect(() => {

@@ -9,7 +9,7 @@ export interface Order {
   readonly action: 'kill' | 'drain' | 'reload' | 'log-level' | 'queue';
   readonly fields: object;
   readonly title: string;
-  /** What it will hit. */
+  /** A description of its effect. */
   readonly effect: string;
   readonly button: string;
   /** Where more than 20 things end, the number has to be typed. */

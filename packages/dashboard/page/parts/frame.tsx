@@ -7,14 +7,14 @@ export interface FrameProps {
   readonly title: string;
   readonly hint?: ComponentChildren;
   readonly tools?: ComponentChildren;
-  /** Where Grafana shows more of it. */
+  /** The Grafana panel with more detail. */
   readonly panel?: Panel;
-  /** What the view shows. Until it is there, the frame says why not. */
+  /** The data of the view. Until it is there, the frame says why not. */
   readonly asked?: Pick<Asked<unknown>, 'value' | 'error'>;
   readonly children?: ComponentChildren;
 }
 
-/** What all lists have around them. */
+/** The frame around every list. */
 export function Frame({ title, hint, tools, panel, asked, children }: FrameProps): JSX.Element {
   const { value, error } = asked ?? {};
   const isWaiting = asked !== undefined && value === undefined && error === undefined;

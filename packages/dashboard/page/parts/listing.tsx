@@ -11,7 +11,7 @@ export interface ListingProps<T> extends Omit<FrameProps, 'asked'> {
   readonly asked: Asked<Listed<T>>;
   readonly columns: readonly Column<T>[];
   readonly keyOf: (row: T) => string;
-  /** What an empty list means. */
+  /** The text for an empty list. */
   readonly none: string;
   /** Between the title and the table. */
   readonly children?: ComponentChildren;
@@ -30,7 +30,7 @@ export function Listing<T>({ columns, keyOf, none, children, ...frame }: Listing
   );
 }
 
-/** What a list has left out. */
+/** A note about the items that a list has left out. */
 export function Rest({ of }: { readonly of: Listed<unknown> | undefined }): JSX.Element | null {
   if (of === undefined) return null;
   return (

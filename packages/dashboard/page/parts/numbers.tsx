@@ -40,7 +40,7 @@ export function Numbers(): JSX.Element {
   );
 }
 
-/** The greatest time between two points of one line, in ms. Nobody has looked in longer gaps. */
+/** The greatest time between two points of one line, in ms. In longer gaps, no page was open. */
 const gapMs = 30_000;
 const [width, height, hour] = [240, 44, 3_600_000];
 

@@ -14,6 +14,7 @@ export interface TableProps<T> {
   readonly keyOf: (row: T) => string;
 }
 
+/** Renders rows as a table with the given columns. */
 export function Table<T>({ columns, rows, keyOf }: TableProps<T>): JSX.Element {
   const classOf = ({ isNumber, isExtra }: Column<T>): string =>
     `${isNumber ? 'number' : ''} ${isExtra ? 'extra' : ''}`.trim();

@@ -1,4 +1,4 @@
-/** What the page shows: the part of the address behind `#/`, so that it needs nothing from the server. */
+/** The page's router. The current view is the part of the address behind `#/`, so that it needs nothing from the server. */
 import { computed, signal } from '@preact/signals';
 
 const hash = signal(location.hash);

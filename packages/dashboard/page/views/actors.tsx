@@ -5,6 +5,7 @@ import { Listing } from '../parts/listing.tsx';
 import { linkTo } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
+/** The view that lists the actors of the cluster. */
 export function Actors(): JSX.Element {
   const asked = useAnswer<Listed<ActorInfo>>('actors', {}, 2_000);
   return (

@@ -8,7 +8,7 @@ import type { Column } from '../parts/table.tsx';
 import { linkTo, place } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
-/** What the states of the protocol mean. */
+/** Descriptions of the protocol's job states. */
 const stateWords: Readonly<Record<string, string>> = {
   queued: 'waits for a slot',
   placing: 'waits for an executor',
@@ -21,6 +21,7 @@ const stateWords: Readonly<Record<string, string>> = {
   dying: 'is being stopped',
 };
 
+/** The view that lists the current jobs of the cluster. */
 export function Jobs(): JSX.Element {
   const { query } = place.value;
   const search = useSignal(query.get('search') ?? '');

@@ -13,6 +13,7 @@ import { look } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 import { PartsOf } from './tree.tsx';
 
+/** The view with the details of one node. */
 export function NodeView(): JSX.Element {
   const { name } = place.value;
   const node = look.value?.nodes.find(({ id }) => id === name);

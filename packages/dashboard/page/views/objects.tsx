@@ -7,6 +7,7 @@ import { linkTo } from '../state/place.ts';
 import { hello } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
+/** The view of stored objects and the memory that they use. */
 export function Objects(): JSX.Element {
   return (
     <>

@@ -4,6 +4,7 @@ import { Numbers } from '../parts/numbers.tsx';
 import { TaskStream } from '../parts/task-stream.tsx';
 import { Verdict } from '../parts/verdict.tsx';
 
+/** The start view: the health and activity of the whole cluster. */
 export function Overview(): JSX.Element {
   return (
     <>

@@ -18,6 +18,7 @@ function verdictOf({ parked = 0, ran = 0, state, open, window }: JobInfo): strin
   return fill < 0.5 && share < 0.05 ? 'the job is slower than its reader' : 'both keep up';
 }
 
+/** The view that lists the jobs that stream rows. */
 export function Streams(): JSX.Element {
   const asked = useAnswer<Listed<JobInfo>>('streams', {}, 1_000);
   return (

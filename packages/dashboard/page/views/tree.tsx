@@ -8,6 +8,7 @@ import { PartTree } from '../parts/part-tree.tsx';
 import { look } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
+/** The view of the nodes' supervision trees. */
 export function Tree(): JSX.Element {
   const all = look.value?.nodes ?? [];
   const nodes = all.map(({ id }) => id);

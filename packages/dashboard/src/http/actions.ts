@@ -11,7 +11,7 @@ import type { Visitor } from './exchange.ts';
 type Fields = Readonly<Record<string, unknown>>;
 type Action = (operator: Actions, fields: Fields, by: string, cluster?: ServiceCluster) => Promise<string>;
 
-/** What an operator can do in the page. Each says afterwards what has happened. */
+/** The actions of an operator in the page. Each returns a sentence about its result. */
 const actions: Readonly<Record<string, Action>> = {
   async kill(operator, { refs, coordinator, why }, by) {
     const reason = [typeof why === 'string' ? why.slice(0, 500) : '', by].filter(Boolean).join(' ');

@@ -19,7 +19,7 @@ export interface AnswersOptions {
   readonly queues: QueueHistory;
   readonly cluster: ServiceCluster | undefined;
   readonly now: () => number;
-  /** What may be shown of the message of a failure. */
+  /** Redacts the message of a failure for display. */
   readonly format: (message: string) => string;
 }
 

@@ -25,7 +25,7 @@ export interface Visitor {
   readonly name?: string | undefined;
 }
 
-/** What every answer says: nothing may be loaded from anywhere else, framed or guessed. */
+/** The security headers of every answer: nothing may be loaded from anywhere else, framed or guessed. */
 const safety = {
   'content-security-policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'",

@@ -19,7 +19,7 @@ export interface RouterOptions {
   readonly cluster: ServiceCluster | undefined;
   readonly publicUrl: string | undefined;
   readonly clock: Clock;
-  /** What each page is told at first. */
+  /** The data that each page gets first. */
   readonly about: Pick<Hello, 'server' | 'isInService' | 'grafana'>;
 }
 

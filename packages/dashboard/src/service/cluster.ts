@@ -2,7 +2,7 @@ import { systemClock, within } from '@muster/base';
 import type { ClusterLoad, NodeInfo, RequestPlan } from '@muster/coordinator';
 import type { Queue } from '@muster/queue/client';
 
-/** What the dashboard hears of a cluster: the plan of each request when it is over. A `Cluster` is one. */
+/** The cluster events that the dashboard listens to: the plan of each request when it is over. A `Cluster` is one. */
 export interface RequestEvents {
   on(event: 'request', listener: (plan: RequestPlan) => void): unknown;
   off(event: 'request', listener: (plan: RequestPlan) => void): unknown;
@@ -23,7 +23,7 @@ export interface ServiceMetrics {
 
 export type ServiceQueue = Pick<Queue, 'stats' | 'list' | 'get' | 'pause' | 'resume' | 'runNow' | 'retry' | 'retryAll'>;
 
-/** What the dashboard uses of the cluster of a service. A `Cluster` is one. */
+/** The parts of a service's cluster that the dashboard uses. A `Cluster` is one. */
 export interface ServiceCluster extends RequestEvents {
   readonly load: ClusterLoad;
   requests(options?: { readonly limit?: number }): readonly RequestPlan[];

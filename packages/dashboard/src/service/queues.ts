@@ -21,7 +21,7 @@ interface QueueHistoryOptions {
   /** The nodes that answer, by address. Empty: nobody watches them. */
   readonly nodes: () => ReadonlyMap<string, NodeFacts>;
   readonly now: () => number;
-  /** What may be shown of an error. */
+  /** Redacts an error for display. */
   readonly format: (message: string) => string;
 }
 

@@ -1,7 +1,7 @@
 /** Decides whether a cluster is healthy, and says why not. It is a pure function of the nodes' reports. */
 import type { Level, NodeSample, Problem } from '../wire/events.ts';
 
-/** What the verdict depends on, beside the nodes. */
+/** The inputs of the health check, besides the nodes. */
 export interface Signs {
   readonly nodes: readonly NodeSample[];
   /** Kinds of failures of the last minute, with their numbers, the most frequent first. */

@@ -7,7 +7,7 @@ export class LastMinute {
   /** At most the first is older than a minute. */
   readonly #samples: { readonly at: number; readonly value: number }[] = [];
   #incarnation: string | undefined;
-  /** What earlier incarnations have counted. */
+  /** The total that earlier incarnations have counted. */
   #carried = 0;
 
   /** `at`: milliseconds. Each incarnation of a node counts from 0. */

@@ -38,7 +38,7 @@ export interface NodeWatchOptions {
   readonly renewed: (node: NodeWatch) => void;
 }
 
-/** What stands for the name of a node that was never reached. */
+/** The display name of a node that was never reached. */
 export function nameOf(address: string): string {
   return address.replace(/^wss?:\/\//, '');
 }

@@ -32,7 +32,7 @@ type TaskRecord = readonly [
   more: number,
 ];
 
-/** Where a page is in the task stream. */
+/** A page's position in the task stream. */
 export interface TaskCursor {
   readonly entry: number;
   readonly row: number;
@@ -72,8 +72,8 @@ export class TaskStream {
   }
 
   /**
-   * What really runs at a node, after events were missed. Events may have come while the node was asked, so they hold. `asked`, `now`:
-   * on the server's clock.
+   * Corrects the running jobs of a node after events were missed. Events that came while the node was asked take precedence.
+   * `asked`, `now`: on the server's clock.
    */
   reconcile(node: string, jobs: readonly JobFacts[], asked: number, now: number): void {
     const running = new Set(jobs.map(({ ref }) => ref));
@@ -85,7 +85,7 @@ export class TaskStream {
         this.#start(node, { ref, job, executor, trace }, now - ran);
   }
 
-  /** What there is to know of a bar. */
+  /** The details of a bar. */
   find(id: number): BarFacts | undefined {
     const bar = this.#closed.get(id) ?? [...this.#open.values()].find((one) => one.id === id);
     if (bar === undefined) return undefined;

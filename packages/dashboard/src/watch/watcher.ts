@@ -32,11 +32,11 @@ export interface WatcherOptions {
   readonly clock: Clock;
   /** Asks the nodes also while nobody looks, so that the last hour has no gaps. */
   readonly always: boolean;
-  /** What may be shown of the message of a failure. */
+  /** Redacts the message of a failure for display. */
   readonly format: (message: string) => string;
   /** The first page was opened, or the last one closed. */
   readonly seen: (isSeen: boolean) => void;
-  /** What queues add to the overview. */
+  /** The counts that queues add to the overview. */
   readonly queues?: () => { readonly waiting: number; readonly problems: readonly Problem[] };
 }
 

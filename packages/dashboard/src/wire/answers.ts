@@ -32,7 +32,7 @@ export type JobInfo = At<JobFacts>;
 export type ActorInfo = At<ActorFacts>;
 export type ObjectsInfo = At<ObjectFacts>;
 
-/** What is known of one bar. */
+/** The details of one bar. */
 export interface BarFacts extends Pick<NodeEvent, 'code' | 'cause' | 'trace' | 'ms'> {
   readonly ref: string;
   readonly job: string;
@@ -84,7 +84,7 @@ export interface RequestInfo extends Omit<RequestPlan, 'trace' | 'toString'> {
   readonly at: number;
 }
 
-/** What the service has to do, and the memory that its streams may use. */
+/** The load of the service, and the memory that its streams may use. */
 export type ServiceLoad = ClusterLoad;
 
 /** A stage of a pipeline: how many rows it has done, and how many wait for it. */
@@ -142,7 +142,7 @@ export interface RunInfo {
   readonly time: number;
   readonly percent: number;
   readonly steps: readonly StepInfo[];
-  /** What went wrong last. */
+  /** The last error. */
   readonly error?: string | undefined;
 }
 

@@ -28,7 +28,7 @@ export type View =
 export interface Problem {
   readonly level: Exclude<Level, 'good'>;
   readonly text: string;
-  /** What it means, or what to do. */
+  /** An explanation, or what to do. */
   readonly hint?: string | undefined;
   readonly view: View;
   /** The name of the node that it is about. */
@@ -46,7 +46,7 @@ export interface NodeSample {
   readonly labels: Readonly<Record<string, string>>;
   readonly state: NodeState;
   readonly level: Level;
-  /** What is wrong, in a sentence. */
+  /** The problem, in a sentence. */
   readonly trouble?: string | undefined;
   /** Since when it does not answer. Nobody knows whether its jobs have run for longer. */
   readonly lostAt?: number | undefined;
@@ -106,7 +106,7 @@ export interface Hello {
   readonly name?: string | undefined;
 }
 
-/** What an entry of the task stream is. */
+/** The kinds of entries in the task stream. */
 export const barKind = { job: 0, parked: 1, share: 2 } as const;
 /** How a job has ended: with a value, without one, or because nobody wanted it any more. */
 export const outcome = { running: 0, done: 1, failed: 2, dropped: 3 } as const;

@@ -34,7 +34,7 @@ export class Appends {
   readonly #options: AppendsOptions;
   #line: Append[] = [];
   #writing: Promise<void> | undefined;
-  /** Where the log ended when this writer last knew. */
+  /** The last known end of the log. */
   #end: number | undefined;
   /** The id of the newest record that this writer has stored. */
   #stored: Uint8Array | undefined;
@@ -105,7 +105,7 @@ export class Appends {
     this.#writing = undefined;
   }
 
-  /** Takes appends out of the line that can share a record: each says that it goes behind the one before, or none says anything. */
+  /** Dequeues the appends that can share a record: either each expects the end of the one before, or none has an expectation. */
   #next(): Append[] {
     let end: number | undefined;
     let bytes = 0;

@@ -19,7 +19,7 @@ import { RecordIds } from './record.ts';
 import { removeOnce } from './remove-once.ts';
 import { backOff, bounded, isPassing } from './waiting.ts';
 
-/** What a store takes from its process rather than from its configuration. */
+/** The dependencies that a store takes from its process rather than from its configuration. */
 export interface LogSeams {
   /** Default: the system's. */
   readonly clock?: Clock | undefined;
@@ -37,7 +37,7 @@ export interface BackedLogsOptions extends LogSeams, Pick<LogStore, 'name' | 're
   readonly limit?: string | undefined;
 }
 
-/** What the failure of a connection means for a log. */
+/** Converts the failure of a connection to a `LogError`. */
 export function logErrorOf(cause: BackendError, store: string, log?: string): LogError {
   return new LogError(cause.code === 'full' ? 'full' : 'unavailable', { log, store, detail: cause.detail, cause });
 }

@@ -1,6 +1,6 @@
 import type { LogErrorCode } from '../errors.ts';
 
-/** Where a record lies in its log. */
+/** The first and last position of a record in its log. */
 export interface Span {
   readonly first: number;
   readonly last: number;
@@ -46,6 +46,6 @@ export interface LogBackend {
   /** Calls or followers are active: only then should a connection keep the process alive. */
   busy?(is: boolean): void;
   close(): Promise<void>;
-  /** What an error of this backend means. Undefined, and without this: `unavailable`. */
+  /** Classifies an error of this backend. Undefined, and without this: `unavailable`. */
   codeOf?(error: unknown): LogErrorCode | undefined;
 }

@@ -17,7 +17,7 @@ const version = 1;
 const idBytes = 12;
 const countAt = 1 + idBytes + 8;
 const headBytes = countAt + 4;
-/** What a value costs in a record beside its own bytes. */
+/** The overhead of a value in a record, beside its own bytes. */
 export const bytesPerValue = 4;
 
 /** Bytes that a record has beside its values. */

@@ -31,7 +31,7 @@ export async function removeOnce(backend: LogBackend, log: string, timeLimit: Re
   throw timeLimit.errorOf(new LogError('unavailable', { detail }));
 }
 
-/** What has become of a log since this record was its newest. */
+/** Finds out what happened to a log since this record was its newest. */
 async function fateOf(
   backend: LogBackend,
   log: string,

@@ -2,7 +2,7 @@ import { BackendError } from '@muster/backends';
 import { backoffDelay, pause, within, type Clock } from '@muster/base';
 import { LogError } from '../errors.ts';
 
-/** What can end a wait before the work is done. */
+/** The limits that can end a wait before the work is done. */
 export interface Bounds {
   readonly clock: Clock;
   /** Milliseconds; undefined: no bound. */

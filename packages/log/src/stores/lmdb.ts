@@ -19,7 +19,7 @@ import { checkStore } from './options.ts';
 import { recover, WriteAhead, type LateBackend } from './write-ahead.ts';
 
 export interface LmdbLogsOptions extends LogSeams {
-  /** Where the database is: a directory of the caller's own, made with mode 0700 if there is none. */
+  /** The directory for the database. It must belong to the caller, and is created with mode 0700 if it is missing. */
   readonly directory: string;
   /** Named in errors. Default `lmdb`. */
   readonly name?: string;

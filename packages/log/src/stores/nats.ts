@@ -60,8 +60,8 @@ const maxLogs = 10_000;
 /** Subjects are hashes, so each record says the name of its log in this header: as JSON, in base64url. */
 const nameHeader = 'Muster-Log';
 /**
- * Has the id of the record before, in base64url, by which a reader tells a trimmed log from one that was written anew. Earlier builds
- * neither write nor read it.
+ * Holds the id of the record before, in base64url, by which a reader tells a trimmed log from one that was written anew. Earlier
+ * builds neither write nor read it.
  */
 const behindHeader = 'Muster-Behind';
 /** Followed logs that are checked at a time. Readers wait behind no more than these. */
@@ -76,7 +76,10 @@ interface Mark {
   readonly id: Uint8Array | undefined;
 }
 
-/** Of each log the sequence of one message, by the position at which it ends. */
+/**
+ * Maps log positions to JetStream sequences: for each log, it keeps the sequence of one message and the position at which that
+ * ends.
+ */
 class SequenceIndex {
   readonly #all: Map<string, Mark> = new Map();
 
@@ -110,7 +113,7 @@ class SequenceIndex {
 export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore> {
   checkStore('nats', options, rules);
   const { name = 'nats', stream = 'MUSTER_LOG', replicas, budget, report = warn } = options;
-  // Tells followers of what is stored.
+  // Notifies followers of stored records.
   const republish = { src: `${stream}.*`, dest: `${stream}_STORED.{{wildcard(1)}}`, headers_only: true };
   const wanted: WantedStream = {
     config: { name: stream, subjects: [`${stream}.*`], allow_direct: true, republish },
@@ -305,7 +308,7 @@ class NatsBackend implements LogBackend {
     if (newest === undefined || upTo === 0 || !hasId(newest.data, writer)) return;
     const isAll = readRecord(newest.data).last <= upTo;
     const kept = isAll ? newest : await this.#behindMark(log, upTo);
-    // What lies behind the newest record may be of a log that was written anew meanwhile.
+    // Messages after the newest record may belong to a log that was written anew meanwhile.
     const seq = Math.min(kept?.sequence ?? (await this.#find(log, upTo, newest.sequence)), newest.sequence);
     // To the server, 0 and 1 mean that everything goes.
     if (seq > 1) await this.#purge({ filter: this.#subject(log), seq });

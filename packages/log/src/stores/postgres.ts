@@ -53,7 +53,7 @@ const page = { records: 512, bytes: 256 * 1024 };
 const rowsAtOnce = 2_000;
 /** Milliseconds between two polls of the followed logs: short after a change, then longer. */
 const pollIntervals = { first: 10, max: 250 };
-/** The same while their appends come with notices. Only claims have those, and their readers also look when a renewal is late. */
+/** The same while their appends come with notices. Only leases have those, and their readers also poll when a renewal is late. */
 const noticedMs = 5_000;
 
 /**
@@ -256,7 +256,10 @@ class PostgresBackend implements LogBackend {
   }
 }
 
-/** Whether copies of a service renew their leases in this log: the roll, or the claim of a queue. Those never wait behind work. */
+/**
+ * Whether copies of a service renew their leases in this log: the actor directory, or the lease of a queue. Those never wait
+ * behind work.
+ */
 function isLease(log: string): boolean {
   return log === '/copies' || log.startsWith('/owner/');
 }

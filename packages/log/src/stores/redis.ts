@@ -241,7 +241,7 @@ class RedisBackend implements LogBackend {
     return decodeName(owner.toString());
   }
 
-  /** Nothing tells of a key that was flushed or evicted, so each follower also looks once per timeout. */
+  /** A flushed or evicted key sends no notification, so each follower also polls once per timeout. */
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
     const failed = (error: BackendError): void => (error.retryable ? undefined : refused(error));
     const listener = { hear: wake, listening: wake, failed };

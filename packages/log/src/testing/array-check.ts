@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Log } from '../log.ts';
 
-/** What a log has to hold: the value at each position, and up to where it was trimmed. */
+/** The expected content of a log: the value at each position, and up to where it was trimmed. */
 interface Model {
   readonly values: string[];
   trimmed: number;

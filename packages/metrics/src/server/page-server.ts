@@ -42,7 +42,7 @@ const requestTimeoutMs = 5_000;
 const maxConnections = 64;
 
 /**
- * Answers GET requests with short pages, for probes and scrapers. It checks nobody, so pages must not reveal what only some may know.
+ * Answers GET requests with short pages, for probes and scrapers. It has no authentication, so pages must not reveal secrets.
  * @throws ClusterError `bad_options` with the option as `detail` if it cannot listen.
  */
 export async function servePages({ port, host = '127.0.0.1', option, answer }: PageServerOptions): Promise<PageServer> {

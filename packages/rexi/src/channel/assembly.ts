@@ -28,7 +28,7 @@ export class Assembly {
     this.#size = size;
   }
 
-  /** What has arrived so far. It is valid until the next call. */
+  /** The bytes that have arrived so far. They are valid until the next call. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.#size);
   }

@@ -201,8 +201,8 @@ export class Channel {
   }
 
   /**
-   * The caller has nothing to add. Unless messages have lately come in bursts, what waits leaves now, and the peer works on it while
-   * the caller finishes.
+   * The caller has nothing to add. Unless messages have lately come in bursts, queued messages are sent now, and the peer works
+   * on them while the caller finishes.
    */
   hurry(): void {
     this.#sender.hurry();

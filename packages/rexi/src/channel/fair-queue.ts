@@ -1,7 +1,7 @@
 import { ShortLivedMap } from '@muster/base';
 import { Queue } from './queue.ts';
 
-/** What waits in a fair queue. It belongs to one flow. */
+/** An item in a fair queue. It belongs to one flow. */
 export interface FlowItem<T> {
   /** The key of its flow. */
   readonly flow: number;

@@ -26,7 +26,7 @@ const askBit = 128;
 export interface Piece {
   readonly first: boolean;
   readonly last: boolean;
-  /** Where it is in the frame. A view of its own would cost as much as reading a small message. */
+  /** Its position in the frame. A view of its own would cost as much as reading a small message. */
   readonly content: Reader;
 }
 

@@ -1,7 +1,7 @@
 import type { Constants } from '../constants.ts';
 import { Queue } from './queue.ts';
 
-/** A frame whose ack says how long its way was. */
+/** A frame whose ack measures the one-way delay. */
 interface Sample {
   readonly number: number;
   /** Body bytes in flight when it was sent, its own included. */

@@ -270,8 +270,7 @@ export class Outbox {
   }
 
   /**
-   * Whether the ack of this frame will come as soon as it was read. The first frame of a link shows how long the way is
-   * without a queue.
+   * Whether the ack of this frame will come as soon as it was read. The first frame of a link measures the delay without a queue.
    */
   #asks(traffic: Traffic, size: number): boolean {
     if (traffic === 'body') this.#unasked += size;

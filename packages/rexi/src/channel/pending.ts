@@ -10,7 +10,7 @@ export interface QueuedMessage extends FlowItem<QueuedMessage> {
   sent: number;
   readonly atHandOver: (() => readonly Uint8Array[]) | undefined;
   readonly whenSent: (() => void) | undefined;
-  /** Where its other pieces are, once it is under way in pieces. */
+  /** The lane of its other pieces, once it is being sent in pieces. */
   lane: number | undefined;
 }
 

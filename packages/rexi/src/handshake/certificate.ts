@@ -1,7 +1,7 @@
 import { createHash, type KeyObject } from 'node:crypto';
 import type { Role } from '../seams.ts';
 
-/** What is wrong with the certificate of the other side. The checks run in this order. */
+/** Why the peer's certificate is rejected. The checks run in this order. */
 export type CertificateFlaw = 'uncertified' | 'issuer' | 'expired' | 'pin' | 'certified-role' | 'certified-id';
 
 /** The other side's certificate. The TLS handshake has proved that it owns the key. */

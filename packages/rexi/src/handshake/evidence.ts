@@ -15,7 +15,7 @@ export interface Evidence {
   readonly proof: Uint8Array;
 }
 
-/** What is wrong with the evidence. The checks run in this order. */
+/** Why the evidence is rejected. The checks run in this order. */
 export type Flaw = 'proof' | 'incarnation' | 'signature';
 
 export const signatureBytes = 64;

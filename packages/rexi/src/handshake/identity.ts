@@ -50,7 +50,7 @@ export function publicKey(raw: Uint8Array): KeyObject {
   return createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' });
 }
 
-/** By the seed of an identity. To read a private key takes ten times as long as to sign with it. */
+/** By the seed of an identity. Parsing a private key takes ten times as long as signing with it. */
 const signers: WeakMap<Uint8Array, KeyObject> = new WeakMap();
 
 function signerOf(seed: Uint8Array): KeyObject {

@@ -42,7 +42,7 @@ export function warnOfSecrets({ message, cause }: Error): void {
  */
 export class Keyring<Key extends Credential = Uint8Array> {
   #all: readonly Key[];
-  /** What the file has, if that has nothing in common with `all`. It would end every link, so it waits for a peer that has it. */
+  /** The file's keys, if none of them is in `all`. Using them would end every link, so they wait until a peer has them. */
   #pending: readonly Key[] = [];
   #read: (() => readonly Key[]) | undefined;
   readonly #listeners: Set<() => void> = new Set();

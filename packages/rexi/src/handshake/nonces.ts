@@ -7,7 +7,7 @@ const stampBytes = 8;
 const randomBytes = 8;
 const macStart = stampBytes + randomBytes;
 
-/** What is wrong with a returned nonce. */
+/** Why a returned nonce is rejected. */
 export type StaleNonce = 'foreign' | 'old' | 'replayed' | 'busy';
 
 export interface NonceOptions {

@@ -15,7 +15,7 @@ export interface FailedMessage {
   readonly why: string;
 }
 
-/** What an operator decides about failed messages of one actor. */
+/** An operator's decision about failed messages of one actor. */
 export interface FailedMessageCommand {
   readonly do: 'repeat' | 'discard';
   /** Default: all. */

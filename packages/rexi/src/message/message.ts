@@ -10,7 +10,7 @@ export interface SessionOpen {
   readonly session: number;
 }
 
-/** What a job declares about itself. */
+/** The traits that a job declares about itself. */
 export interface JobTraits {
   readonly name: string;
   /** A generator that yields rows, or a function with one value. */

@@ -104,7 +104,7 @@ export interface ActorFacts {
 export interface ObjectOwnerFacts {
   /** The coordinator's incarnation. */
   readonly coordinator: string;
-  /** What it calls itself; undefined while none of its links is open. */
+  /** Its own name; undefined while none of its links is open. */
   readonly name?: string | undefined;
   readonly objects: number;
   readonly bytes: number;
@@ -128,7 +128,7 @@ export interface PartFacts {
   readonly restarts: number;
   /** Milliseconds until it is started again, while it waits for that. */
   readonly startsIn?: number | undefined;
-  /** What is wrong with it, or why it was restarted. */
+  /** Its problem, or why it was restarted. */
   readonly cause?: string | undefined;
   readonly children?: readonly PartFacts[] | undefined;
   /** Children that are not listed. */

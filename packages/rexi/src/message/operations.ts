@@ -14,7 +14,7 @@ export interface Operation {
   /** Whether it changes anything at the node. */
   readonly changes: boolean;
   readonly says: string;
-  /** What goes with the question, in words. */
+  /** A description of the operation's arguments. */
   readonly takes: string;
   readonly answers: string;
 }
@@ -231,7 +231,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
   },
 };
 
-/** What a coordinator may ask about itself, or say. */
+/** The requests and notices that a coordinator may send about itself. */
 type BuiltinRequest =
   'stats' | 'jobs' | 'errors' | 'circuit' | 'actors-due' | 'object-forget' | 'shard-map' | 'shard-order';
 export type OperationName = BuiltinRequest | keyof OperationTakes;
@@ -254,14 +254,14 @@ export const logLevels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error',
 export interface NodeFacts {
   readonly node: string;
   readonly incarnation: string;
-  /** What it was started with to tell it from others, as `{ zone: 'a' }`. */
+  /** The labels that it was started with, such as `{ zone: 'a' }`. */
   readonly labels: Readonly<Record<string, string>>;
   /** Since it began. */
   readonly uptime: number;
   /** It takes nothing new, and ends when what runs has ended. */
   readonly draining: boolean;
   readonly logLevel: LogLevel;
-  /** Of its build. */
+  /** The version of its build. */
   readonly version: string;
   /** The release of its jobs: a digest of their code, as `NAME+DIGEST` if `muster-release.txt` names it. Undefined: unknown. */
   readonly release?: string | undefined;
@@ -274,7 +274,7 @@ export interface NodeFacts {
     readonly { readonly job: string; readonly failed: number; readonly runs: number }[] | undefined;
   /** Coordinators that have a link to it, by the versions of their builds. */
   readonly coordinators?: Readonly<Record<string, number>> | undefined;
-  /** What is wrong with it, in sentences. */
+  /** Its problems, in sentences. */
   readonly troubles?: readonly string[] | undefined;
   /** Jobs since it began: succeeded and failed attempts. Cancelled and refused ones do not count, nor Muster's own. */
   readonly ended?: { readonly done: number; readonly failed: number } | undefined;
@@ -316,9 +316,9 @@ export interface HoldFacts {
 export interface SessionFacts {
   /** The coordinator's incarnation. */
   readonly coordinator: string;
-  /** What it calls itself; undefined while none of its links is open. */
+  /** Its own name; undefined while none of its links is open. */
   readonly name: string | undefined;
-  /** Of its build; undefined where that does not say, or no link is open. */
+  /** The version of its build; undefined if that does not announce one, or no link is open. */
   readonly version?: string | undefined;
   readonly session: number;
   /** `waiting`: for the end of what an older session has left. */
@@ -341,7 +341,7 @@ export interface JobFacts {
   readonly job: string;
   /** The incarnation that has cast it. */
   readonly coordinator: string;
-  /** What that calls itself; undefined while none of its links is open. */
+  /** Its own name; undefined while none of its links is open. */
   readonly name: string | undefined;
   /**
    * `queued` and `placing` wait for a slot, `sent` for their executor; `running`, `streaming`; `waiting` for its start, `parked`
@@ -397,7 +397,7 @@ export interface FailureFacts {
   readonly args?: string | undefined;
 }
 
-/** What each question of operators and observers takes. */
+/** The arguments of each request of operators and observers. */
 export interface OperationTakes {
   ping: undefined;
   'node-info': undefined;
@@ -433,7 +433,7 @@ export type KillOrder = { readonly why?: string } & (
   { readonly refs: readonly string[] } | { readonly coordinator: string }
 );
 
-/** What each of them is answered. */
+/** The answer to each of these requests. */
 export interface OperationAnswers {
   ping: 'pong';
   'node-info': NodeFacts;

@@ -4,7 +4,7 @@ import type { Carrier } from '@muster/base';
 
 /** The next messages of one sender for one receiver. */
 export interface Delivery {
-  /** Stands for the sender. One that was deleted and has begun anew has another. */
+  /** Identifies the sender. An actor that was deleted and created again gets a new id. */
   readonly from: string;
   /** `kind/key`. */
   readonly to: string;
@@ -34,7 +34,7 @@ export interface WakeArgs {
   /** How many deliveries the coordinator takes. Default: none. */
   readonly takes?: number;
   readonly receipt?: Receipt;
-  /** What an operator decides about failed reminders and messages. Without `number`: all. */
+  /** An operator's decision about failed reminders and messages. Without `number`: all. */
   readonly failed?: { readonly do: 'repeat' | 'discard'; readonly number?: number | undefined };
 }
 

@@ -3,7 +3,7 @@
  * node can tell them apart by its first bytes, without decoding what a peer has sent.
  */
 
-/** What `ctx.queued` says to a job that runs from a queue. */
+/** The value of `ctx.queued` in a job that runs from a queue. */
 export interface Queued {
   readonly queue: string;
   readonly id: string;

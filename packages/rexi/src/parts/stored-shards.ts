@@ -22,12 +22,12 @@ export interface StoredMap {
   readonly bytes: Uint8Array;
 }
 
-/** What a node knows of its replicas. Shards are named by `shardKey`. */
+/** A node's record of its replicas. Shards are named by `shardKey`. */
 export interface Holdings {
   /** The term of the last mover that has claimed the node. 0: none has. */
   readonly term: number;
   readonly map: StoredMap | undefined;
-  /** Whole replicas. It serves only these. Undefined: nobody has said which they are, and it serves all. */
+  /** Whole replicas. It serves only these. Undefined: they were never set, and it serves all. */
   readonly held: readonly string[] | undefined;
   /** Replicas that are half imported or retired, until they are dropped. */
   readonly stale: readonly string[];
@@ -40,7 +40,7 @@ export interface Holdings {
 /** The file in a node's data directory that has its `Holdings` as JSON. */
 export const holdingsFileName = 'muster-shards';
 
-/** What a mover tells a node. */
+/** A command from a shard mover to a node. */
 export type ShardCommand =
   | { readonly do: 'claim' | 'release' | 'readers' }
   | { readonly do: 'hold' | 'retire' | 'forget' | 'freeze' | 'thaw'; readonly shards: readonly string[] }

@@ -36,7 +36,7 @@ export interface AcceptOptions {
  */
 export type OpenWaiting = (name: string, lost: AbortSignal, urgent?: boolean) => Promise<Socket>;
 
-/** Where nodes that nobody can dial connect to this process. */
+/** A listener at which nodes that cannot be dialled connect to this process. */
 export interface NodeListener {
   /** Its `host:port`. */
   readonly address: string;

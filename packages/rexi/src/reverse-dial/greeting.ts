@@ -35,7 +35,7 @@ export const waitLine = 'wait';
 export const useLine = 'use';
 export const hereLine = 'here';
 
-/** What a service says first. */
+/** The first line that a service sends. */
 export interface Greeting {
   /** Whether links use TLS. */
   readonly secure: boolean;

@@ -66,7 +66,7 @@ export function readNode(line: string): string | undefined {
   return id !== undefined && isId(id) ? id : undefined;
 }
 
-/** What a service knows of the nodes that have dialled it. */
+/** A service's view of the nodes that have dialled it. */
 export interface KnownNodes {
   readonly ids: readonly string[];
   /** Opens a connection to one of them, unless `lost` is aborted before. */

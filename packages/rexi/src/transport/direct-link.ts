@@ -13,7 +13,7 @@ export class DirectLink implements Link {
   readonly #later: Later;
   #far: DirectLink = this;
   #handler: LinkHandler | undefined;
-  /** What the peer has sent, and last its end. */
+  /** The peer's messages, followed by its end. */
   readonly #arrived: ((() => Message) | LinkEnd)[] = [];
   #state: 'open' | 'closing' | 'ended' = 'open';
   #isPaused = false;

@@ -8,8 +8,8 @@ import { certificateFlaw, certifiedRole, ownerOf, type Certificate } from '../ha
 import type { Party } from '../seams.ts';
 
 /**
- * What a side of TLS links shows and wants to see. Each of the first three is the path of a file with PEM text, or that
- * text itself; files are read again for every link that is dialled, so that new ones count without a restart.
+ * The certificates that one side of TLS links presents and accepts. Each of the first three is the path of a file with PEM text,
+ * or that text itself; files are read again for every link that is dialled, so that new ones count without a restart.
  */
 export interface TlsOptions {
   /** The authority whose certificates are believed, and no others; several, one behind the other, while one replaces another. */

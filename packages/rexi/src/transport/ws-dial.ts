@@ -17,7 +17,7 @@ import { requestChallenge } from './ws-knock.ts';
 import { WsLink } from './ws-link.ts';
 import type { WsLimits } from './ws-limits.ts';
 
-/** What both halves of the transport use. */
+/** The dependencies that the dialler and the listener share. */
 export interface WsTools {
   readonly clock: Clock;
   readonly entropy: Entropy;

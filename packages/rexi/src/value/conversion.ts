@@ -21,7 +21,10 @@ export function isConverting(): boolean {
   return mode === true;
 }
 
-/** Whether `toJSON` says what it stands for. Subclasses of Date and Buffer only inherit that, and a query that nobody has awaited is no result. */
+/**
+ * Whether `toJSON` defines the value's plain form. Subclasses of Date and Buffer only inherit that, and an unawaited query is no
+ * result.
+ */
 export function hasJsonForm(value: object): value is { toJSON(): unknown } {
   return has(value, 'toJSON') && !has(value, 'then') && !types.isDate(value) && !ArrayBuffer.isView(value);
 }
@@ -38,7 +41,7 @@ function holdsCode(value: unknown, levels: number = 3): boolean {
   return Object.values(value).some((item) => holdsCode(item, levels - 1));
 }
 
-/** Why the fields or elements of an instance do not say what it is. Undefined: they do. */
+/** Why the fields or elements of an instance do not represent it fully. Undefined: they do. */
 export function flawOf(value: object, prototype: object): string | undefined {
   if (has(value, 'then')) return 'it was not awaited';
   const fields = Object.keys(value);
@@ -80,7 +83,7 @@ function isHiddenGetter(value: object, name: string | symbol): boolean {
   return typeof name === 'string' && !isInternal(name) && property?.enumerable === false && 'get' in property;
 }
 
-/** What a class and those above it add to the fields of an instance. */
+/** The members that a class and its superclasses add to the fields of an instance. */
 interface ClassFacts {
   getters: readonly string[];
   hasMembers: boolean;

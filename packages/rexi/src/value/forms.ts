@@ -5,7 +5,7 @@ import type { Step } from './refusal.ts';
 
 export type View = Pick<ArrayBufferView, 'buffer' | 'byteLength'>;
 
-/** What a form needs of the walk that has reached its value. `Walk` documents the methods. */
+/** The methods that a form needs of the walk that has reached its value. `Walk` documents the methods. */
 interface FormWalk {
   special: boolean;
   escapes: boolean;

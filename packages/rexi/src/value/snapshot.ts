@@ -16,7 +16,7 @@ export interface RefHook {
   behind?(value: object): object | undefined;
 }
 
-/** What all walks of a codec share. */
+/** The state that all walks of a codec share. */
 export interface WalkContext {
   readonly limits: ValueLimits;
   readonly refs: RefHook | undefined;

@@ -21,7 +21,7 @@ import {
 } from './wire.ts';
 import type { Kind } from './wire.ts';
 
-/** Of the path to a value that is too deep. */
+/** The maximum number of steps shown of the path to a value that is too deep. */
 const maxShownSteps = 40;
 const NONE: never[] = [];
 const UNFIT_TYPE = 'the key of a Map must be a string, number, boolean, null, undefined or a bigint of at most 64 bits';

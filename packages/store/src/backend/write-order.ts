@@ -28,7 +28,7 @@ interface Write {
   due?: number;
 }
 
-/** Most milliseconds between two attempts of TCP to send something. Until then, each pause is as long as all earlier ones together. */
+/** The maximum ms between two TCP retransmissions. Until then, each pause is as long as all earlier ones together. */
 const longestPause = 120_000;
 /** Milliseconds for which a failed write is remembered. */
 const memory = 600_000;

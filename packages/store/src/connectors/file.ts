@@ -29,7 +29,7 @@ import {
 } from './whole-file.ts';
 
 export interface FileConnectorOptions extends ConnectorSeams {
-  /** Where the objects are: a directory of the caller's own, made with mode 0700 where there is none. */
+  /** The directory for the objects. It must belong to the caller, and is created with mode 0700 if it is missing. */
   readonly directory: string;
   /** Named in keys and errors. Default `file`. */
   readonly name?: string;
@@ -71,7 +71,7 @@ export async function fileConnector(options: FileConnectorOptions): Promise<Conn
     backend,
     // Released versions do not know "checksums".
     config: { kind: 'file', name, directory, fsync, ...(checksums ? {} : { checksums }) },
-    // What one read of Node can take.
+    // The maximum size of one read in Node.
     capabilities: { reach: 'machine', durable: true, largest: 2 ** 31 - 1 },
   });
 }
@@ -198,7 +198,7 @@ class FileBackend implements Backend {
     }
   }
 
-  /** By a callback: the promise that Node makes for it costs a fifth of the whole. */
+  /** Uses a callback, because Node's promise for it costs a fifth of the total time. */
   size(id: string): Promise<number | undefined> {
     return new Promise((resolve, reject) => {
       lookAt(this.#pathOf(id), (error, found) => {
@@ -252,7 +252,7 @@ class FileBackend implements Backend {
     }
   }
 
-  /** Warns if the file system forgets checksums. Where no file can be made, the first put says why. */
+  /** Warns if the file system forgets checksums. If no file can be created, the first put reports why. */
   async checkTimes(): Promise<void> {
     const probe = this.#newPath();
     const isKept = await this.#keepsTime(probe).catch(({ code }: NodeJS.ErrnoException) => !withoutTimes.has(code));

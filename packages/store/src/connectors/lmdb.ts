@@ -11,11 +11,11 @@ import { checkConnector, someBytes } from '../backend/connector-rules.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
 export interface LmdbConnectorOptions extends ConnectorSeams {
-  /** Where the database is: a directory of the caller's own, made with mode 0700 where there is none. */
+  /** The directory for the database. It must belong to the caller, and is created with mode 0700 if it is missing. */
   readonly directory: string;
   /** Named in errors. Default `lmdb`. */
   readonly name?: string;
-  /** Most bytes of pages in use, above which a put is refused; checked by each process for itself. Default: the disk. */
+  /** Maximum bytes of pages in use, above which a put is refused; checked by each process for itself. Default: the disk. */
   readonly budget?: number;
   /** Whether a put has reached the disk when it returns. Default true; puts of one tick share the write. */
   readonly fsync?: boolean;

@@ -89,7 +89,7 @@ function checkChoice(choice: Choice): void {
   if (choice.policy !== undefined) checkPolicy(choice.policy);
 }
 
-/** What of a config that was given as options is not a seam stays here. */
+/** Picks the seams from the options. The rest of the config is not passed on. */
 function seamsOf({ clock, entropy, report }: ConnectorSeams): ConnectorSeams {
   return { clock, entropy, report };
 }

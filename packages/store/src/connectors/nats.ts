@@ -39,13 +39,16 @@ type Headers = ReturnType<NatsConnection['newHeaders']>;
 
 /** Bytes of the largest message, headers included. The server's own bound is the same, unless it is told otherwise. */
 const messageBytes = 2 ** 20;
-/** What of it is left to the headers. */
+/** The bytes of a message that are reserved for its headers. */
 const headerBytes = 1024;
-/** Most bytes of a subject behind the stream's name: an id of 23 and an index of 10, each after a dot. */
+/** Maximum bytes of a subject behind the stream's name: an id of 23 and an index of 10, each after a dot. */
 const afterName = 35;
 /** Chunks of one object that are under way. */
 const chunksUnderWay = 8;
-/** What the first message of an object in several has instead of bytes, so that to ask for the object brings none: how many there are, and in how many messages. */
+/**
+ * The first message of a chunked object has this header instead of a body, so that a lookup transfers no bytes. It holds the
+ * object's size and its number of messages.
+ */
 const sizeHeader = 'Muster-Size';
 const chunksHeader = 'Muster-Chunks';
 

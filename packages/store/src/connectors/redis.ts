@@ -94,7 +94,7 @@ class RedisBackend implements Backend {
 
   async size(id: string): Promise<number | undefined> {
     const size = await this.#connection.call<number>('STRLEN', this.#prefix + id);
-    // 0 is what is said of an empty object and of none, and one of any size may have come since.
+    // Redis answers 0 for both an empty and a missing object, and one of any size may have been stored since.
     return size > 0 ? size : (await this.read(id))?.length;
   }
 

@@ -8,7 +8,7 @@ import { retryCall } from '../backend/retry.ts';
 
 interface S3Request {
   readonly method: 'DELETE' | 'GET' | 'HEAD' | 'POST' | 'PUT';
-  /** What follows the address of the bucket and its prefix: an id, and a query. */
+  /** The path after the address of the bucket and its prefix: an id, and a query. */
   readonly path: string;
   readonly signal: AbortSignal;
   readonly body?: Uint8Array;
@@ -39,7 +39,7 @@ export class Refused extends Error {
 const maxRedirects = 5;
 /** Simultaneous requests of a connector. Each has its own connection, and a process may often have only 1,024. */
 const maxRequests = 128;
-/** Where only approved algorithms are allowed, MD5 is none of them. */
+/** FIPS mode does not allow MD5. */
 const hasMd5 = getFips() === 0;
 
 const temporaryStatuses = new Set([408, 429, 500, 502, 503, 504]);
@@ -112,7 +112,7 @@ function checksumsOf(body: Uint8Array): Record<string, string> {
   return hasMd5 ? { 'content-md5': hash('md5', body, 'base64') } : {};
 }
 
-/** Where a new bucket answers until its name is known everywhere. Objects that are sent encrypted stay so. */
+/** Returns the redirect target of a new bucket whose name has not propagated yet. A redirect never drops TLS. */
 function redirectOf(from: string, { status, headers }: Response): string | undefined {
   const location = headers.get('location');
   if (status < 300 || status >= 400 || location === null || !URL.canParse(location, from)) return undefined;

@@ -9,9 +9,9 @@ import { addressOf } from './s3-address.ts';
 import { Refused, S3Requests, type S3Response } from './s3-requests.ts';
 
 export interface S3ConnectorOptions extends ConnectorSeams {
-  /** Where the store answers, such as `https://s3.eu-central-1.amazonaws.com` or `http://127.0.0.1:9000`. */
+  /** The URL of the store, such as `https://s3.eu-central-1.amazonaws.com` or `http://127.0.0.1:9000`. */
   readonly endpoint: string;
-  /** One that is there already. */
+  /** The name of an existing bucket. */
   readonly bucket: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -101,7 +101,7 @@ class S3Backend implements Backend {
       await this.#writeParts(id, upload, bytes, signal);
       this.#uploads.delete(id);
     } catch (error) {
-      // Also if nobody waits any more. If the store is away, `remove` does it later.
+      // Also if nobody waits any more. If the store is unavailable, `remove` does it later.
       await this.#abort(id, patient).catch(() => {});
       throw error;
     }

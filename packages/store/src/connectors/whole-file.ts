@@ -39,7 +39,7 @@ export function called<T = void>(start: (done: Callback<T>) => void): Promise<T>
   });
 }
 
-/** What is done with open files of one directory. */
+/** The operations on the open files of one directory. */
 export interface FileCalls {
   /** Whether the files are on this machine. */
   readonly isLocal: boolean;

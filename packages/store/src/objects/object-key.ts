@@ -67,7 +67,7 @@ export function checkKeyText(text: string): string {
   return text;
 }
 
-/** Where the objects of a service are. Nodes reach them through the session of the job that reads one. */
+/** The location in the keys of a service's objects. Nodes reach them through the session of the job that reads one. */
 export const atService = { node: '(service)', address: 'memory:service' } as const;
 
 export function isServiceKey(key: string): boolean {

@@ -6,7 +6,7 @@ import { looksLikeObjectKey, maxKeyBytes, soleMark } from './object-key.ts';
 /** A packed reference has at most this many bytes. */
 const maxPacked = maxKeyBytes + 32;
 
-/** Hears what becomes of references. Each is exposed or collected at most once. */
+/** Is notified of the fate of references. Each is exposed or collected at most once. */
 interface FinalizedRefListener {
   made?(key: string): void;
   exposed?(key: string): void;

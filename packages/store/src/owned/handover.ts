@@ -6,13 +6,13 @@ import { sentToJob, type HoldToken } from './holding.ts';
  * sender cannot drop what is on its way. If the message never leaves, the hold must come back.
  */
 
-/** What becomes of the objects of a message that never leaves. `release` is for a sender that has ended. */
+/** The fate of the objects of a message that never leaves. `release` is for a sender that has ended. */
 type Fate = 'keep' | 'release';
 
 /** An object, and the text that it was sent as. */
 type Sent = readonly [text: string, held: HoldToken<unknown>];
 
-/** What the innermost `handOver` encodes. Undefined: none runs. */
+/** The kind of message that the innermost `handOver` encodes. Undefined: none runs. */
 let encoding: 'request' | 'reply' | undefined;
 /** The objects that the innermost `handOver` has met. Undefined: none, as in nearly all messages. */
 let collected: Sent[] | undefined;

@@ -14,7 +14,7 @@ const collected = new FinalizationRegistry<string>((text) => {
   if (holders.get(text)?.deref() === undefined) holders.delete(text);
 });
 
-/** What this text was decoded to in this process, if that still holds its object. */
+/** The holder to which this text was decoded in this process, if that still holds its object. */
 export function holderOf(text: string): Holder | undefined {
   const holder = holders.get(text)?.deref();
   return holder?.isOver === false ? holder : undefined;

@@ -113,7 +113,7 @@ export class CallHandler {
     });
   }
 
-  /** Refuses what comes from now on; who waits hears `server_gone`. */
+  /** Rejects all later calls. Waiting callers get `server_gone`. */
   close(): void {
     this.#closed = true;
     this.#alarm?.timer.cancel();
@@ -169,7 +169,7 @@ export class CallHandler {
     return turn;
   }
 
-  /** Until something that is on its way is here or will not come, or nobody waits for that any more. */
+  /** Waits until an arriving object is complete or cancelled, or until the caller gives up. */
   #arrival(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const goOn = (): void => {

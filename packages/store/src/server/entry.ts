@@ -1,7 +1,7 @@
 import { StoreError } from '../errors.ts';
 import type { Held } from '../objects/pieces.ts';
 
-/** What is under an id. `pending`: a future. `spilled`: on disk, under that key of the spill's connector. */
+/** The content stored under an id. `pending`: a future. `spilled`: on disk, under that key of the spill's connector. */
 export type Content =
   | { readonly is: 'bytes'; readonly bytes: Held }
   | { readonly is: 'spilled'; readonly key: string }

@@ -14,7 +14,7 @@ export interface ObjectServerCoreOptions extends MemoryEvictorOptions {
   readonly unspill?: (key: string) => void;
 }
 
-/** What an object is put with. */
+/** The options with which an object is put. */
 export interface Terms {
   /** Its owner's token: only who has it can drop, lend, move or change it. Without, whoever has the key can evict it. */
   readonly owner?: string | undefined;
@@ -126,7 +126,7 @@ export class ObjectServerCore {
     this.#settle(entry, { is: 'bytes', bytes: ownHeld(bytes) }, bytes.length, { ok: true });
   }
 
-  /** Says that a future's object will not come, and why. @throws StoreError `settled`, `missing` or `evicted` */
+  /** Rejects a future with a reason. @throws StoreError `settled`, `missing` or `evicted` */
   reject(id: string, reason: string): void {
     const entry = this.#pending(id);
     this.#settle(entry, { is: 'rejected', reason }, 0, { ok: false, error: rejected(reason) });
@@ -167,7 +167,7 @@ export class ObjectServerCore {
     return entry && hasBytes(entry) ? entry.size : undefined;
   }
 
-  /** Removes what nobody owns. One that is not there is no error. @throws StoreError `not_owner` */
+  /** Removes an object without an owner. A missing object is no error. @throws StoreError `not_owner` */
   evict(id: string): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
@@ -175,7 +175,7 @@ export class ObjectServerCore {
     this.#remove(entry);
   }
 
-  /** Removes an owner's object. One that is not there is no error. @throws StoreError `not_owner` or `borrowed` */
+  /** Removes an owner's object. A missing object is no error. @throws StoreError `not_owner` or `borrowed` */
   drop(id: string, token: string): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
@@ -194,7 +194,7 @@ export class ObjectServerCore {
     this.#setOwner(entry, token, ms, now);
   }
 
-  /** Nobody owns it from now on. @throws StoreError `not_owner`, `borrowed`, `missing` or `evicted` */
+  /** Gives up the ownership of an object. @throws StoreError `not_owner`, `borrowed`, `missing` or `evicted` */
   release(id: string, token: string): void {
     const entry = this.#ownedBy(id, token);
     checkUnborrowed(entry);
@@ -224,7 +224,7 @@ export class ObjectServerCore {
     this.#due.add(now + ms, { is: 'borrow', id, token: borrower });
   }
 
-  /** Ends a borrow. One that is over is no error. */
+  /** Ends a borrow. An expired borrow is no error. */
   giveBack(id: string, token: string): void {
     const entry = this.#entries.get(id);
     if (!entry?.borrows.delete(token)) return;
@@ -279,7 +279,7 @@ export class ObjectServerCore {
     this.#weigh(entry);
   }
 
-  /** Ends a lease: its objects go. One that is over is no error. */
+  /** Ends a lease and removes its objects. An expired lease is no error. */
   end(lease: string): void {
     for (const id of this.#leases.end(lease)) {
       const entry = this.#entries.get(id);
@@ -304,7 +304,7 @@ export class ObjectServerCore {
     for (let due = this.#due.take(now); due !== undefined; due = this.#due.take(now)) this.#fallDue(due, now);
   }
 
-  /** Everybody who waits is told; nothing is kept, on the disk either: nobody could read it any more. */
+  /** Rejects all waiters and removes all objects, also from the disk, since they could never be read again. */
   clear(error: StoreError): void {
     for (const entry of this.#entries.values()) {
       tellWaiters(entry, { ok: false, error });

@@ -3,12 +3,12 @@ import { CloseCode, encodeMessage, layouts, ProtocolError, readMessage } from '@
 import type { RingReader, RingWriter } from './ring.ts';
 
 /*
- * What a frame of an object server's connection has in it: whole messages, each behind its size.
+ * A frame on an object server's connection contains whole messages, each prefixed with its size.
  *
  *     u32 size · message · u32 size · message …
  *
- * A frame of more than 64 KiB has one `object-chunk` in it and nothing else. Messages are those of all links. Requests and responses are written and read by hand here, since they are nearly all that is
- * said: to the same bytes.
+ * A frame of more than 64 KiB has one `object-chunk` in it and nothing else. Messages are those of all links. Requests and
+ * responses are written and read by hand here, with the same bytes, since they are nearly all of the traffic.
  */
 const sizeBytes = 4;
 /** Added to the size of a message whose tail is in shared memory. The size of the tail follows. */

@@ -105,7 +105,7 @@ function hold(link: Link | undefined, is: boolean): void {
 
 interface Connection {
   readonly dialled: Promise<WirePort>;
-  /** Once it is there. */
+  /** Set once the connection is open. */
   port: WirePort | undefined;
   link: Link | undefined;
 }

@@ -63,9 +63,9 @@ export interface ObjectServer {
   readonly address: string | undefined;
   readonly largest: number;
   stats(): ObjectServerCoreStats;
-  /** What it has now, and what the stores of its process have counted, for Prometheus. */
+  /** The metrics of the server and of the stores in its process, for Prometheus. */
   metrics(): MetricsSnapshot;
-  /** Where Prometheus finds that, e.g. `http://127.0.0.1:7181/metrics`. Undefined: nowhere. */
+  /** The URL of the metrics, e.g. `http://127.0.0.1:7181/metrics`. Undefined: they are not served. */
   readonly metricsUrl?: string | undefined;
   /** Its owner has ended. The server ends too, unless a client has asked it to stay. */
   orphaned(): void;
@@ -301,7 +301,7 @@ class ObjectServerHost {
   }
 }
 
-/** What an object server shows: its objects, and the stores of its process. */
+/** The metrics of an object server: its objects, and the stores of its process. */
 function serverMetrics(stats: () => ObjectServerCoreStats): MetricsSnapshot {
   const { objects, pending, borrows, waiters, used, budget } = stats();
   const registry = new Registry();

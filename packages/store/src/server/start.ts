@@ -11,7 +11,7 @@ import { ofServers, ownSeams, type ServerSettings } from './settings.ts';
 export interface StartedServer {
   /** New with each start: keys of another instance are not this server's. */
   readonly instance: string;
-  /** Where other machines reach it, if they do. */
+  /** The address at which other machines reach it, if any. */
   readonly address: string | undefined;
   /** Bytes of the largest object that it takes. */
   readonly largest: number;
@@ -19,7 +19,7 @@ export interface StartedServer {
   readonly stop?: () => Promise<void>;
 }
 
-/** What a server that was started says, once. */
+/** The one message that a server process sends to its starter. */
 export type StartMessage =
   | { readonly is: 'ready' }
   /** Another one has the name. */
@@ -73,8 +73,8 @@ export async function findObjectServer(settings: ServerSettings): Promise<Starte
 }
 
 /**
- * What the server's process sees of this one's environment. To read further authorities takes longer than all else at its start, and whom it has to
- * trust it is told: but for those where it spills to.
+ * The environment variables for the server's process. Loading extra certificate authorities takes longer than the rest of its
+ * start. The server is told which ones to trust, so it needs them only for the store that it spills to.
  */
 export function environmentFor({ spill }: Pick<ServerSettings, 'spill'>, all: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const { NODE_EXTRA_CA_CERTS: _, ...env } = all;

@@ -70,7 +70,7 @@ export class DeadLetters {
     this.#options = options;
   }
 
-  /** Whether to make a letter. Of other event systems, and without the permission to ask, no group is known. */
+  /** Whether to create a dead letter. For other event systems, and without the permission to ask, no group is known. */
   async areWanted(): Promise<boolean> {
     const { publisher, topic, yieldsToGroups } = this.#options;
     if (!yieldsToGroups) return true;
@@ -204,7 +204,10 @@ export class DeadLetters {
 /** Dead letters may stay unread for long. That must neither stop their group nor end their values. */
 const unlimited = { room: Infinity, behind: Number.MAX_SAFE_INTEGER, lease: Infinity };
 
-/** A value that a codec refuses is not gone, and what a store's own codec makes of it may be unable to travel. Both stay as they are. */
+/**
+ * A value that a codec refuses is not gone, and a store's own codec may decode it to something that cannot be sent. Both stay as
+ * they are.
+ */
 async function valueOf(ref: ObjectRef<unknown>, home: Store | undefined, signal: AbortSignal): Promise<unknown> {
   if (home === undefined) return ref.get({ signal });
   const verbatim = async (): Promise<Verbatim> => new Verbatim(await home.bytes(ref.key, { signal }));
@@ -227,7 +230,7 @@ async function fits(sending: Promise<void>): Promise<boolean> {
   }
 }
 
-/** What cannot be decoded travels as bytes. */
+/** A value that cannot be decoded is sent as bytes. */
 function decodedOr(decode: () => unknown, bytes: Uint8Array | undefined): unknown {
   try {
     return decode();

@@ -383,7 +383,7 @@ export class EventFetcher<T> {
     this.#countSilence();
   }
 
-  /** Only time in which a read waits is silence: a consumer that is busy or blocked has not heard what producers have said. */
+  /** Counts silence only while a read waits, because a busy or blocked consumer does not receive the producers' heartbeats. */
   #countSilence(): void {
     const { producers, subscription, clock, ended } = this.#options;
     if (this.#tick || this.#end || this.#stop || !producers.mayFallSilent) return;

@@ -13,7 +13,10 @@ export interface ConsumerGroup {
   readonly topic: string;
   readonly group: string | undefined;
   readonly consumers: number;
-  /** Events that the whole group has not acknowledged. Undefined: the broker does not answer. Of groups with the same names in several event systems, the most. */
+  /**
+   * Events that the whole group has not acknowledged. Undefined: the broker does not answer. For groups with the same name in
+   * several event systems, it is the maximum.
+   */
   readonly behind: number | undefined;
 }
 

@@ -8,7 +8,7 @@ interface Retry<T> {
 /** Tracks retried events that were not redelivered yet, and that only this consumer can handle. */
 export class PendingRetries<T> {
   readonly #isBroadcast: boolean;
-  /** By message and place in it. */
+  /** By message and index in it. */
   readonly #all = new Map<Arrival | string, Map<number, Retry<T>>>();
   /** By the events that have come again. */
   readonly #earlier = new WeakMap<StreamEvent<T>, Pick<Retry<T>, 'error'>>();
@@ -42,7 +42,7 @@ export class PendingRetries<T> {
     return all;
   }
 
-  /** What stays the same when the event comes again. */
+  /** The identity of the event's message, which stays the same on redelivery. */
   #messageOf({ arrival, position }: StreamEvent<T>): Arrival | string {
     return this.#isBroadcast ? arrival : position;
   }

@@ -162,7 +162,7 @@ interface NotedRetry extends Pick<StreamConsumerOptions, 'attempts' | 'backoff'>
   readonly error: unknown;
 }
 
-/** What `dispatch` needs of a consumer, and users do not. */
+/** The internal controls of a consumer, which only `dispatch` needs. */
 export interface Controls<T> {
   /** Aborted when the consumer begins to close. */
   readonly closing: AbortSignal;
@@ -219,12 +219,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #metrics: ReceivedMetrics;
   readonly #clock: Clock;
   readonly #attempts: number;
-  /** Most events that this consumer has at a time without having acknowledged them. */
+  /** Maximum events that this consumer has at a time without having acknowledged them. */
   window: number;
   /** The window before the dispatches that run. */
   #ownWindow = 0;
   #beyondWindow = 0;
-  /** What the filter has thrown. The user hears it when it is the event's turn. */
+  /** The errors that the filter has thrown. The user gets each when its event is next. */
   readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
   /** The events that loops are handling. */
   readonly #looping: StreamEvent<T>[] = [];
@@ -676,7 +676,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   async #leave(event: StreamEvent<T>, error: unknown): Promise<void> {
     // An error and `break` look the same here. Only a user who has asked for letters wants one, or a warning, for each `break`.
     const isOwed = this.#options.deadLetters !== undefined;
-    // After a `break`, the next loop begins with the same event. One that fails again makes way, and waits for both attempts.
+    // After a `break`, the next loop begins with the same event. One that fails again lets later ones pass, and waits for both
+    // attempts.
     const { cameWith } = event;
     const waited = (failures: number): number => delayAfter(failures, this.#options.backoff);
     // Another member may know of no outage, and must not make the last attempt at once.

@@ -28,7 +28,7 @@ export type EventState =
 
 const fetched: EventState = { is: 'fetched' };
 
-/** What a consumer does for its events. */
+/** The consumer's operations that its events call. */
 export interface Handler<T> {
   readonly topic: string;
   decode(bytes: Uint8Array): unknown;
@@ -79,7 +79,7 @@ export class StreamEvent<T> {
     return this.arrival.frame.producer;
   }
 
-  /** Where it is in its topic, to read from there again; empty if the event system stores nothing. */
+  /** Its position in its topic, to read from there again; empty if the event system stores nothing. */
   get position(): string {
     return this.arrival.delivery.position;
   }

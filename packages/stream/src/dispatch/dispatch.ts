@@ -159,7 +159,7 @@ class Dispatch<T, Args, Result> {
   #hasFailedLate = false;
   /** For the next report. Undefined: there is none. */
   #timer: Timer | undefined;
-  /** What ends it early. */
+  /** The error that ends it early. */
   #failure: { readonly error: unknown } | undefined;
 
   constructor(stream: StreamConsumer<T>, job: DispatchedJob<Args, Result>, options: DispatchOptions<T, Args, Result>) {
@@ -395,7 +395,7 @@ class Dispatch<T, Args, Result> {
   }
 }
 
-/** What equals its copy hides no work, at any depth. */
+/** A value that equals its copy hides no pending work, at any depth. */
 function isPlainData(result: unknown): boolean {
   return orUndefined(() => isDeepStrictEqual(result, deserialize(serialize(result)))) ?? false;
 }

@@ -1,4 +1,4 @@
-/** What may be fetched beyond the window. The count is the default of `behind`, so a topic usually holds no more. */
+/** The limits of prefetching beyond the window. The count is the default of `behind`, so a topic usually holds no more. */
 const max = { events: 10_000, bytes: 64 * 2 ** 20 };
 
 /** Decides how far beyond its window a dispatch looks for other keys, while events wait behind earlier ones of their key. Pure. */

@@ -21,7 +21,7 @@ export interface StoredMessage extends Delivery {
 export class Group {
   /** The last position that it was given. */
   cursor: number;
-  /** By position: who has it. */
+  /** By position: the reader that holds it. */
   readonly #taken = new Map<number, { readonly entry: StoredMessage; readonly by: object }>();
   readonly #again = new Map<number, Again>();
 

@@ -10,7 +10,7 @@ export interface Sent {
   readonly deliveries: number;
 }
 
-/** What a reader has last done with a message. `attempt` and `isSuspect` are those of its next delivery. */
+/** A record of a reader's last action on a message. `attempt` and `isSuspect` are those of its next delivery. */
 export interface Note extends Sent {
   readonly step: 'retried' | 'handed back' | 'begun';
   readonly attempt: number;
@@ -21,7 +21,7 @@ export interface Note extends Sent {
   readonly count?: number;
 }
 
-/** What a delivery means. A delivery that no note explains follows a reader that has vanished. */
+/** Classifies a delivery. A delivery that no note explains follows a reader that has vanished. */
 export function judge(
   sent: Sent,
   note: Note | undefined,
@@ -47,7 +47,7 @@ export class Attempts {
   readonly #group: string | undefined;
   /** Notes that are not on the server. */
   readonly #own = new Map<number, Note>();
-  /** By place: where the server has the note of a message that this reader holds. */
+  /** By sequence number: the position of the note of a message that this reader holds. */
   readonly #stored = new Map<number, number>();
 
   constructor(nats: Nats, layout: TopicLayout, topic: string, group: string | undefined) {

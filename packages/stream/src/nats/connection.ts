@@ -119,7 +119,7 @@ export class Nats {
     this.#warned.add(text);
   }
 
-  /** For work in the background, which has no caller to tell. What may pass is left to its next attempt. */
+  /** For work in the background, which has no caller to tell. Temporary errors are left to its next attempt. */
   readonly warnOfRefusal = (error: unknown): undefined => {
     if (error instanceof ClusterError && !error.retryable && error.code !== 'closed') this.warn(error.message);
   };

@@ -71,7 +71,7 @@ interface Progress {
   readonly unread: Message[];
 }
 
-/** What `open` has put on the server for a topic, and must put there again if the server loses it. */
+/** The state that `open` has created on the server for a topic, and must create again if the server loses it. */
 interface Opened {
   /** When the stream was made. */
   created: string;

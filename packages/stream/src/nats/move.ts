@@ -101,7 +101,7 @@ export class Move {
       throw badOptions(
         `A producer has the topic "${this.#topic}" open: stop its producers and consumers first. If one was killed, wait 30 s.`,
       );
-    // What an earlier attempt has copied stays: the server may have dropped it from the stream in a restart since.
+    // Messages that an earlier attempt has copied stay: the server may have dropped them from the stream in a restart since.
     if (!this.#isClosed(config) || !(await this.isBegun())) await this.#makeCopy(stream);
     await this.#update(this.#stream, this.#closed);
     const consumers = (await this.#layout.consumers(this.#topic)) ?? [];
@@ -116,7 +116,8 @@ export class Move {
       layout.push(message.seq);
     }
     if (before?.state.consumer_count !== consumers.length || before.state.messages !== found) throw this.#disturbed();
-    // What all groups have passed and the server has not deleted, it has forgotten in a crash. Then all get everything.
+    // If the server has kept messages that all groups have passed, it has forgotten their acks in a crash. Then all groups get
+    // everything.
     const isSound = consumers.some((one) => positionOf(one) < (layout[0] ?? Infinity));
     const groups = consumers
       .filter((one) => one.config.durable_name)

@@ -473,7 +473,7 @@ export class TopicLayout {
     await Promise.all(objects.map(({ place, bytes }) => this.record(topic, `${spent}.${place}`, bytes)));
   }
 
-  /** What `spend` has recorded. The positions are the names that `forget` takes. */
+  /** The objects that `spend` has recorded. The positions are the names that `forget` takes. */
   async spent(topic: string): Promise<readonly Stored[]> {
     const names = await this.records(topic, `${spent}.*`);
     const messages = await Promise.all(names.map((name) => this.recorded(topic, name)));
@@ -663,7 +663,7 @@ export class TopicLayout {
   }
 }
 
-/** The consumer needs no message up to this place. One that has got nothing yet has no floor, only its start. */
+/** The consumer needs no message up to this sequence number. One that has got nothing yet has no floor, only its start. */
 export function positionOf({ ack_floor: floor, delivered }: ConsumerInfo): number {
   return delivered.consumer_seq === 0 ? delivered.stream_seq : floor.stream_seq;
 }

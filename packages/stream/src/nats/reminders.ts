@@ -14,7 +14,7 @@ export interface RedeliveryOptions {
   readonly group: string;
   readonly attempts: Attempts;
   readonly gaps: Gaps;
-  /** What the reader has, by position. */
+  /** The messages that the reader holds, by position. */
   readonly held: ReadonlyMap<string, unknown>;
   /** Redeliveries will come. */
   readonly reminded: () => void;
@@ -85,7 +85,7 @@ export class Redelivery {
       await this.#askAgain(placesOf(await this.#options.attempts.due()), info.delivered.consumer_seq);
   }
 
-  /** For what was lost with the connection. */
+  /** Requests the messages that were lost with the connection. */
   async closeGap(): Promise<void> {
     const info = await this.#info();
     await this.remind(info);
@@ -115,7 +115,7 @@ export class Redelivery {
     return state.isAlone;
   }
 
-  /** For what the leader has sent after `hearOut`, until it knew that the only reader hears no more. */
+  /** Recovers the messages that the leader sent after `hearOut`, before it knew that the only reader had stopped listening. */
   async recover({ delivered, num_waiting: others }: ConsumerInfo): Promise<void> {
     const { gaps, attempts } = this.#options;
     if (others > 0 || gaps.isAloneUpTo(delivered)) return;

@@ -2,7 +2,7 @@ import type { ConsumerConfig } from '@nats-io/jetstream';
 import { badPosition } from '../brokers.ts';
 import type { From } from '../events.ts';
 
-/** What the leader of a stream says. */
+/** The facts that the leader of a stream reports. */
 export interface StartFacts {
   /** The consumer has replicas, or may get some. */
   readonly mayBeCopied: boolean;

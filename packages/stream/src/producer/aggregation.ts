@@ -6,7 +6,7 @@ import { holding } from '../pause.ts';
 import { cancelledBy } from '../stopping.ts';
 import { notSent } from './outbox.ts';
 
-/** What one `send` has given. */
+/** The values of one `send`. */
 interface Part {
   readonly value: unknown;
   readonly metadata: unknown;
@@ -27,7 +27,7 @@ interface Together {
 
 export interface AggregationOptions {
   readonly count: number;
-  /** Of the values together. Infinity: they are not measured. */
+  /** The total size of the values. Infinity: they are not measured. */
   readonly bytes: number;
   sizeOf(value: unknown): number;
   /** Milliseconds after the first value. 0: at the end of the tick. */

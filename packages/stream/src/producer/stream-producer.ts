@@ -70,7 +70,7 @@ interface Sending {
   readonly underWay: Pending;
   /** The number of the next message. */
   next: number;
-  /** Where events are only broadcast, a producer without a name says that it lives, from its first event on. */
+  /** Where events are only broadcast, a producer without a name sends heartbeats, from its first event on. */
   signs?: Timer;
   /** Events have their numbers and are not accepted yet, so no sign may overtake them. */
   isPublishing?: boolean;

@@ -23,7 +23,7 @@ export interface RedisReaderOptions {
 const times = {
   /** A reader that was not heard for so long is dead, and others get its events. */
   life: 30_000,
-  /** Between two signs of life. */
+  /** The time between two heartbeats. */
   beat: 8_000,
   /** Between two polls for events that are due again, and for the end. */
   look: 500,
@@ -210,7 +210,7 @@ export class RedisReader implements Subscription {
     this.#stop?.();
   }
 
-  /** What `reading` finds, or undefined as soon as the topic is over. */
+  /** Returns the result of `reading`, or undefined as soon as the topic is over. */
   #untilOver<T>(reading: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       this.#stop = () => resolve(undefined);
@@ -292,7 +292,7 @@ export class RedisReader implements Subscription {
     );
   }
 
-  /** Says that this reader lives, and looks after those that do not. */
+  /** Sends this reader's heartbeat, and cleans up after dead readers. */
   async #live(isAgain: boolean): Promise<void> {
     const { connection, consumer } = this.#options;
     this.#beat = connection.clock.after(times.beat, () => {

@@ -29,7 +29,7 @@ const ofOneReader = /^~[\w-]{22}$/;
 /** Between the names of a topic and a group, in a key. */
 const again = '}:again:';
 
-/** What a producer has opened its topic with, to do so again if the server loses it. */
+/** The settings with which a producer has opened its topic, to do so again if the server loses it. */
 interface Opened {
   readonly key: string;
   /** The arguments of `scripts.open` before the groups. */

@@ -275,9 +275,9 @@ function script(body: string): Script {
 export const touch: Script = script('evenIfFull() rewrite()');
 
 /**
- * 1 if the producer has opened the topic before, and only says that it lives or restores what the server has lost; behind, keep,
- * producer and its name, each of which may be empty; how many groups it names, their names, then other groups that it has seen.
- * Answers with the groups of the topic.
+ * The script that opens a topic. Arguments: 1 if the producer has opened the topic before, and only says that it lives or
+ * restores what the server has lost; behind, keep, producer and its name, each of which may be empty; how many groups it names,
+ * their names, then other groups that it has seen. Answers with the groups of the topic.
  */
 export const open: Script = script(`
 evenIfFull()
@@ -421,8 +421,9 @@ if had then call('SET', key('last:' .. ARGV[1]), had, 'PX', ARGV[2]) end
 `);
 
 /**
- * consumer, milliseconds for which it counts as alive, 1 if it has tried to say so before. Answers with the keys that `sweep` needs.
- * If nobody was heard for long, the server may have been away, so the others get time to come back.
+ * The script for a consumer's heartbeat. Arguments: consumer, milliseconds for which it counts as alive, 1 if it has tried to say
+ * so before. Answers with the keys that `sweep` needs. If nobody was heard for long, the server may have been away, so the others
+ * get time to come back.
  */
 export const live: Script = script(`
 evenIfFull()

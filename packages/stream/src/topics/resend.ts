@@ -15,7 +15,7 @@ export interface ResendOptions {
   readonly clock?: Clock | undefined;
 }
 
-/** What has become of the dead letters. `resend` fills it in as it goes, so it is right after an error too. */
+/** The outcome of resending the dead letters. `resend` fills it in as it goes, so it is right after an error too. */
 export interface Resent {
   sent: number;
   /** By the reason: how many stay among the dead letters. */

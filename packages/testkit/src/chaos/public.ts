@@ -1,4 +1,4 @@
-// What users import as `muster/testkit/chaos`. The workspace imports `index.ts`, which has more.
+// The API that users import as `muster/testkit/chaos`. The workspace imports `index.ts`, which has more.
 
 // A cluster of real processes with faults.
 export { chaosLab, StartedRequest, ChaosLab } from './lab/chaos-lab.ts';

@@ -18,7 +18,7 @@ import { witnessOf } from './witness.ts';
 import type { SharedLogs } from './shared-logs.ts';
 import { StoreHealth } from './store-health.ts';
 
-/** What all simulated components share. */
+/** The environment that all simulated components share. */
 export interface Surroundings {
   readonly loop: EventLoop;
   readonly random: Random;

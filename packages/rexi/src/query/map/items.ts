@@ -3,7 +3,7 @@ import { types } from 'node:util';
 
 type Step = IteratorResult<unknown>;
 
-/** What a source may have besides its iterator. */
+/** The optional members of a source, besides its iterator. */
 interface Source extends Partial<Iterable<unknown>>, Partial<AsyncIterable<unknown>> {
   /** A stream of Node. */
   readonly destroy?: (error?: unknown) => void;
@@ -53,8 +53,8 @@ export class Items {
   }
 
   /**
-   * Closes the source, once. An iterator that is asked for an item hears of this only after that, maybe never. So then nobody waits
-   * for it, and streams are ended directly.
+   * Closes the source, once. An iterator with a pending `next()` closes only after that, maybe never. So in that case the close
+   * is not awaited, and streams are ended directly.
    */
   async close(): Promise<void> {
     const state = this.#state;

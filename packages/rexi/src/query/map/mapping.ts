@@ -19,7 +19,10 @@ import type { MapRunOptions } from './map-options.ts';
 /** The value of an item, or why it has none. */
 export type Settled = { readonly value: unknown; readonly error?: undefined } | { readonly error: ClusterError };
 
-/** What a map needs of a cluster. `index`: of the first item, for progress. Calls reject with a `ClusterError`, and never throw. */
+/**
+ * The cluster functions that a map needs. `index`: of the first item, for progress. Calls reject with a `ClusterError`, and never
+ * throw.
+ */
 export interface MapPort {
   readonly clock: Clock;
   /** The default, which may change. */
@@ -50,7 +53,7 @@ export interface MapPort {
 /** The options that a map reads itself. */
 export type MappingOptions = MapRunOptions & { readonly signal?: AbortSignal; readonly retry?: Retries };
 
-/** What a map has done so far. */
+/** The progress of a map. */
 export interface MapStats {
   /** Items that were taken from the source. */
   readonly taken: number;
@@ -92,7 +95,7 @@ export class Mapping<Result> implements RowSource<Result> {
   readonly #counts = { done: 0, failed: 0, repeated: 0 };
   /** `draining`: it takes no more items. `over`: nothing runs, and only ready results are left. */
   #state: 'new' | 'taking' | 'draining' | 'over' = 'new';
-  /** What is thrown after the last result. */
+  /** The error to throw after the last result. */
   #failure: { readonly error: unknown } | undefined;
   #batch: number;
   #open: Entry[] = [];
@@ -303,7 +306,7 @@ export class Mapping<Result> implements RowSource<Result> {
     this.#failure = { error };
   }
 
-  /** It takes no more items. Those that it has are done first. */
+  /** Stops taking items, and finishes those that it has. */
   #drain(failure: { readonly error: unknown } | undefined): void {
     if (this.#state !== 'taking') return;
     this.#state = 'draining';
@@ -338,7 +341,7 @@ export class Mapping<Result> implements RowSource<Result> {
   }
 }
 
-/** The same error, which also says what it is about. */
+/** Copies the error, and adds the item that it is about. */
 function errorOfItem(error: ClusterError, index: number, item: unknown): ClusterError {
   const { code, job, node, ref, detail, trace, retryAfter, cause } = error;
   const known = { job, node, ref, detail, trace, retryAfter, cause };

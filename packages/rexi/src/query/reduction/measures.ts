@@ -38,7 +38,7 @@ interface Counted {
 
 interface StatsState extends Counted {
   readonly squares: Total;
-  /** What rounding took from the squares of numbers. Released nodes do not send it. */
+  /** The rounding error of the squares of numbers. Released nodes do not send it. */
   readonly lost: ExactSum | undefined;
   readonly min: Numeric | undefined;
   readonly max: Numeric | undefined;
@@ -229,7 +229,10 @@ export function count<Row>(value: Column<Row, unknown> | '*' | 1 = '*'): Measure
   return measure('count', 0, (state, row: Row) => state + Number((value(row) ?? null) !== null));
 }
 
-/** What the `add` of a sum adds up, so that a column can do it without states. A measure that wraps that `add` is not found here. */
+/**
+ * The function that yields the values of a sum's `add`, so that a column can do it without states. A measure that wraps that
+ * `add` is not found here.
+ */
 export const summands: WeakMap<object, (row: never) => unknown> = new WeakMap();
 
 /**

@@ -77,7 +77,7 @@ export function hashOf(key: GroupKey): number {
   return hashOfId(idOf(key)) >>> 0;
 }
 
-/** What groups of one sheet have in common. `kinds` is empty for finished groups. */
+/** The fields that all groups of one sheet share. `kinds` is empty for finished groups. */
 interface Heading {
   readonly dialect?: Dialect | undefined;
   readonly keyLength: number;
@@ -132,7 +132,7 @@ const sliceGroups = 16_384;
 
 /** Sorts partial groups into buckets, as packed slices. */
 export class Slicer {
-  /** Of the slices that it holds. */
+  /** The size of the slices that it holds. */
   bytes = 0;
   readonly #codec: ValueCodec;
   #slices: Uint8Array[][] = Array.from({ length: buckets }, () => []);

@@ -5,7 +5,7 @@ import { plusDecimal } from './decimal.ts';
 import type { Total } from './total.ts';
 import { widened } from './total.ts';
 
-/** What `value * value` loses by rounding. The products of the halves of its digits are exact (Dekker). */
+/** The rounding error of `value * value`. The products of the halves of its digits are exact (Dekker). */
 export function lostInSquare(value: number): number {
   const shifted = value * (2 ** 27 + 1);
   const high = shifted - (shifted - value);

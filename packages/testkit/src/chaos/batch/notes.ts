@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 
-/** What a service of a batch run did or was told. `at` is in ms since the epoch. */
+/** An action or result of a service in the pipeline workload. `at` is in ms since the epoch. */
 export type Note =
   /** It is about to put rows. */
   | { readonly do: 'put'; readonly at: number; readonly ids: readonly number[] }

@@ -13,7 +13,7 @@ import { Service, type ServiceCommand } from './service.ts';
 
 type Role = ServiceCommand['role'];
 
-/** Of claims, in ms: the rows of a killed consumer come back in the course of a run. */
+/** The lease of claims, in ms: the rows of a killed consumer come back in the course of a run. */
 export const lease = 3_000;
 /** Time for a service or a node to do something in the end, in ms. Dead services may have claimed rows. */
 const patience = 300_000;

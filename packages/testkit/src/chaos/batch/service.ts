@@ -13,7 +13,7 @@ export interface ServiceCommand {
   /** Its rows have ids from here on. */
   readonly from: number;
   readonly seed: string;
-  /** Of its claims, in ms. */
+  /** The lease of its claims, in ms. */
   readonly lease: number;
 }
 

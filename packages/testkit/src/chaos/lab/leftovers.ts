@@ -9,7 +9,7 @@ interface LabProcess {
   readonly ending: Ending | undefined;
 }
 
-/** What a lab has started, with its files. */
+/** The processes that a lab has started, with their files. */
 interface Started {
   readonly temporary: string;
   readonly agents: readonly (LabProcess & { readonly dataDir: string })[];

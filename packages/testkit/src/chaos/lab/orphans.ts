@@ -35,7 +35,7 @@ export interface Scene extends Callers {
 
 type Finding = Loss & Pick<Orphan, 'job'>;
 
-/** What may outlive its agent for a moment. The last one limits the time of the agent's exit. */
+/** The helper processes that may outlive their agent for a moment. The last one limits the time of the agent's exit. */
 const helpers = /(?:reaper|runner|guardian)\/main\.js|--eval process\.stdin\.on\('close'/;
 
 /** A busy agent notes the start of a job up to this many ms after its executor has begun. */

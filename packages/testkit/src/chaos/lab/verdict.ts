@@ -8,12 +8,12 @@ import { temporaryFiles } from './leftovers.ts';
 import type { Orphan, Scene } from './orphans.ts';
 import { describeOrphan, orphansIn } from './orphans.ts';
 
-/** What nobody living wants. */
+/** The processes and resources that no living caller wants. */
 interface Findings {
   readonly processes: readonly Orphan[];
   readonly objects: readonly { readonly node: string; readonly key: string; readonly since?: number | undefined }[];
   readonly files: readonly string[];
-  /** What the lab could not check, in one sentence each. */
+  /** The checks that the lab could not make, in one sentence each. */
   readonly unseen: readonly string[];
 }
 

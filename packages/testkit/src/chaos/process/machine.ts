@@ -113,7 +113,7 @@ export function descriptorsOf(pid: number): number | undefined {
   return orUndefined(() => readdirSync(`/proc/${pid}/fd`).length);
 }
 
-/** What the descriptors of a process lead to. Empty: the process is gone, or belongs to someone else. */
+/** The targets of a process's descriptors. Empty: the process is gone, or belongs to someone else. */
 export function openFilesOf(pid: number): string[] {
   const descriptors = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
   return descriptors.flatMap((fd) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`)) ?? []);

@@ -5,7 +5,7 @@ import { note, type Where, type Who } from './notes.ts';
 
 export type Run = (args: never, ctx: JobContext) => unknown;
 
-/** Of the queue, in ms: the jobs of a lost node come back in the course of a run. */
+/** The lease of the queue, in ms: the jobs of a lost node come back in the course of a run. */
 export const lease = 4_000;
 export const where: Where = process.env['MUSTER_EXECUTOR'] ?? process.pid;
 

@@ -5,7 +5,7 @@ import type { Random } from '../../simulation/random.ts';
 import type { Beating } from './heart.ts';
 import type { Scenario } from './scenario.ts';
 
-/** What the steps, observers and checks of one run share. */
+/** The state that the steps, observers and checks of one run share. */
 export interface ChaosRun {
   readonly lab: ChaosLab;
   readonly scenario: Scenario;

@@ -65,13 +65,15 @@ export type JobName =
  */
 export type Strike = 'producer' | 'consumer' | 'catalog' | 'unit' | 'node' | 'disk';
 
-/** What happens to a node of a bank. `unlist`: a service starts without it. `roll-back`: it returns with jobs that lack the accounts. */
+/**
+ * A fault of a node of a bank. `unlist`: a service starts without it. `roll-back`: it returns with jobs that lack the accounts.
+ */
 export type BankStrike = 'kill' | 'drain' | 'unlist' | 'roll-back' | 'partition';
 
 /** `queue`: its process. `node`: all processes of one. */
 export type QueueVictim = 'agent' | 'runner' | 'executors' | 'queue' | 'node' | 'service' | 'database';
 
-/** What happens while jobs go through a queue. `owner`: the node that has the queue. */
+/** A fault while jobs go through a queue. `owner`: the node that has the queue. */
 export type QueueStrike =
   | `${'kill' | 'stop'} ${QueueVictim}`
   | `cut ${'node' | 'owner' | 'database'}`
@@ -141,7 +143,7 @@ export interface Scenario {
   readonly objects?: boolean;
   /** Size of each node's disk in bytes. */
   readonly disk?: number;
-  /** What the machine must have, see `lacking`. */
+  /** The requirements for the machine, see `lacking`. */
   readonly needs?: Need;
   readonly steps: readonly Step[];
   readonly expect: Expectation;

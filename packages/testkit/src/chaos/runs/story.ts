@@ -22,7 +22,7 @@ export interface Story {
   readonly links: readonly (ProxyEvent & { readonly node: string })[];
 }
 
-/** What all stories have: the events of the lab, and the lives of its nodes. */
+/** The common part of all stories: the events of the lab, and the lives of its nodes. */
 export function storyOfNodes(lab: ChaosLab, blow: number, to: number = now()): Story {
   return {
     parties: ['services', ...lab.nodes.keys()],

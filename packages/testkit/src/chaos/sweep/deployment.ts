@@ -31,7 +31,7 @@ type LocalNodes = Required<Pick<ScriptOptions, 'jobs' | 'nodes' | 'args' | 'env'
   readonly servers?: readonly string[];
 };
 
-/** What a service does before its first request. Some have no port, and some connect only when they need to. */
+/** The behaviour of a service before its first request. Some have no port, and some connect only when they need to. */
 interface ServiceTraits {
   readonly connects: boolean;
   readonly listens: boolean;
@@ -126,7 +126,7 @@ export class Deployment {
     return { nodes: ids.map((id) => lab.node(id).address), secretFile };
   }
 
-  /** What the sweep does not cover of this deployment, each with its remedy. */
+  /** The parts of this deployment that the sweep does not cover, each with its remedy. */
   get untried(): string[] {
     const { isEmbedded, isInside, isScript, balancer, database } = this;
     const untried = [...new Set(this.#local?.servers)].flatMap((kind) => {

@@ -64,7 +64,7 @@ export interface Trial {
   readonly ms?: number | undefined;
 }
 
-/** What the load does without a fault. Times are in ms. */
+/** The behaviour of the load without a fault. Times are in ms. */
 export interface Workload {
   /** The jobs that the service casts, the longest first, and those that queues start. */
   readonly jobs: readonly string[];
@@ -75,7 +75,7 @@ export interface Workload {
   readonly span: number;
 }
 
-/** What a plan is made of. `own`: the user's faults. `crash`: the fault after which the service repeats a job. */
+/** The inputs of a plan. `own`: the user's faults. `crash`: the fault after which the service repeats a job. */
 export interface Scope extends Workload {
   readonly own: readonly string[];
   readonly crash: 'kill-node' | 'kill-job';

@@ -56,7 +56,7 @@ export class Probe {
     utimesSync(this.file, new Date(), new Date());
   }
 
-  /** What has failed of the requests that arrived in this period, without the ids in their paths. Undefined: none arrived. */
+  /** The failures among the requests that arrived in this period, without the ids in their paths. Undefined: none arrived. */
   failures(from: number, to: number, min: 400 | 500): string[] | undefined {
     const notes = this.#read<{ id: number; at: number; what: string; status?: number }>('log');
     const latest = new Map(notes.filter(({ at }) => at >= from - 1 && at <= to).map((note) => [note.id, note]));

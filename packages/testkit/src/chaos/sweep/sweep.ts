@@ -264,7 +264,7 @@ class Sweep {
     );
   }
 
-  /** What one trial has left must not fail the next. */
+  /** The leftovers of one trial must not fail the next. */
   async #prepare(trial: Trial | PlainTrial): Promise<void> {
     const deployment = this.#deployment;
     const hasOwnNodes = trial === 'local-nodes' && !deployment.isInside;

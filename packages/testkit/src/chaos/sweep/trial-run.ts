@@ -61,7 +61,7 @@ export interface Baseline extends Workload {
 /** One attempt at a trial: it runs the load up to a step, causes the fault, and collects what is wrong afterwards. */
 export class TrialRun {
   readonly findings: string[] = [];
-  /** What a busy machine, or a cache that fills, may also explain. It counts only if each attempt finds some. */
+  /** Findings that a busy machine, or a cache that fills, may also explain. They count only if each attempt finds some. */
   readonly suspicions: string[] = [];
   /** Broken requests and unfinished jobs. They fail the trial, but do not cut it short. */
   readonly disruptions: Set<string> = new Set();

@@ -13,7 +13,7 @@ import { workerCommand } from '../lab/node-process.ts';
 export const jobs: URL = new URL('./jobs.js', import.meta.url);
 const sendingJobs = new URL('./sending-jobs.js', import.meta.url);
 
-/** What is deployed: a jobs module, and the `muster-worker` that runs it. */
+/** A deployed release: a jobs module, and the `muster-worker` that runs it. */
 interface Release {
   readonly jobs: string;
   readonly command: string;
