@@ -92,12 +92,12 @@ interface Node {
 type Sent = <T>(value: T, isLarge?: boolean) => T;
 
 const absent = { trace: undefined, shard: undefined, queued: undefined, groupLevel: undefined, deadline: undefined };
-const usual = { ref: 'test', node: 'test', key: 'test', isDryRun: false, attempt: 1, secrets: {} };
+const defaults = { ref: 'test', node: 'test', key: 'test', isDryRun: false, attempt: 1, secrets: {} };
 
 function checked(options: TestContextOptions): TestContextOptions {
   const any = { holds: () => true, is: 'any value' };
   const names = [
-    ...Object.keys({ ...absent, ...usual }),
+    ...Object.keys({ ...absent, ...defaults }),
     'signal',
     'dataDir',
     'tmpDir',
@@ -132,11 +132,11 @@ function contextOf(options: TestContextOptions, node: Node): FullTestContext<unk
     return used.unpack(used.pack(value)) as typeof value;
   };
   const sent: Sent = (value, isLarge) => withConversion(true, () => stored(value, isLarge));
-  const child = (): JobContext => contextOf({ signal, node: given.node ?? usual.node, ...(jobs && { jobs }) }, node);
+  const child = (): JobContext => contextOf({ signal, node: given.node ?? defaults.node, ...(jobs && { jobs }) }, node);
   const document: Transaction = given.document ?? new Document().begin();
   let { tmpDir } = given;
   return {
-    ...{ ...absent, ...usual, part: undefined, startAfter: undefined, ...given, signal, document, seen },
+    ...{ ...absent, ...defaults, part: undefined, startAfter: undefined, ...given, signal, document, seen },
     get dataDir() {
       return (node.dataDir ??= mkdtempSync(join(tmpdir(), 'muster-test-')));
     },

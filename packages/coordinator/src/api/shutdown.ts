@@ -22,7 +22,7 @@ const rules: Rules<ShutdownOptions> = {
   timeout: anInteger(0, 2 ** 30),
 };
 
-const lookMs = 25;
+const pollMs = 25;
 /** How long `close` waits for messages to actors, in ms. */
 const closeMs = 5_000;
 /** After this share of the timeout, background jobs no longer wait for requests, since a WebSocket may never end. */
@@ -51,12 +51,12 @@ export function shutdown(
   const finish = async (): Promise<void> => {
     const drained = Promise.all(servers.map((one) => drainServer(one, clock, signal)));
     const answered = drained.then(() => whenIdle(coordinator, clock));
-    for (let wait = ms * requestShare, isAnswered = false; !isAnswered && !signal.aborted; wait = 10 * lookMs) {
+    for (let wait = ms * requestShare, isAnswered = false; !isAnswered && !signal.aborted; wait = 10 * pollMs) {
       isAnswered = await isDoneWithin(answered, { ms: wait, clock, signal });
       if (!signal.aborted) await nodeOwner.finishing?.(Math.max(0, deadline - clock.now()));
     }
     await whenIdle(coordinator, clock);
-    while (!signal.aborted && (await hasLateWork(coordinator))) await pause(lookMs, { clock });
+    while (!signal.aborted && (await hasLateWork(coordinator))) await pause(pollMs, { clock });
   };
   return isDoneWithin(finish(), { ms, clock, signal, holdsProcess: true })
     .finally(close)
@@ -77,7 +77,7 @@ export function finishMessages(
   const until = clock.now() + closeMs;
   const goesOn = async (): Promise<boolean> => isOpen() || (wasLeft && hasLateWork(coordinator, isMessage));
   const finish = async (): Promise<void> => {
-    while (clock.now() < until && (await goesOn())) await pause(lookMs, { clock });
+    while (clock.now() < until && (await goesOn())) await pause(pollMs, { clock });
   };
   return within(finish(), { ms: closeMs, clock });
 }
@@ -100,8 +100,8 @@ async function hasLateWork(
 
 /** It looks twice, since a caller that was just answered may make its next request. */
 async function whenIdle(coordinator: Coordinator, clock: Clock): Promise<void> {
-  for (let idleLooks = 0; idleLooks < 2 && !coordinator.closed.aborted;) {
-    await pause(lookMs, { clock });
-    idleLooks = coordinator.isBusy ? 0 : idleLooks + 1;
+  for (let idlePolls = 0; idlePolls < 2 && !coordinator.closed.aborted;) {
+    await pause(pollMs, { clock });
+    idlePolls = coordinator.isBusy ? 0 : idlePolls + 1;
   }
 }

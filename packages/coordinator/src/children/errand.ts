@@ -74,7 +74,7 @@ export class DirectCasts {
       const remedy = "Store yours with moveShards; without shards, pass over: 'nodes', parts or node.";
       throw new ClusterError('bad_options', `${why} ${remedy}`, { job });
     };
-    void this.#coordinator.follower.look();
+    void this.#coordinator.follower.refresh();
   }
 
   /** @throws ClusterError `closed` */

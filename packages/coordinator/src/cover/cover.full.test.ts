@@ -176,7 +176,7 @@ describe('A range without replicas', () => {
     const effects = shards.slice(1, -1).flatMap(([id]) => cover.failed(id, ending));
     expect(effects.filter((effect) => effect.do === 'miss')).toHaveLength(98);
     expect(effects.flatMap((effect) => (effect.do === 'start' ? [effect.askedRange] : []))).toEqual([0, 99]);
-    // One for each strand that starts.
+    // One for each asked range that starts.
     expect(search).toHaveBeenCalledTimes(2);
   });
 
@@ -306,13 +306,13 @@ class Trial {
     this.#asked.set(askedRange, { shard, range, behind, state: 'asked', begun: false });
   }
 
-  /** A strand that resumes after delivered rows can no longer be dropped. */
+  /** An asked range that resumes after delivered rows can no longer be dropped. */
   #start(one: Asked): void {
     one.state = 'started';
     one.begun ||= one.behind !== undefined;
   }
 
-  /** Nothing useful is dropped: only strands that were asked in addition, or that block a larger one. */
+  /** Nothing useful is dropped: only ranges that were asked for in addition, or that block a larger one. */
   #drop(askedRange: number, asks: boolean): void {
     const one = this.#asked.get(askedRange) as Asked;
     assert.ok(!one.begun);

@@ -96,7 +96,7 @@ class World {
   }
 }
 
-describe('The guardianship', () => {
+describe('GuardianSupervisor', () => {
   it("sends the coordinator's identity and requests the first block of counters early", () => {
     const { guardian } = new World();
     expect(guardian.words()).toEqual(['begin 1', 'block 10']);

@@ -288,10 +288,10 @@ export class GuardianSupervisor {
   #restartTimeout(): void {
     const { clock, constants } = this.#options;
     const guardian = this.#process;
-    const patience = Math.max(constants.connect, 2 * constants.heartbeat);
-    const due = clock.now() + patience;
+    const timeoutMs = Math.max(constants.connect, 2 * constants.heartbeat);
+    const due = clock.now() + timeoutMs;
     this.#silenceTimer?.cancel();
-    this.#silenceTimer = judging.after(clock, patience, () => {
+    this.#silenceTimer = judging.after(clock, timeoutMs, () => {
       // A late timer means that this process was stopped. The answer may wait in the pipe.
       if (judging.isLate(clock.now(), due, constants)) this.#restartTimeout();
       else if (guardian !== undefined && this.#process === guardian && this.#state === 'alive') void guardian.kill();

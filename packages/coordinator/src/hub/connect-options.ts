@@ -158,13 +158,13 @@ const connect: Rules<ConnectOptions> = {
 };
 
 /** Where a service accepts nodes. */
-export const anEntrance: Rule = {
+export const aListenAddress: Rule = {
   holds: (value) => typeof value === 'string' && /^(?:\[[^\]]+\]|[^\s:/?#@[\]]+):0*[1-9]\d{0,4}$/.test(value),
   is: 'an address with a port, e.g. "0.0.0.0:7200"',
 };
 
 const accept: Rules<AcceptOptions> = {
-  listen: anEntrance,
+  listen: aListenAddress,
   plaintext: aSwitch,
 };
 

@@ -230,7 +230,7 @@ export class Incarnation {
 
   /** Registers a request. If it has to wait, the returned promise resolves when it was admitted or refused. */
   admit(request: OpenRequest): Promise<void> | undefined {
-    const now = this.#pauseDetector.look();
+    const now = this.#pauseDetector.check();
     const state: OpenState = { release: request.spec.isBackground === true ? () => undefined : this.#hold() };
     this.#requests.set(request, state);
     if (request.spec.isOrder === true) return undefined;

@@ -79,7 +79,7 @@ export class MapFollower implements MapSource {
   #turn = 0;
   #isClosed = false;
   /** The running poll, and the one that waits for it. */
-  #looking: Promise<void> = Promise.resolve();
+  #refreshing: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
 
   constructor(options: MapFollowerOptions) {
@@ -92,7 +92,7 @@ export class MapFollower implements MapSource {
 
   /** Looks for a stored map, if the handle stands in for a service and has none yet. Never rejects. */
   first(): Promise<void> | undefined {
-    return this.#lacksMap ? this.look() : undefined;
+    return this.#lacksMap ? this.refresh() : undefined;
   }
 
   checkFor(job: string): void {
@@ -113,11 +113,11 @@ export class MapFollower implements MapSource {
   }
 
   /** Resolves when a node has a newer map, or none has. A running poll may have begun too early, so callers share the next. */
-  look(): Promise<void> {
+  refresh(): Promise<void> {
     this.follow();
-    return (this.#next ??= this.#looking.then(() => {
+    return (this.#next ??= this.#refreshing.then(() => {
       this.#next = undefined;
-      return (this.#looking = this.#firstNews());
+      return (this.#refreshing = this.#firstNews());
     }));
   }
 

@@ -27,7 +27,7 @@ export class WindowBudget {
   /** Memory for the batches that wait to be read. */
   readonly batches: FrameMemory = new FrameMemory();
   readonly #rows: number;
-  readonly #most: number;
+  readonly #max: number;
   /** The most bytes of all windows. */
   readonly budget: number;
   /** Whether windows follow the distance. One that was configured stays. */
@@ -44,9 +44,9 @@ export class WindowBudget {
 
   constructor(constants: Pick<Constants, 'windowRows' | 'windowBytes' | 'windowBudget'>) {
     this.#rows = constants.windowRows;
-    this.#most = constants.windowBytes;
+    this.#max = constants.windowBytes;
     this.budget = constants.windowBudget;
-    this.#adapts = this.#rows === defaults.windowRows && this.#most === defaults.windowBytes;
+    this.#adapts = this.#rows === defaults.windowRows && this.#max === defaults.windowBytes;
   }
 
   get streams(): number {
@@ -62,11 +62,11 @@ export class WindowBudget {
   }
 
   /** Returns a window for one more stream, with at most so many bytes. */
-  grant(most: number = this.#most): Window {
+  grant(max: number = this.#max): Window {
     const waiting = Math.max(1, this.#open - this.#holders);
     const open = Math.max(1, this.#open);
     const share = Math.max((this.budget * shared - this.granted) / (waiting + open), (this.budget * guaranteed) / open);
-    const bytes = Math.max(1, Math.floor(Math.min(most, share, this.budget - this.granted)));
+    const bytes = Math.max(1, Math.floor(Math.min(max, share, this.budget - this.granted)));
     this.#holders += 1;
     this.granted += bytes;
     return { rows: this.#rows, bytes };
@@ -79,7 +79,7 @@ export class WindowBudget {
   widen(window: Window, needed?: Window): Window | undefined {
     const { rows, bytes } = (this.#adapts ? needed : undefined) ?? window;
     this.giveBack(window);
-    const wider = this.grant(Math.max(this.#most, bytes));
+    const wider = this.grant(Math.max(this.#max, bytes));
     if (wider.bytes >= 2 * window.bytes) return { rows: Math.max(rows, window.rows), bytes: wider.bytes };
     this.giveBack(wider);
     this.#holders += 1;

@@ -4,7 +4,7 @@ import type { Window } from './window-budget.ts';
 const roundTrips = 4;
 
 /** The same in ms for a node nearby. Processes that share a processor take turns of some milliseconds. */
-const leastTime = 10;
+const minTime = 10;
 
 /**
  * Decides when a stream's window is too small for its latency: the reader consumes so much within one round trip that
@@ -31,7 +31,7 @@ export class WindowDemand {
     const passed = now - this.#since;
     const roundTrip = this.#roundTrip ?? Infinity;
     if (passed <= 0 || passed < roundTrip) return undefined;
-    const share = Math.max(roundTrips * roundTrip, leastTime) / passed;
+    const share = Math.max(roundTrips * roundTrip, minTime) / passed;
     const rows = (read.rows - this.#read.rows) * share;
     const bytes = (read.bytes - this.#read.bytes) * share;
     this.#since = now;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Member, MemberEffect, Standing } from './member-list.ts';
+import type { Member, MemberEffect, MemberActivity } from './member-list.ts';
 import { maxAbsenceMs, doubtMs, MemberList } from './member-list.ts';
 
 const [a, b, c, d] = ['ws://a:1', 'ws://b:1', 'ws://c:1', 'ws://d:1'] as const;
@@ -11,7 +11,7 @@ const inWords = (effects: readonly MemberEffect[]): string[] =>
 class Scene {
   readonly list = new MemberList();
   now = 0;
-  readonly ranking: Map<string, Standing> = new Map();
+  readonly ranking: Map<string, MemberActivity> = new Map();
 
   take(...nodes: readonly (string | readonly string[])[]): string[] {
     const list = nodes.map((node) => (typeof node === 'string' ? [node] : node));
@@ -23,8 +23,8 @@ class Scene {
     const done: string[] = [];
     for (const until = this.now + ms; this.now < until;) {
       this.now += 1_000;
-      const standingOf = ({ addresses }: Member): Standing => this.ranking.get(addresses[0] ?? '') ?? 'idle';
-      done.push(...inWords(this.list.check(this.now, standingOf)).map((line) => `${this.now} ${line}`));
+      const activityOf = ({ addresses }: Member): MemberActivity => this.ranking.get(addresses[0] ?? '') ?? 'idle';
+      done.push(...inWords(this.list.check(this.now, activityOf)).map((line) => `${this.now} ${line}`));
     }
     return done;
   }

@@ -14,7 +14,7 @@ export interface Member {
  * The state of a member's session. `busy`: it has jobs, objects or actor links of this coordinator. `idle`: it has a
  * session without any of them. `down`: it has no session. `left`: it has none because the node ended it.
  */
-export type Standing = 'busy' | 'idle' | 'down' | 'left';
+export type MemberActivity = 'busy' | 'idle' | 'down' | 'left';
 
 export type MemberEffect =
   | { readonly do: 'add'; readonly member: Member }
@@ -89,10 +89,10 @@ export class MemberList {
   }
 
   /** Checks members after some time has passed. */
-  check(now: number, standingOf: (member: Member) => Standing): MemberEffect[] {
+  check(now: number, activityOf: (member: Member) => MemberActivity): MemberEffect[] {
     if (!this.#isSure || !this.hasAbsent) return [];
     return [...this.#members].flatMap((entry) =>
-      entry.isListed ? [] : this.#checkAbsent(entry, now, standingOf(entry)),
+      entry.isListed ? [] : this.#checkAbsent(entry, now, activityOf(entry)),
     );
   }
 
@@ -177,17 +177,17 @@ export class MemberList {
     }
   }
 
-  #checkAbsent(entry: MemberState, now: number, standing: Standing): MemberEffect[] {
-    const hasSession = standing === 'busy' || standing === 'idle';
+  #checkAbsent(entry: MemberState, now: number, activity: MemberActivity): MemberEffect[] {
+    const hasSession = activity === 'busy' || activity === 'idle';
     entry.downSince = hasSession ? undefined : (entry.downSince ?? now);
     const since = Math.max(entry.absentSince, entry.downSince ?? 0);
     const isOver = now - since >= maxAbsenceMs;
-    if (standing !== 'left' && !isOver) return [];
+    if (activity !== 'left' && !isOver) return [];
     if (hasSession && !entry.isRetired) {
       entry.isRetired = true;
       return [{ do: 'retire', member: entry }];
     }
-    if (standing === 'busy') return [];
+    if (activity === 'busy') return [];
     this.drop(entry);
     return [{ do: 'forget', member: entry }];
   }

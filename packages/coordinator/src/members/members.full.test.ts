@@ -24,13 +24,13 @@ async function listed(count: number, options: Partial<ConnectOptions> = {}): Pro
   return { world, lists, cluster, addressOf };
 }
 
-const standing = (cluster: Cluster): string[] =>
+const activity = (cluster: Cluster): string[] =>
   cluster.nodes().map(({ name, state, listed }) => `${name} ${state}${listed ? '' : ' unlisted'}`);
 
 describe('A coordinator with a source of node lists', () => {
   it('connects when enough nodes of the first list are up', async () => {
     const { cluster } = await listed(2);
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up']);
   });
 
   it('reports the problem of the source if no list arrives in time', async () => {
@@ -65,12 +65,12 @@ describe('A coordinator with a source of node lists', () => {
     await world.clock.pass(minute - 2_000);
     expect(await world.run(cluster.call('who', undefined, { node: 'w3' }))).toBe('w3');
     await world.clock.pass(5_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up', 'w3 draining unlisted']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up', 'w3 draining unlisted']);
     expect(await world.failure(cluster.call('who', undefined, { node: 'w3' }))).toBe('maintenance');
     expect((await world.run(cluster.broadcast('who'))).nodes).toBe(2);
     expect(await world.run(long)).toBe('w3');
     await world.clock.pass(5_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up']);
     expect(world.nodes.get('w3')?.agent.links).toMatchObject({ guardian: 1 });
     await world.clock.pass(10_000);
     expect(world.nodes.get('w3')?.agent.links).toEqual({});
@@ -88,7 +88,7 @@ describe('A coordinator with a source of node lists', () => {
     expect(await world.run(ref.get())).toBe('a value');
     await world.run(ref.drop());
     await world.clock.pass(5_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up']);
   });
 
   it('forgets no node while the source fails or is empty, reports that after 30 s, and continues when it works', async () => {
@@ -103,7 +103,7 @@ describe('A coordinator with a source of node lists', () => {
     await world.clock.pass(20 * minute);
     expect(troubles).toEqual(['nodes: There is no list of nodes: the network is down.']);
     expect(cluster.discovery?.age).toBeGreaterThan(20 * minute);
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up']);
     expect(lists.begun).toBe(2);
     lists.say(cluster.nodes().map(({ address }) => address));
     await world.clock.pass(10);
@@ -118,7 +118,7 @@ describe('A coordinator with a source of node lists', () => {
     lists.say(['wss://w9.test:1']);
     await world.clock.pass(10);
     expect(cluster.discovery?.trouble?.text).toContain('needs certificates');
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up']);
   });
 
   it('reports an unlisted id as unreachable, because the next list may contain it', async () => {
@@ -138,7 +138,7 @@ describe('A coordinator with a source of node lists', () => {
     lists.say(addressOf('w1', 'w2', 'w3'));
     expect(await lost).toBe('down');
     await world.clock.pass(2_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up', 'w3 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up', 'w3 up']);
     expect(cluster.nodes().map(({ address }) => address)).toEqual(addressOf('w1', 'w2', 'w3'));
     expect(await world.run(cluster.call('who', undefined, { node: 'w2' }))).toBe('w2');
   });
@@ -153,7 +153,7 @@ describe('A coordinator with a source of node lists', () => {
     for (const link of world.links.coordinator) link.lose(0);
     lists.say([first, 'ws://w2.test:2', last]);
     expect(await world.run(slow)).toBe('w2');
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up', 'w3 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up', 'w3 up']);
   });
 
   it('excludes the second of two nodes with the same id', async () => {
@@ -161,7 +161,7 @@ describe('A coordinator with a source of node lists', () => {
     const twin = await world.node('w2', jobsOf('twin'));
     lists.say([...addressOf('w1'), cluster.nodes()[1]?.address ?? '', twin.address]);
     await world.clock.pass(1_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w2 up', `${twin.address} dialling`]);
+    expect(activity(cluster)).toEqual(['w1 up', 'w2 up', `${twin.address} dialling`]);
     expect(cluster.nodes()[2]?.trouble?.text).toContain('Two nodes have the id "w2"');
   });
 
@@ -170,7 +170,7 @@ describe('A coordinator with a source of node lists', () => {
     await world.nodes.get('w2')?.crash();
     await world.node('w4', jobsOf('w4'), { listen: addressOf('w2')[0] ?? '' });
     await world.clock.pass(10_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w4 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w4 up']);
     expect(await world.run(cluster.call('who', undefined, { node: 'w4' }))).toBe('w4');
   });
 
@@ -182,7 +182,7 @@ describe('A coordinator with a source of node lists', () => {
     lists.say(addressOf('w1', 'w2'));
     world.cutCoordinatorOff();
     await world.clock.pass(2 * minute);
-    expect(standing(cluster)).toEqual(['w1 dialling', 'w2 dialling']);
+    expect(activity(cluster)).toEqual(['w1 dialling', 'w2 dialling']);
     world.killCoordinator();
     await world.clock.pass(8_000);
     expect(world.jobs).toEqual([]);
@@ -199,7 +199,7 @@ describe('A coordinator with a fixed list of nodes', () => {
     await world.nodes.get('w2')?.crash();
     await world.node('w4', jobsOf('w4'), { listen: address });
     await world.clock.pass(10_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w4 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w4 up']);
     expect(await world.run(cluster.call('who', undefined, { node: 'w4' }))).toBe('w4');
   });
 
@@ -217,6 +217,6 @@ describe('A coordinator with a fixed list of nodes', () => {
     expect(await world.run(cluster.call('who', undefined, { node: 'w2' }))).toBe('w2');
     await world.node('w5', jobsOf('w5'), { listen: nodes[1] ?? '' });
     await world.clock.pass(10_000);
-    expect(standing(cluster)).toEqual(['w1 up', 'w5 up', 'w2 up']);
+    expect(activity(cluster)).toEqual(['w1 up', 'w5 up', 'w2 up']);
   });
 });

@@ -5,7 +5,7 @@ import type { KnownNodes } from '../placement/candidates.ts';
 import type { ClusterNode, NodeOptions } from '../session/node.ts';
 import { duplicateNode } from '../session/trouble.ts';
 import { JobCatalog } from './job-facts.ts';
-import type { Member, MemberEffect, NodeList, Standing } from './member-list.ts';
+import type { Member, MemberEffect, NodeList, MemberActivity } from './member-list.ts';
 import { MemberList } from './member-list.ts';
 
 /** The events of a node for the coordinator's members. */
@@ -168,10 +168,10 @@ export class Members implements KnownNodes {
 
   #check(): void {
     this.#next = undefined;
-    this.#perform(this.#list.check(this.#options.clock.now(), (member) => this.#standingOf(member)));
+    this.#perform(this.#list.check(this.#options.clock.now(), (member) => this.#activityOf(member)));
   }
 
-  #standingOf(member: Member): Standing {
+  #activityOf(member: Member): MemberActivity {
     const node = this.#nodes.get(member);
     if (node === undefined || node.hasLeft) return 'left';
     if (!node.session.isOpen) return 'down';

@@ -24,7 +24,7 @@ import { WriteGuard } from './write-guard.ts';
 //   drop     retire, wait for readers, drop, forget a service that still asks is refused, and fetches the map
 
 /** Milliseconds between two polls while a mover waits. */
-const patience = 100;
+const pollMs = 100;
 /** The most bytes of rows in one call of the import, unless one row has more. */
 const maxBatch = 4 * 2 ** 20;
 /** An import that may have run must not be sent again. */
@@ -74,9 +74,9 @@ async function runMove(
 
 async function isBack(coordinator: Coordinator, node: string | undefined, { signal }: MoveOptions): Promise<boolean> {
   if (node === undefined) return false;
-  for (let waited = 0; waited < maxAbsence; waited += patience) {
+  for (let waited = 0; waited < maxAbsence; waited += pollMs) {
     if (signal?.aborted) return false;
-    await pause(patience, { clock: coordinator.current().clock });
+    await pause(pollMs, { clock: coordinator.current().clock });
     if (coordinator.current().node(node)?.state === 'up') return true;
   }
   return false;
@@ -305,7 +305,7 @@ class Move {
 
   /** A request cannot go over from a shard to its pieces. So services get time to learn of a split before nodes refuse the shard. */
   async #awaitFollowers(): Promise<void> {
-    for (let waited = 0; waited < 2 * followInterval; waited += patience) await this.#wait({});
+    for (let waited = 0; waited < 2 * followInterval; waited += pollMs) await this.#wait({});
   }
 
   async #awaitReaders(node: string): Promise<void> {
@@ -346,7 +346,7 @@ class Move {
 
   async #wait(about: Pick<MoveProgress, 'node'>): Promise<void> {
     this.#tell({ step: 'wait', ...about });
-    await pause(patience, { clock: this.#coordinator.current().clock, signal: this.#signal });
+    await pause(pollMs, { clock: this.#coordinator.current().clock, signal: this.#signal });
     this.#checkSignal();
   }
 

@@ -29,7 +29,7 @@ import { reducingNodes, ShardBundles } from './shard-bundles.ts';
 /** The service combines partial groups itself if they have no more bytes than so many windows of a stream: 8 MiB by default. */
 const fittingWindows = 8;
 /** Meanwhile it yields to the event loop after so many ms. */
-const maxTurnMs = 4;
+const maxTickMs = 4;
 /** A reducer is worth its cast for so many bytes of partial groups. */
 const reducerBytes = 256 * 2 ** 10;
 const maxReducers = 32;
@@ -224,7 +224,7 @@ class GroupsRequest implements RowSource<Group> {
       job: this.job,
       codec,
       fetch: async (bundle) => fetched.get(bundle) ?? [],
-      pause: () => (clock.now() - since < maxTurnMs ? undefined : turn()),
+      pause: () => (clock.now() - since < maxTickMs ? undefined : turn()),
     });
   }
 
@@ -272,7 +272,7 @@ class GroupsRequest implements RowSource<Group> {
     const nodes = [...new Set([...holders.slice(at), ...holders.slice(0, at)])];
     const part = { shard: undefined, value: this.#coordinator.codec.pack({ shuffle }), nodes, anywhere: true };
     // Like requests of jobs, reducers bypass admission: they would wait for each other.
-    const manner = {
+    const overrides = {
       single: true,
       isChild: true,
       isNested: true,
@@ -281,7 +281,7 @@ class GroupsRequest implements RowSource<Group> {
       retry: undefined,
       messageTimeout: Infinity,
     };
-    return this.#start({ parts: [part], ...manner });
+    return this.#start({ parts: [part], ...overrides });
   }
 
   #unreachable(why: string): ClusterError {

@@ -55,7 +55,7 @@ export class MapWindow {
   /** Moves a call that would wait at its best node to one with a free slot. */
   place(part: PartSpec): PartSpec {
     if (!this.#isTimed || !this.#goesAnywhere || this.#areShort) return part;
-    const node = part.nodes.find((name) => this.#hasPlace(name));
+    const node = part.nodes.find((name) => this.#hasSlot(name));
     return node === undefined ? part : { ...part, nodes: [node, ...part.nodes.filter((name) => name !== node)] };
   }
 
@@ -79,17 +79,17 @@ export class MapWindow {
     const all = this.#nodes();
     if (!all.some(({ places }) => places.has(this.#job))) return this.running;
     const up = all.filter(({ takesJobs }) => takesJobs);
-    const each = (up.length > 0 ? up : all).map((node) => this.#placesAt(node));
+    const each = (up.length > 0 ? up : all).map((node) => this.#slotsAt(node));
     // Keys and preferences may send all items to the smallest node.
     return Math.min(maxCalls, ...(this.#goesAnywhere ? [each.reduce((sum, one) => sum + one)] : each));
   }
 
-  #hasPlace(name: string): boolean {
+  #hasSlot(name: string): boolean {
     const node = this.#coordinator.incarnation?.node(name);
-    return node?.takesJobs === true && (this.#unmarked.get(name) ?? 0) < this.#placesAt(node);
+    return node?.takesJobs === true && (this.#unmarked.get(name) ?? 0) < this.#slotsAt(node);
   }
 
-  #placesAt({ places }: ClusterNode): number {
+  #slotsAt({ places }: ClusterNode): number {
     return Math.max(1, Math.min(mapCallsPerNode, places.get(this.#job) ?? Infinity));
   }
 

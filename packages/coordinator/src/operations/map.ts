@@ -78,8 +78,9 @@ export function mapItems(
     release: coordinator.unread.release,
   };
   // A node would keep the values of a batch under one key, and items with keys go to different shards.
-  const manner = key === undefined && inlineUpToOf(options.result) === undefined ? options : { ...options, batch: 1 };
-  return new MapStream(job, items, manner, port);
+  const callOptions =
+    key === undefined && inlineUpToOf(options.result) === undefined ? options : { ...options, batch: 1 };
+  return new MapStream(job, items, callOptions, port);
 }
 
 /** A call that goes to every replica if its job writes. */

@@ -59,7 +59,7 @@ export async function askReplicas<Value>(
     }
     request.end();
     if (writes() && state.missing.some(({ error }) => error.detail === shardMoved)) {
-      if (coordinator.placement === placement) await coordinator.follower.look();
+      if (coordinator.placement === placement) await coordinator.follower.refresh();
       const ranNowhere = outcomes.every(({ error }) => error?.detail === shardMoved || error?.code === 'unreachable');
       if (ranNowhere && coordinator.placement !== placement) return await askReplicas(coordinator, job, args, options);
     }

@@ -3,7 +3,7 @@ import type { Clock, Entropy, Rules } from '@muster/base';
 import { anInteger, anObject, anything, aText, badOptions, checkOptions, oneOf } from '@muster/base';
 import type { Constants, Credential, TlsOptions, Transport } from '@muster/rexi';
 import { constants as tableOf, Keyring, parseRoleKey } from '@muster/rexi';
-import { anEntrance, certificates, checkNodes } from '../hub/connect-options.ts';
+import { aListenAddress, certificates, checkNodes } from '../hub/connect-options.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
 
@@ -60,7 +60,7 @@ export interface ResolvedOptions {
 
 const rules: Rules<OperateOptions> = {
   nodes: anything,
-  through: anEntrance,
+  through: aListenAddress,
   tls: anObject,
   secret: anything,
   roleKey: aText,

@@ -49,7 +49,7 @@ export interface MapSource {
   /** The newest that is known. */
   readonly map: ShardMap | undefined;
   /** Asks the nodes for a newer one, and follows from now on. Never rejects. */
-  look(): Promise<void>;
+  refresh(): Promise<void>;
 }
 
 const none = new Uint8Array();

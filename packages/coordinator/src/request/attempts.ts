@@ -299,7 +299,7 @@ export class Attempts {
   async #look(part: Part, { error, ordinal }: Extract<PlanEffect, { do: 'look' }>): Promise<void> {
     const { maps, shard } = part.spec;
     part.hedge?.cancel();
-    if (maps?.map === undefined || maps.map === part.map) await maps?.look();
+    if (maps?.map === undefined || maps.map === part.map) await maps?.refresh();
     const map = maps?.map === part.map ? undefined : maps?.map;
     part.map = map ?? part.map;
     const nodes = map?.shards.find(({ id }) => id === shard)?.nodes ?? [];
@@ -430,7 +430,7 @@ export class Attempts {
   #waitsForMove({ spec: { maps } }: Part, { detail }: ClusterError): boolean {
     if (detail !== shardMoving || maps === undefined || this.#spec.isChild || this.#spec.retry?.unavailable === 0)
       return false;
-    void maps.look();
+    void maps.refresh();
     const [now, { deadline }] = [this.#incarnation.clock.now(), this.options];
     return now < (this.#waitsUntil ??= deadline === Infinity ? now + maxMoveWait : deadline);
   }
@@ -551,7 +551,7 @@ export class Attempts {
     const { count = 0, first = attempt.counter } = part.failures ?? {};
     if (verdictOf(error) === 'failed') part.failures = { count: count + 1, first };
     part.remove(attempt);
-    if (error.detail === shardMoved || error.detail === shardMoving) void part.spec.maps?.look();
+    if (error.detail === shardMoved || error.detail === shardMoving) void part.spec.maps?.refresh();
     else if (error.detail !== 'release') attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
     this.#record?.ended(attempt, error.code);
     if (!givesRows(error)) this.#spans?.failed(attempt, error);

@@ -88,10 +88,10 @@ function isAt(row: unknown, after: unknown): boolean {
 }
 
 /** A shard, or the part of one that a request asks. */
-type Place = Omit<Position, 'after'>;
+type ShardRange = Omit<Position, 'after'>;
 
 /** The shards outside a ring that were not asked and have no position of their own. */
-function unplacedOf(map: ShardMap | undefined, asked: readonly Place[], before: readonly Position[]): Unplaced {
+function unplacedOf(map: ShardMap | undefined, asked: readonly ShardRange[], before: readonly Position[]): Unplaced {
   if (map === undefined || isRing(map)) return { shards: [], isGone: () => false };
   const isGone = mayBeSplit(map);
   const placed = new Set([...asked, ...before.filter((position) => !isGone(position))].map(({ shard }) => shard));
@@ -102,20 +102,20 @@ function unplacedOf(map: ShardMap | undefined, asked: readonly Place[], before: 
 }
 
 interface Unplaced {
-  readonly shards: readonly (Place & { readonly range: Range })[];
+  readonly shards: readonly (ShardRange & { readonly range: Range })[];
   readonly isGone: (position: Position) => boolean;
 }
 
 /** If only some pieces of a split shard were asked, the others take its position. Undefined: that is not so. */
 function handedDown(
   position: Position,
-  asked: readonly Place[],
+  asked: readonly ShardRange[],
   { shards, isGone }: Unplaced,
   read: Reader,
 ): Position[] | undefined {
   if (position.range === undefined || !isGone(position)) return undefined;
   const whole = read(position.range);
-  const isNear = ({ range }: Place): boolean => range !== undefined && share(whole, read(range));
+  const isNear = ({ range }: ShardRange): boolean => range !== undefined && share(whole, read(range));
   const near = shards.filter(isNear);
   if (near.length === 0 || !asked.some(isNear)) return undefined;
   const pieces = near
@@ -128,7 +128,7 @@ function handedDown(
 /** The remainder of a position that no asked part covers: missing ranges, and shards that the request did not ask. */
 function remaindersOf(
   position: Position,
-  asked: readonly Place[],
+  asked: readonly ShardRange[],
   map: ShardMap | undefined,
   read: Reader,
 ): Position[] {
@@ -186,7 +186,7 @@ function mayBeSplit(map: ShardMap | undefined): (position: Position) => boolean 
 }
 
 /** A piece of a split shard may keep its id, so the range counts as well. */
-function isSame(position: Place, { shard, range }: Place): boolean {
+function isSame(position: ShardRange, { shard, range }: ShardRange): boolean {
   return (
     position.shard === shard && (position.range === undefined || range === undefined || !differ(position.range, range))
   );

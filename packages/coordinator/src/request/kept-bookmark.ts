@@ -8,7 +8,7 @@ import type { Bookmark, Position } from '../contract/results.ts';
 import { fingerprintOf, namesOf } from './row-order.ts';
 
 /** The members of a coordinator that bookmarks use. */
-export interface BookmarkKeeper {
+export interface BookmarkContext {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know, for each secret. New tokens use the first. */
   pageKeys(): readonly Buffer[];
@@ -40,7 +40,7 @@ export function keepable(position: Position, codec: ValueCodec): Position {
 export function bookmarkIn<T>(
   given: Bookmark | string | null | undefined,
   job: string,
-  keeper: BookmarkKeeper,
+  keeper: BookmarkContext,
   merge?: MergeBy<T>,
 ): Bookmark | undefined {
   if (given === undefined || given === null) return undefined;
@@ -93,7 +93,7 @@ export function tokenOf<T>(
   { parts, unique }: Bookmark,
   fields: readonly string[] | undefined,
   job: string,
-  keeper: BookmarkKeeper,
+  keeper: BookmarkContext,
   merge?: MergeBy<T>,
 ): string {
   const version = unique === undefined ? versions.perShard : versions.unique;
@@ -120,7 +120,7 @@ function picked(row: unknown, fields: readonly string[], job: string): object {
   throw new ClusterError('bad_options', text, { job });
 }
 
-function openToken(token: string, job: string, keeper: BookmarkKeeper): Opened {
+function openToken(token: string, job: string, keeper: BookmarkContext): Opened {
   const bytes = Buffer.from(token, 'base64url');
   const version = Object.values(versions).find((known) => known === bytes[0]);
   // The decoder skips what it does not know, so several texts have the same bytes.

@@ -111,7 +111,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
       this.#state = running;
       this.inherited = this.#parts.inherit(progress);
     } else if (progress?.is === 'ready') this.#run(0);
-    else this.#awaitPlace(progress === undefined ? incarnation.admit(this) : undefined);
+    else this.#awaitAdmission(progress === undefined ? incarnation.admit(this) : undefined);
 
     const { signal } = spec;
     if (signal === undefined || this.#state.is === 'over') return;
@@ -121,7 +121,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   }
 
   /** Goes on at once if there is nothing to wait for, since each promise would be a considerable part of a small call. */
-  #awaitPlace(place: Promise<void> | undefined): void {
+  #awaitAdmission(place: Promise<void> | undefined): void {
     if (this.#state.is === 'over') return; // It was refused.
     const { after } = this.spec;
     if (place === undefined && after === undefined) this.#step(() => this.#awaitNodes());
@@ -356,7 +356,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   moveTo(incarnation: Incarnation): void {
     this.#incarnation = incarnation;
     this.#parts.moveTo(incarnation);
-    this.#awaitPlace(incarnation.admit(this.#admitted));
+    this.#awaitAdmission(incarnation.admit(this.#admitted));
   }
 
   get missing(): readonly MissingPart[] {

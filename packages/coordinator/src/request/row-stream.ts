@@ -4,7 +4,7 @@ import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GatherStats } from './request-spec.ts';
 import { givesRows } from './exit-error.ts';
-import type { BookmarkKeeper } from './kept-bookmark.ts';
+import type { BookmarkContext } from './kept-bookmark.ts';
 import { tokenOf } from './kept-bookmark.ts';
 import type { Request } from './request.ts';
 
@@ -15,12 +15,12 @@ import type { Request } from './request.ts';
  */
 export class RowStream<Row> extends RowReader<Row> {
   readonly #source: RestartableRequest<Row>;
-  readonly #keeper: BookmarkKeeper | undefined;
+  readonly #keeper: BookmarkContext | undefined;
   /** The position before the rows of a `toArray` that has failed. */
   #rewound: Bookmark | undefined;
 
   /** Made by the cluster handle. `again`: the same request for rows, if the job turns out to give some. */
-  constructor(request: Request<Row>, again?: () => Request<Row>, keeper?: BookmarkKeeper) {
+  constructor(request: Request<Row>, again?: () => Request<Row>, keeper?: BookmarkContext) {
     const source = new RestartableRequest(request, again);
     super(source);
     this.#source = source;

@@ -20,7 +20,7 @@ describe('A process', () => {
       constants: constants(),
       noticed: () => noticed.push(world.now()),
     });
-    process.clock.after(2_500, () => pauseDetector.look());
+    process.clock.after(2_500, () => pauseDetector.check());
     return { world, process, sleep: (ms) => (slept += ms), noticed };
   }
 

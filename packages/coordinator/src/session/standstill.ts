@@ -27,7 +27,7 @@ export class PauseDetector {
   }
 
   /** Returns the time. */
-  look(): number {
+  check(): number {
     const { clock, constants, noticed } = this.#options;
     const now = clock.now();
     const slept = clock.slept?.() ?? 0;
@@ -47,7 +47,7 @@ export class PauseDetector {
     const { clock, constants } = this.#options;
     this.#next = clock.after(constants.heartbeat, () => {
       this.#schedule();
-      this.look();
+      this.check();
     });
   }
 }

@@ -8,7 +8,7 @@ import { errorLines, errorsOf, nothing } from './views.ts';
 type Failure = FailureFacts & { readonly node: string };
 
 /** How many failures a search shows in full. */
-const mostInFull = 10;
+const maxInFull = 10;
 
 /** `muster errors`: lists the recent failed attempts of each node. */
 export const errors = command({
@@ -18,7 +18,7 @@ export const errors = command({
   flags: {
     search: option(
       'TEXT',
-      `only those with this reference, trace, correlation id, id of a queued job, run or job name; up to ${mostInFull} in full`,
+      `only those with this reference, trace, correlation id, id of a queued job, run or job name; up to ${maxInFull} in full`,
     ),
     ...lookingFlags,
   },
@@ -31,7 +31,7 @@ export const errors = command({
       if (args.json) return print([]);
       if (search !== undefined && all.length === 0)
         return print([nothing(`No recent failure fits ${JSON.stringify(search)}`, found)]);
-      const inFull = all.slice(0, search === undefined ? 1 : mostInFull);
+      const inFull = all.slice(0, search === undefined ? 1 : maxInFull);
       const hint = all.length > inFull.length ? ['', 'To see another one in full, add --search REF.'] : [];
       // A search for a reference does not find the attempts before it.
       const attemptsOf = async ({ attempt }: Failure): Promise<readonly Failure[]> =>
@@ -48,7 +48,7 @@ export const errors = command({
 function detailLines(failure: Failure, all: readonly Failure[]): string[] {
   const { job, node, age, ref, code, message, trace, attempt, where, stack, causes = [], lines, args } = failure;
   const others = all.filter((other) => seriesOf(other) === seriesOf(failure) && other.ref !== ref);
-  const more = others.length > mostInFull ? [`and ${others.length - mostInFull} more`] : [];
+  const more = others.length > maxInFull ? [`and ${others.length - maxInFull} more`] : [];
   const known = [failure, ...others];
   if (known.some((one) => (one.attempt?.number ?? 1) > known.length))
     more.push('The other attempts did not fail, or their nodes no longer keep them.');
@@ -61,7 +61,7 @@ function detailLines(failure: Failure, all: readonly Failure[]): string[] {
       'attempt',
       attempt && `${attempt.number}${attempt.of === undefined ? '' : ` of ${attempt.of}`} (${attempt.series})`,
     ],
-    ['also failed', [...others.slice(0, mostInFull).map(attemptLine), ...more].join('\n') || undefined],
+    ['also failed', [...others.slice(0, maxInFull).map(attemptLine), ...more].join('\n') || undefined],
     ['trace', trace?.traceparent?.split('-')[1]],
     ['correlation', trace?.correlationId],
     ['arguments', args],

@@ -35,12 +35,12 @@ const secretHelp = 'file (mode 0600) with the cluster secret; - reads it from st
 export const secretFlag = { secret: option('FILE', `${secretHelp} (default: MUSTER_SECRET_FILE)`) };
 
 /** The flags of every command that reaches nodes. `subject`: the subject that its certificate must have. */
-function reachFlags(subject: string, usualNodes = "this project's muster dev or service", moreVariables = '') {
+function reachFlags(subject: string, defaultNodes = "this project's muster dev or service", moreVariables = '') {
   return {
     ...group('Nodes', {
       nodes: option(
         'A,B',
-        `addresses of all nodes, e.g. ws://127.0.0.1:7101; or file:PATH, or dns:NAME (default: MUSTER_NODES, or ${usualNodes})`,
+        `addresses of all nodes, e.g. ws://127.0.0.1:7101; or file:PATH, or dns:NAME (default: MUSTER_NODES, or ${defaultNodes})`,
       ),
       ...secretFlag,
     }),
@@ -53,11 +53,11 @@ function reachFlags(subject: string, usualNodes = "this project's muster dev or 
   };
 }
 
-/** The flags that `clusterOf` needs. `usualNodes`: the default if it is given none. */
-export const serviceFlags = (usualNodes?: string) =>
-  reachFlags('OU=coordinator', usualNodes, ', and before those MUSTER_TLS_COORDINATOR_CERT and …_KEY');
+/** The flags that `clusterOf` needs. `defaultNodes`: the default if it is given none. */
+export const serviceFlags = (defaultNodes?: string) =>
+  reachFlags('OU=coordinator', defaultNodes, ', and before those MUSTER_TLS_COORDINATOR_CERT and …_KEY');
 
-export const timeoutFlag = (usual: number) => option('MS', 'milliseconds for an answer', milliseconds(1), usual);
+export const timeoutFlag = (fallback: number) => option('MS', 'milliseconds for an answer', milliseconds(1), fallback);
 
 /** The flags that `looking` needs. */
 export const lookingFlags = {

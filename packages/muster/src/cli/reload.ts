@@ -5,7 +5,7 @@ import { chosenNodes, looking, lookingFlags, printAnswers, timeoutFlag } from '.
 import { reloadInTurn } from './rolling-reload.ts';
 
 /** Milliseconds for an answer: as long as a jobs module may take to load, and some. */
-const patience = 35_000;
+const timeoutMs = 35_000;
 
 /** `muster reload`: tells nodes to load their jobs module and certificates again. */
 export const reload = command({
@@ -21,7 +21,7 @@ export const reload = command({
     ),
     watch: option('MS', 'with --rolling: milliseconds to watch the jobs of each node (default 10000)', milliseconds(0)),
     ...lookingFlags,
-    timeout: timeoutFlag(patience),
+    timeout: timeoutFlag(timeoutMs),
   },
   takesPositionals: true,
   async run(args, terminal) {

@@ -32,9 +32,9 @@ export class Subcommands<V extends Subcommand> {
       throw badUsage(`${what}. Actions: ${names.join(', ')} (see --help).`);
     }
     const form = subcommand.words?.split(' ') ?? [];
-    const most = subcommand.words?.includes('...') ? Infinity : form.length;
-    if (words.length > most)
-      throw badUsage(`Write it as: ${this.#formOf(name)} (see --help), not also ${JSON.stringify(words[most])}.`);
+    const max = subcommand.words?.includes('...') ? Infinity : form.length;
+    if (words.length > max)
+      throw badUsage(`Write it as: ${this.#formOf(name)} (see --help), not also ${JSON.stringify(words[max])}.`);
     if (words.length < form.filter((word) => !word.startsWith('[')).length)
       throw badUsage(`Write it as: ${this.#formOf(name)} (see --help).`);
     for (const flag of flags) {

@@ -25,12 +25,12 @@ export function jobsOf({ answers }: Answers<OperationAnswers['node-jobs']>): At<
 }
 
 /** At most so many lines of jobs, and how many more there are. */
-export function jobLines(found: Answers<OperationAnswers['node-jobs']>, most: number): string[] {
+export function jobLines(found: Answers<OperationAnswers['node-jobs']>, max: number): string[] {
   const jobs = jobsOf(found);
   const unsaid = found.answers.reduce((sum, { value }) => sum + value.more, 0);
-  const more = unsaid + Math.max(0, jobs.length - most);
+  const more = unsaid + Math.max(0, jobs.length - max);
   if (jobs.length === 0) return [nothing('No jobs', found)];
-  return [...table(jobColumns, jobs.slice(0, most)), ...(more > 0 ? [`and ${many(more, 'more job')}`] : [])];
+  return [...table(jobColumns, jobs.slice(0, max)), ...(more > 0 ? [`and ${many(more, 'more job')}`] : [])];
 }
 
 /** Counts only nodes that answered: the others may have some. */

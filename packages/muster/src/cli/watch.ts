@@ -22,7 +22,7 @@ export const watch = command({
     const show = args.json ? lineOf : draw;
     return looking(args, 'observer', terminal, async (observer) => {
       while (!terminal.end.aborted) {
-        const seen = await look(observer, limit);
+        const seen = await sample(observer, limit);
         if (!terminal.end.aborted) show(terminal, seen, limit);
         await terminal.pause(every);
       }
@@ -36,7 +36,7 @@ interface Seen {
   readonly jobs: Answers<OperationAnswers['node-jobs']>;
 }
 
-async function look(observer: Operator, limit: number): Promise<Seen> {
+async function sample(observer: Operator, limit: number): Promise<Seen> {
   const [nodes, jobs] = await Promise.all([observer.nodes(), observer.jobs({ limit })]);
   return { nodes, jobs };
 }

@@ -54,16 +54,16 @@ export function localAdvice(): string {
 }
 
 const tlsFlags = ['tls-ca', 'tls-cert', 'tls-key', 'tls-pin'] as const;
-type Place = 'nodes' | 'secret' | 'role-key' | 'through' | 'logs' | 'data' | (typeof tlsFlags)[number];
+type LocationFlag = 'nodes' | 'secret' | 'role-key' | 'through' | 'logs' | 'data' | (typeof tlsFlags)[number];
 
 /** The flags that say where to look. A command has only some of them. */
-type Places = Partial<Record<Place, string | undefined>>;
+type Locations = Partial<Record<LocationFlag, string | undefined>>;
 
 /**
  * The same arguments with `--nodes` and `--secret` from the environment, or else from `muster dev` or `Cluster.local`, whose secret goes with
  * their nodes, and with no others. `running`: null leaves both out. `--tls-ca` comes from `MUSTER_TLS_CA`, and so on, unless the nodes are `ws://`.
  */
-export function located<Arguments extends Places>(
+export function located<Arguments extends Locations>(
   args: Arguments,
   running: DevNodes | null | undefined = runningDev(),
   env: NodeJS.ProcessEnv = process.env,
@@ -89,7 +89,7 @@ export function located<Arguments extends Places>(
 }
 
 /** Like `located`, for commands that call jobs or use state. Any copy of a service will do for them, since all have the same database. */
-export function locatedAtAnyCopy<Arguments extends Places>(args: Arguments): Arguments {
+export function locatedAtAnyCopy<Arguments extends Locations>(args: Arguments): Arguments {
   const [first, ...others] = args.nodes || process.env['MUSTER_NODES'] ? [] : localClusters();
   const areCopies = first?.database !== undefined && others.every(({ database }) => database === first.database);
   return located(args, runningDev() ?? (areCopies ? first : undefined), asCoordinator(process.env));

@@ -75,7 +75,7 @@ export interface LocalOptions extends SharedOptions {
   readonly output?: boolean;
 }
 
-const mostNodes = 64;
+const maxNodes = 64;
 const aStore: Rule = {
   holds: (store) => isObject(store) && 'kind' in store,
   is: "the kind of a store with its options, like { kind: 'redis', url }",
@@ -83,7 +83,7 @@ const aStore: Rule = {
 export const localRules: Rules<LocalOptions> = {
   ...sharedRules,
   jobs: aModule,
-  nodes: anInteger(1, mostNodes),
+  nodes: anInteger(1, maxNodes),
   output: aSwitch,
   temporary: aSwitch,
   logs: aStore,

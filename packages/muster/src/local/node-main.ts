@@ -15,7 +15,7 @@ const hasLeftQueues = mark(temporary, 'serving');
 let isEnding = false;
 
 /** For the other nodes to leave the queues, 20 ms apart. */
-const maxLooks = 150;
+const maxPolls = 150;
 
 /** As SIGTERM does; before the node listens for that, nothing runs that could finish. */
 function drain(): void {
@@ -35,7 +35,7 @@ async function leaveQueues(): Promise<void> {
   // Nobody listens until the node runs.
   await new Promise((left) => (process as NodeJS.EventEmitter).emit('muster:leave-queues', left) || left(undefined));
   hasLeftQueues();
-  for (let look = 0; look < maxLooks && markedIn(temporary, 'serving') !== undefined; look += 1) await sleep(20);
+  for (let look = 0; look < maxPolls && markedIn(temporary, 'serving') !== undefined; look += 1) await sleep(20);
 }
 
 async function end(): Promise<void> {

@@ -33,27 +33,27 @@ export function folderOf({ jobs, dataDir, logs, temporary, nodes = 1 }: Settings
   if (dataDir !== undefined) return { path: dataDir };
   if (logs?.kind === 'memory') return undefined;
   // A module that is missing fails the start.
-  const usual = orUndefined(() => defaultFolder(jobs));
-  if (usual === undefined) return undefined;
+  const defaultPath = orUndefined(() => defaultFolder(jobs));
+  if (defaultPath === undefined) return undefined;
   // The scratch folder of a sweep stands for one that exists, and outlasts the service.
-  if (process.env['MUSTER_CHAOS_DATA']) return { path: inScratch(usual) };
-  if (isTest()) return testFolder(usual, nodes);
-  if (!isMissingInProduction(usual)) return { path: usual };
-  const refusal = `With NODE_ENV=production, Muster does not create ${usual}, since a deploy would leave it behind. Set dataDir to a folder that lasts.`;
-  return { path: usual, refusal };
+  if (process.env['MUSTER_CHAOS_DATA']) return { path: inScratch(defaultPath) };
+  if (isTest()) return testFolder(defaultPath, nodes);
+  if (!isMissingInProduction(defaultPath)) return { path: defaultPath };
+  const refusal = `With NODE_ENV=production, Muster does not create ${defaultPath}, since a deploy would leave it behind. Set dataDir to a folder that lasts.`;
+  return { path: defaultPath, refusal };
 }
 
 /** By the default folder for which each stands. */
 const testFolders = new Map<string, string>();
 const inUse = new Set<string>();
 
-function testFolder(usual: string, nodes: number): Folder {
+function testFolder(defaultPath: string, nodes: number): Folder {
   if (testFolders.size === 0) {
     removeEndedTestFolders();
     process.on('exit', () => testFolders.forEach(remove));
   }
-  const path = testFolders.get(usual) ?? newTestFolder();
-  testFolders.set(usual, path);
+  const path = testFolders.get(defaultPath) ?? newTestFolder();
+  testFolders.set(defaultPath, path);
   // A folder that more nodes have used would be refused.
   if (inUse.has(path) || existsSync(join(path, `n${nodes + 1}`))) {
     const fresh = newTestFolder();

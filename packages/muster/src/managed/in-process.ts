@@ -6,12 +6,12 @@ import type { Settings } from './settings.ts';
 import { toNodeOptions } from './settings.ts';
 
 /** The settings that no user chooses: a node's name, address, directory and logger. */
-export type Place = Omit<NodeOptions, 'jobs' | 'pool' | 'lanes' | 'constants'>;
+export type NodeSettings = Omit<NodeOptions, 'jobs' | 'pool' | 'lanes' | 'constants'>;
 
 /** Nodes in this process, for `Cluster.start`, `muster dev` and `muster run`. Their jobs run in other processes. */
 export class InProcessNodes implements ManagedNodes {
   #all: readonly WorkerNode[] = [];
-  #places: readonly Place[] = [];
+  #places: readonly NodeSettings[] = [];
   /** The start of the nodes after the first. */
   #joining: Promise<void> | undefined;
   #mayStart = true;
@@ -22,10 +22,10 @@ export class InProcessNodes implements ManagedNodes {
   }
 
   /** Starts a node for each entry, or none at all. Resolves with the first, which tries the module alone, so that an error is told once. */
-  async start(settings: Settings, ...places: Place[]): Promise<WorkerNode> {
-    const startAt = (place: Place): Promise<WorkerNode> => startNode({ ...toNodeOptions(settings), ...place });
+  async start(settings: Settings, ...places: NodeSettings[]): Promise<WorkerNode> {
+    const startAt = (place: NodeSettings): Promise<WorkerNode> => startNode({ ...toNodeOptions(settings), ...place });
     this.#places = places;
-    const first = await startAt(places[0] as Place);
+    const first = await startAt(places[0] as NodeSettings);
     this.#all = [first];
     if (!this.#mayStart) return first;
     const others = places.slice(1).map(startAt);

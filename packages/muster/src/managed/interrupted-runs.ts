@@ -14,7 +14,7 @@ interface InterruptedRunsOptions {
 }
 
 /** Milliseconds between two polls. */
-const lookMs = 5_000;
+const pollMs = 5_000;
 /** Milliseconds for which a run may have no process: the service may be about to continue it. A queue first waits for its lost job. */
 const patienceMs = { direct: 10_000, queued: 300_000 };
 const maxNamed = 20;
@@ -38,16 +38,16 @@ export class InterruptedRuns {
     if (this.#isWatching) return;
     this.#isWatching = true;
     while (this.#isDue || [...this.#since.values()].some(Number.isFinite)) {
-      await pause(lookMs, { clock, signal });
+      await pause(pollMs, { clock, signal });
       if (signal.aborted) return;
       this.#isDue = false;
       // The store reports its own outages.
-      await this.#look().catch(() => (this.#isDue = true));
+      await this.#poll().catch(() => (this.#isDue = true));
     }
     this.#isWatching = false;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { hasCopies, clock, warn } = this.#options;
     const since = new Map<string, number>();
     const late: string[] = [];

@@ -9,7 +9,7 @@ import { markedIn } from './marks.ts';
 import { absolute } from './settings.ts';
 
 /** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
-const maxLooks = 100;
+const maxPolls = 100;
 /** The time that closing a cluster may take beside its last snapshots, in ms. Reminders have half of it. */
 const beyondDrainMs = 20_000;
 /** The default timeout of a shutdown, which comes before that. */
@@ -67,7 +67,7 @@ async function whenLeft(dir: string, drainMs: number): Promise<void> {
   const { ownerOf } = await import('@muster/worker');
   for (let look = 0; look * 50 < shutdownMs + drainMs + beyondDrainMs; look += 1) {
     const pid = await ownerOf(dir);
-    if (pid === undefined || (look >= maxLooks && !isEnding(dir, pid))) return;
+    if (pid === undefined || (look >= maxPolls && !isEnding(dir, pid))) return;
     await sleep(50);
   }
 }

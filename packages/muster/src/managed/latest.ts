@@ -1,10 +1,10 @@
 /** Keeps the newest items of an endless sequence: at least the given number, and never more than twice as many. */
 export class TailBuffer<T> {
-  readonly #least: number;
+  readonly #minLength: number;
   readonly #kept: T[] = [];
 
-  constructor(least: number) {
-    this.#least = least;
+  constructor(minLength: number) {
+    this.#minLength = minLength;
   }
 
   /** Oldest first. */
@@ -14,6 +14,6 @@ export class TailBuffer<T> {
 
   add(item: T): void {
     this.#kept.push(item);
-    if (this.#kept.length > 2 * this.#least) this.#kept.splice(0, this.#least);
+    if (this.#kept.length > 2 * this.#minLength) this.#kept.splice(0, this.#minLength);
   }
 }

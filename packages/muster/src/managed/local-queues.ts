@@ -12,7 +12,7 @@ interface LocalQueuesOptions {
   readonly warn: Warn;
 }
 
-const lookMs = 100;
+const pollMs = 100;
 /** How long `close()` lets running background jobs finish: half of what Docker gives a container that stops. */
 const graceMs = 5_000;
 
@@ -60,7 +60,7 @@ export class LocalQueues {
       const all = await Promise.all(queues.map((queue) => queue.stats())).catch(() => undefined);
       if (all) this.#unfinished = all.reduce((sum, one) => sum + one.waiting + one.delayed + one.running, 0);
       if (all?.every(({ waiting, running, isPaused }) => running === 0 && (waiting === 0 || isPaused))) break;
-      await pause(lookMs, { clock: systemClock });
+      await pause(pollMs, { clock: systemClock });
     }
     // The shutdown's own deadline must come first, or killed jobs would count as finished.
     await (this.#left ??= this.leave(ms + 1_000));

@@ -80,9 +80,9 @@ function printProblem(message: string, facts: Record<string, unknown>): void {
 }
 
 /** The log of a node in this process. */
-export function nodeLog(least: Log['level'], write: (level: string, message: string, facts: Facts) => void): Log {
+export function nodeLog(minLevel: Log['level'], write: (level: string, message: string, facts: Facts) => void): Log {
   return {
-    level: least,
+    level: minLevel,
     has(level) {
       return logLevels.indexOf(level) >= logLevels.indexOf(this.level);
     },

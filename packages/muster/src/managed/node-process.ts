@@ -58,15 +58,15 @@ const withoutWindow = { windowsHide: true };
 const jsonFd = 4;
 
 /** Lines of its history that are kept: each job that it runs has two. */
-const mostLines = 10_000;
+const maxLines = 10_000;
 
 /** Characters that are kept of what it has printed. */
-const mostText = 4_000;
+const maxText = 4_000;
 
 /** Milliseconds that a node has to end by itself before it is asked again, and before it is killed. */
 const patience = 1_000;
-const lastPatience = 5_000;
-const leavingPatience = 3_000;
+const exitTimeoutMs = 5_000;
+const leaveTimeoutMs = 3_000;
 
 /** Time to read what waits in a pipe, in ms. */
 const readingMs = 100;
@@ -85,11 +85,11 @@ export class NodeProcess {
   /** Resolves when its process has exited. Those of its jobs may still hold its pipes. @internal */
   readonly exited: Promise<unknown>;
   readonly #service: NodeProcessOptions['service'];
-  readonly #history: TailBuffer<HistoryLine> = new TailBuffer(mostLines);
+  readonly #history: TailBuffer<HistoryLine> = new TailBuffer(maxLines);
   #address = '';
   readonly #child: ChildProcess;
   readonly #closed: Promise<unknown>;
-  /** The time that is added to `lastPatience` if the snapshots of its actors outlive it: the time of a drain. */
+  /** The time that is added to `exitTimeoutMs` if the snapshots of its actors outlive it: the time of a drain. */
   readonly #savingMs: number;
   #errors = '';
   readonly #printed = { stdout: '', stderr: '' };
@@ -211,7 +211,7 @@ export class NodeProcess {
     // Under `node --watch`, Node sends messages of its own.
     const left = new Promise<void>((done) => this.#child.on('message', (word) => word === 'left-queues' && done()));
     this.#child.send({ do: 'leave-queues', ms }, () => undefined);
-    await within(Promise.race([left, this.#closed]), { ms: ms + leavingPatience, clock: systemClock });
+    await within(Promise.race([left, this.#closed]), { ms: ms + leaveTimeoutMs, clock: systemClock });
   }
 
   /** Ends it, and everything that it has started. */
@@ -219,8 +219,8 @@ export class NodeProcess {
     for (const held of this.#holding) held.ref();
     for (const [order, ms] of [
       ['end', patience],
-      ['end', lastPatience + this.#savingMs],
-      ['SIGKILL', lastPatience],
+      ['end', exitTimeoutMs + this.#savingMs],
+      ['SIGKILL', exitTimeoutMs],
     ] as const) {
       if (order === 'SIGKILL') this.#child.kill(order);
       // It does not hear signals that somebody may have sent to all processes of a service.
@@ -261,7 +261,7 @@ export class NodeProcess {
     const streams = { stdout, stderr };
     for (const name of outputs)
       streams[name]?.setEncoding('utf8').on('data', (text: string) => {
-        this.#printed[name] = (this.#printed[name] + text).slice(-mostText);
+        this.#printed[name] = (this.#printed[name] + text).slice(-maxText);
         this.#note(text);
         this.#show?.(text, name);
       });
@@ -269,7 +269,7 @@ export class NodeProcess {
   }
 
   #note(text: string): void {
-    this.#errors = (this.#errors + text).slice(-mostText);
+    this.#errors = (this.#errors + text).slice(-maxText);
   }
 
   #heard(text: string): void {

@@ -20,7 +20,7 @@ const endings = ['.cjs', '.json', ...['.js', '.jsx', '.ts', '.tsx'].flatMap((end
  */
 export function sourcesOf(module: string): ReadonlySet<string> {
   const found = new Set([module]);
-  const places: Places = new Map();
+  const places: FileStamps = new Map();
   const aliases = aliasesIn(nearest('tsconfig.json', module));
   // Grows during the loop.
   for (const path of found) {
@@ -32,7 +32,7 @@ export function sourcesOf(module: string): ReadonlySet<string> {
   return found;
 }
 
-function candidates(name: string, from: string, aliases: Aliases, places: Places): string[] {
+function candidates(name: string, from: string, aliases: Aliases, places: FileStamps): string[] {
   if (/^(?:\.{0,2}\/|\.{1,2}$)/.test(name)) {
     const path = resolve(dirname(from), name);
     return [...filesFor(path), ...(existsSync(join(path, 'package.json')) ? exportsOf(path, '.') : [])];
@@ -119,10 +119,10 @@ function settingsIn(file: string): Record<string, unknown> {
 }
 
 /** Where packages were looked for, and the real folder of each that is there. */
-type Places = Map<string, string | undefined>;
+type FileStamps = Map<string, string | undefined>;
 
 /** The files of a linked package that a name may stand for. */
-function entriesOf(name: string, from: string, places: Places): string[] {
+function entriesOf(name: string, from: string, places: FileStamps): string[] {
   const [folder] = /^(?:@[^/]+\/)?[^/]+/.exec(name) ?? [];
   if (folder === undefined) return [];
   for (let dir = from; ; dir = dirname(dir)) {
@@ -199,12 +199,12 @@ export async function* savesOf(
   let last = '';
   let files = new Set<string>() as ReadonlySet<string>;
   const installed = receiptsFor(realPathOf(module) ?? module);
-  const look = (): string => stateOf([...files, ...installed]);
+  const poll = (): string => stateOf([...files, ...installed]);
   for (let isFirst = true; !end.aborted; isFirst = false) {
-    const now = look();
+    const now = poll();
     if (isFirst || (now !== loaded && now === last)) {
       files = sourcesOf(module);
-      loaded = last = look();
+      loaded = last = poll();
       yield files;
     } else {
       last = now;

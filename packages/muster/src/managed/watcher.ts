@@ -7,7 +7,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Warn } from './log.ts';
 
-const lookMs = 250;
+const pollMs = 250;
 
 export interface Reloader {
   readonly end: AbortSignal;
@@ -58,7 +58,7 @@ function isDevelopmentServer(): boolean {
 async function followSaves(module: string, end: AbortSignal, saved: () => void): Promise<void> {
   const began = wallClock();
   const { savesOf } = await import('./sources.ts');
-  const saves = savesOf(module, { end, pause: () => pause(lookMs, { clock: systemClock }) });
+  const saves = savesOf(module, { end, pause: () => pause(pollMs, { clock: systemClock }) });
   const first = await saves.next();
   // A save may have come while this function was loading its code.
   const isNewer = (file: string): boolean => (orUndefined(() => statSync(file).ctimeMs) ?? 0) > began;

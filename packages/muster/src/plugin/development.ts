@@ -11,7 +11,7 @@ import type { Packages } from './packages.ts';
 import type { Plan } from './plan.ts';
 import { nameOf } from './plan.ts';
 
-const lookMs = 250;
+const pollMs = 250;
 
 /**
  * Keeps the bundle of a jobs module up to date under a development server. It lies in `node_modules`, which no
@@ -61,7 +61,7 @@ export class DevelopmentBundle {
         if (messageOf(error) !== trouble) report(messageOf(error));
         trouble = messageOf(error);
       }
-      await pause(lookMs, { clock: systemClock });
+      await pause(pollMs, { clock: systemClock });
     }
     return false;
   }

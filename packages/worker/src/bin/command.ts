@@ -122,14 +122,14 @@ function hasParent({ peers }: WorkerOptions): boolean {
   return peers === 'parent' && process.send !== undefined;
 }
 
-interface ParentOrder {
+interface ParentCommand {
   readonly do?: 'peers' | 'leave-queues' | 'reload';
   readonly peers?: readonly string[];
   readonly ms?: number;
 }
 
-function fromParent(order: ParentOrder['do'], obey: (message: ParentOrder) => void): void {
-  process.on('message', (message: ParentOrder) => {
+function fromParent(order: ParentCommand['do'], obey: (message: ParentCommand) => void): void {
+  process.on('message', (message: ParentCommand) => {
     if (message.do === order) obey(message);
   });
 }

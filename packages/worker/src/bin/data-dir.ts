@@ -10,9 +10,9 @@ import type { NodeOptions } from '../start/extensions.ts';
  * no state.
  */
 export function defaultDataDir(id: string): Pick<NodeOptions, 'dataDir' | 'temporary'> {
-  const usual = `.muster/${id}`;
-  if (!isMissingInProduction(usual)) return { dataDir: usual };
-  const why = `With NODE_ENV=production, node ${id} does not create ${resolve(usual)}, since a deploy would leave it behind.`;
+  const defaultPath = `.muster/${id}`;
+  if (!isMissingInProduction(defaultPath)) return { dataDir: defaultPath };
+  const why = `With NODE_ENV=production, node ${id} does not create ${resolve(defaultPath)}, since a deploy would leave it behind.`;
   const filesRefusal = `${why} Give it a dataDir that lasts, with --data-dir.`;
   const refusal = `${why} Give it a dataDir that lasts with --data-dir, or a database with --logs.`;
   return { dataDir: standInFor(id), temporary: { refusal, filesRefusal } };

@@ -2,10 +2,10 @@ import { write, writeSync } from 'node:fs';
 import { limitExit } from './limit-exit.ts';
 
 /** Maximum size of lines that wait for a slow reader, in characters. Further ones are dropped. */
-const most = 4 * 1024 * 1024;
+const max = 4 * 1024 * 1024;
 
 /** A write takes no further line beyond so many characters, so that it soon ends for a slow reader too. */
-const mostAtOnce = 8 * 1024;
+const maxAtOnce = 8 * 1024;
 
 /** A write that takes so many ms has a reader that does not read. */
 const stuckMs = 1_000;
@@ -40,8 +40,8 @@ export class LineStream {
   }
 
   readonly write = (line: string): void => {
-    if (this.#isClosed || this.#size + line.length > most) return;
-    const hasRoom = (this.#waiting.at(-1)?.length ?? mostAtOnce) < mostAtOnce;
+    if (this.#isClosed || this.#size + line.length > max) return;
+    const hasRoom = (this.#waiting.at(-1)?.length ?? maxAtOnce) < maxAtOnce;
     this.#waiting.push(hasRoom ? `${this.#waiting.pop()}${line}` : line);
     this.#size += line.length;
     if (!this.#isWriting) this.#next();

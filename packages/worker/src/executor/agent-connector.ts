@@ -14,7 +14,7 @@ import { formatObjectKey, IdSource, objectOverhead, parseObjectKey, referencesIn
  * | `getIn` | a timeout in ms (u48, big-endian) and a key | the same |
  * | `exists` | a key | 1 or 0 |
  * | `evict` | a key | nothing |
- * | `keepFile`, `fetchFile` | a `FileOrder` as JSON | the file's key; nothing |
+ * | `keepFile`, `fetchFile` | a `FileCommand` as JSON | the file's key; nothing |
  *
  * The budget is the number of additional bytes that the agent has reserved for objects of this job, with
  * `objectOverhead` for each. Objects within the budget cannot be refused, and the messages of a job stay in order, so
@@ -25,7 +25,7 @@ import { formatObjectKey, IdSource, objectOverhead, parseObjectKey, referencesIn
 export type StoreOperation = 'put' | 'keep' | 'refer' | 'get' | 'getIn' | 'exists' | 'evict';
 
 /** The path lies in the job's `tmpDir`. `budget`: the bytes that all kept files of the node may have. */
-export type FileOrder = { readonly path: string } & ({ readonly budget: number } | { readonly key: string });
+export type FileCommand = { readonly path: string } & ({ readonly budget: number } | { readonly key: string });
 
 /** Sends an operation to the agent. Rejects with its error. */
 export type Ask = (operation: StoreOperation, payload: Uint8Array) => Promise<Uint8Array>;

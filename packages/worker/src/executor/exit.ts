@@ -25,7 +25,7 @@ const asyncShare = 0.8;
 const cleanUpShare = 2 / 3;
 
 /** Work is over after so many looks in a row that find nothing, this many ms apart. Node does not list what its thread pool computes. */
-const looks = { quiet: 3, ms: 4 };
+const polls = { quiet: 3, ms: 4 };
 
 /**
  * Ends an executor as Node ends a program whose event loop is empty. The executor's own sockets would keep Node from
@@ -104,7 +104,7 @@ export class Exit {
     events.removeAllListeners('beforeExit');
     const exportSpans = (): Promise<void> => flushSpans().finally(() => (this.#hasExported = true));
     await Promise.all([this.#call([exportSpans]), this.#runHooks(), this.#call(listeners)]);
-    for (let quiet = 0; listeners.length > 0 && quiet < looks.quiet; quiet = hasMoreThan(before) ? 0 : quiet + 1)
+    for (let quiet = 0; listeners.length > 0 && quiet < polls.quiet; quiet = hasMoreThan(before) ? 0 : quiet + 1)
       await this.#pause();
     return true;
   }
@@ -131,7 +131,7 @@ export class Exit {
   /** The check that follows is outside the timer, which would count as work. */
   #pause(): Promise<void> {
     const { clock } = this.#options;
-    return new Promise((go) => void outside(() => clock.after(looks.ms, () => clock.soon(go))));
+    return new Promise((go) => void outside(() => clock.after(polls.ms, () => clock.soon(go))));
   }
 }
 

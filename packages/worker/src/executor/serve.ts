@@ -22,7 +22,7 @@ import { Outbox } from '../wire/outbox.ts';
 import { keepCompiled } from './compile-cache.ts';
 import { LeftoverCheck } from './leftovers/leftover-check.ts';
 import { countLines } from './count-lines.ts';
-import { wearOf } from './wear.ts';
+import { recycleCheck } from './wear.ts';
 import { warmUp } from './warm-up.ts';
 import { Runtime } from './runtime.ts';
 import { ProcessState } from './leftovers/surroundings.ts';
@@ -220,7 +220,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
       jobs: table,
       quiet: leftovers,
       keepsLeftovers,
-      wears: wearOf(init),
+      wears: recycleCheck(init),
       lazyValues: lazies,
       tell: (...request) => void (blocking ??= new BlockingRequests(requestPipe, codecs)).ask(...request),
       cpuMs,

@@ -2,13 +2,13 @@ import type { Clock } from '@muster/rexi';
 import { failure } from './tasks/failure.ts';
 import type { RunningTask } from './tasks/running-task.ts';
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 /** A process computes if it takes so many ms of processor time between two samples. */
 const busyMs = 50;
 
 /** A job is given up after so many looks in a row, depending on what it may wait for. */
-const maxLooks = { nothing: 3, shared: 60, own: Infinity };
+const maxPolls = { nothing: 3, shared: 60, own: Infinity };
 
 /** The error itself is only in the log, since it may concern another caller. */
 const text =
@@ -21,20 +21,20 @@ const text =
 export function watchStalls(
   host: { readonly clock: Clock; readonly cpuMs: () => number },
   tasks: () => Iterable<RunningTask>,
-  awaitedBy: (task: RunningTask) => keyof typeof maxLooks,
+  awaitedBy: (task: RunningTask) => keyof typeof maxPolls,
 ): void {
-  const looks = new WeakMap<RunningTask, number>();
-  const lookLater = (cpuMs: number): void =>
-    void host.clock.after(lookMs, () => {
+  const polls = new WeakMap<RunningTask, number>();
+  const pollLater = (cpuMs: number): void =>
+    void host.clock.after(pollMs, () => {
       const computes = host.cpuMs() - cpuMs > busyMs;
       for (const task of tasks()) {
         if (task.state !== 'open' || task.job.kind !== undefined || task.resident !== undefined) continue;
         const awaited = computes ? 'own' : awaitedBy(task);
-        const count = awaited === 'own' ? 0 : (looks.get(task) ?? 0) + 1;
-        looks.set(task, count);
-        if (count >= maxLooks[awaited]) task.lose(failure('executor_lost', text));
+        const count = awaited === 'own' ? 0 : (polls.get(task) ?? 0) + 1;
+        polls.set(task, count);
+        if (count >= maxPolls[awaited]) task.lose(failure('executor_lost', text));
       }
-      lookLater(host.cpuMs());
+      pollLater(host.cpuMs());
     });
-  lookLater(host.cpuMs());
+  pollLater(host.cpuMs());
 }

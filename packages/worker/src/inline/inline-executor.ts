@@ -8,7 +8,7 @@ import { TickScheduler } from '../executor/turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { InlineRuntime } from './guest-runtime.ts';
-import type { Hold } from './loop-watch.ts';
+import type { LoopBlock } from './loop-watch.ts';
 import { LoopWatch } from './loop-watch.ts';
 import { ExclusiveRefs } from '../contract/sole-keys.ts';
 
@@ -21,7 +21,7 @@ export interface InlineOptions {
   readonly clock: Clock;
   readonly jobs: ReadonlyMap<string, LoadedJob>;
   /** Jobs have blocked the event loop. */
-  readonly held: (hold: Hold) => void;
+  readonly held: (hold: LoopBlock) => void;
   /** The job ignored its abort and cannot be killed. It continues, but its output is dropped. */
   readonly ignored: (task: Task) => void;
 }

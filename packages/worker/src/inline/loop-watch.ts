@@ -2,7 +2,7 @@ import type { Clock, HoldFacts, Timer } from '@muster/rexi';
 import type { Task } from '../contract/executor.ts';
 
 /** A blocked event loop, and the jobs that may have caused it. */
-export interface Hold {
+export interface LoopBlock {
   readonly ms: number;
   /** One if the cause is known. Otherwise all running ones. */
   readonly tasks: readonly Task[];
@@ -10,7 +10,7 @@ export interface Hold {
 
 export interface LoopWatchOptions {
   readonly clock: Clock;
-  readonly held: (hold: Hold) => void;
+  readonly held: (hold: LoopBlock) => void;
   /** The tasks that have begun and not ended. */
   readonly running: () => readonly Task[];
 }
@@ -63,7 +63,7 @@ export class LoopWatch {
     this.#timer?.cancel();
   }
 
-  #held(hold: Hold): void {
+  #held(hold: LoopBlock): void {
     const { times, longest } = this.facts;
     this.facts = { times: times + 1, longest: Math.max(longest, Math.round(hold.ms)) };
     this.#options.held(hold);
@@ -72,10 +72,10 @@ export class LoopWatch {
   #wait(): void {
     const { clock } = this.#options;
     this.#due = clock.now() + intervalMs;
-    this.#timer = clock.after(intervalMs, () => this.#look());
+    this.#timer = clock.after(intervalMs, () => this.#poll());
   }
 
-  #look(): void {
+  #poll(): void {
     const late = this.#options.clock.now() - this.#due;
     const running = this.#options.running();
     const suspects = [...this.#endedLate.splice(0), ...running].sort((one, other) => one.id - other.id);

@@ -5,7 +5,7 @@ import { urlOf } from '../pool/launcher.ts';
 import { importModule } from '../imprint/typescript.ts';
 import { loadJobs, type LoadModule } from '../job/load.ts';
 import { InlineExecutor } from './inline-executor.ts';
-import type { Hold } from './loop-watch.ts';
+import type { LoopBlock } from './loop-watch.ts';
 import { WithInline } from './with-inline.ts';
 
 export interface OpenInlineOptions {
@@ -16,7 +16,7 @@ export interface OpenInlineOptions {
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
-  readonly held: (hold: Hold) => void;
+  readonly held: (hold: LoopBlock) => void;
   readonly ignored: (task: Task) => void;
   /** Receives warnings. */
   readonly warn: (line: string) => void;

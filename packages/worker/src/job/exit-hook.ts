@@ -19,7 +19,7 @@ export function onExecutorExit(hook: () => unknown): () => void {
   if (!aFunction.holds(hook)) throw badOptions(`onExecutorExit needs a function; got ${shown(hook)}.`);
   const listener = (): unknown => hook();
   // Any number of hooks is fine, so this one must not bring Node's warning of a leak nearer.
-  const most = process.getMaxListeners();
-  process.setMaxListeners(0).on(exitHookEvent, listener).setMaxListeners(most);
+  const max = process.getMaxListeners();
+  process.setMaxListeners(0).on(exitHookEvent, listener).setMaxListeners(max);
   return () => void process.off(exitHookEvent, listener);
 }

@@ -109,7 +109,7 @@ class LoopYielder {
   readonly #ctx: Context;
   /** The number of rows between two readings of the clock. It grows for as long as they are quick. */
   #stride = 1;
-  #lookAt = 1;
+  #checkAt = 1;
   #pausedAt = systemClock.now();
   #pingedAt = this.#pausedAt;
 
@@ -118,12 +118,12 @@ class LoopYielder {
   }
 
   /** Counts a row, and returns whether to pause before the next. */
-  isDue(looks: boolean): boolean {
+  isDue(polls: boolean): boolean {
     this.#rows += 1;
-    if (!looks && this.#rows < this.#lookAt) return false;
+    if (!polls && this.#rows < this.#checkAt) return false;
     const ms = systemClock.now() - this.#pausedAt;
     this.#stride = ms > pingMs ? 1 : Math.min(2 * this.#stride, rowsPerCheck);
-    this.#lookAt = this.#rows + this.#stride;
+    this.#checkAt = this.#rows + this.#stride;
     return ms >= (this.#rows < rowsPerCheck ? pingMs : maxTickMs);
   }
 

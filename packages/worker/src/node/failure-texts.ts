@@ -7,7 +7,7 @@ import { lineCodec } from '../log/line-codec.ts';
 import { maxShownArgs } from '../wire/report.ts';
 
 /** Characters, and the number of causes. */
-const most = { head: 1_000, stack: 4_000, cause: 1_000, causes: 5, line: 300, args: 1_000 };
+const maxShown = { head: 1_000, stack: 4_000, cause: 1_000, causes: 5, line: 300, args: 1_000 };
 
 /** A copy, since a slice would keep the whole text in memory. It also has no half of a surrogate pair, which could not be sent. */
 export function clipped(text: string, max: number): string {
@@ -26,14 +26,14 @@ export function errorTexts(error: unknown, showsData: boolean): Pick<FailureFact
   for (const one of found) {
     if (!(one instanceof Error)) continue;
     const { cause, errors } = one as { readonly cause?: unknown; readonly errors?: unknown };
-    for (const inner of [cause, ...(Array.isArray(errors) ? (errors.slice(0, most.causes) as unknown[]) : [])])
-      if (inner !== undefined && found.size <= most.causes) found.add(inner);
+    for (const inner of [cause, ...(Array.isArray(errors) ? (errors.slice(0, maxShown.causes) as unknown[]) : [])])
+      if (inner !== undefined && found.size <= maxShown.causes) found.add(inner);
   }
   const causes = [...found].slice(1).map((cause) => {
-    if (cause instanceof Error) return stackOf(cause, most.cause);
-    return showsData || typeof cause === 'string' ? valueText(cause, most.cause) : 'a value that is no error';
+    if (cause instanceof Error) return stackOf(cause, maxShown.cause);
+    return showsData || typeof cause === 'string' ? valueText(cause, maxShown.cause) : 'a value that is no error';
   });
-  const stack = stackOf(error, most.stack);
+  const stack = stackOf(error, maxShown.stack);
   const where = thrownAt([stack, ...causes].join('\n'));
   return { ...(where !== undefined && { where }), stack, ...(causes.length > 0 && { causes }) };
 }
@@ -47,19 +47,19 @@ function stackOf({ name, message, stack }: Error, max: number): string {
   const frames = text.indexOf('\n    at ');
   const head = frames < 0 ? text || `${name}: ${message}` : text.slice(0, frames);
   const rest = frames < 0 ? '' : text.slice(frames, frames + 4 * max).replaceAll(ownFrames, '');
-  return clipped(clipped(head, rest === '' ? max : Math.min(most.head, max / 2)) + rest, max);
+  return clipped(clipped(head, rest === '' ? max : Math.min(maxShown.head, max / 2)) + rest, max);
 }
 
 export function lineText(packed: Uint8Array): string {
   const { message = 'an invalid line', fields } = (decoded(packed) ?? {}) as { message?: unknown; fields?: unknown };
-  const text = valueText(message, most.line);
-  return fields === undefined ? text : clipped(`${text} ${valueText(fields, most.line)}`, most.line);
+  const text = valueText(message, maxShown.line);
+  return fields === undefined ? text : clipped(`${text} ${valueText(fields, maxShown.line)}`, maxShown.line);
 }
 
 export function argsText(packed: Uint8Array): string | undefined {
   if (packed.length > maxShownArgs) return `${packed.length} bytes, too many to show`;
   const args = decoded(packed);
-  return args === undefined ? undefined : valueText(args, most.args);
+  return args === undefined ? undefined : valueText(args, maxShown.args);
 }
 
 function valueText(value: unknown, max: number): string {

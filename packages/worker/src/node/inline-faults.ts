@@ -1,5 +1,5 @@
 import type { Task } from '../contract/executor.ts';
-import type { Hold } from '../inline/loop-watch.ts';
+import type { LoopBlock } from '../inline/loop-watch.ts';
 import type { Log } from '../log/log.ts';
 import type { Exits } from './jobs/exits.ts';
 
@@ -17,7 +17,7 @@ export class InlineFaults {
   }
 
   /** One line for all, and one failure for each kind of job: there may be hundreds of them. */
-  held({ ms, tasks }: Hold): void {
+  held({ ms, tasks }: LoopBlock): void {
     const time = Math.round(ms);
     const kinds = [...new Map(tasks.map((task) => [task.job, task])).values()];
     const [one] = kinds;

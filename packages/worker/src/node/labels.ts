@@ -1,12 +1,12 @@
 /** Names and values that describe a node, e.g. `{ zone: 'a' }`. */
 export type Labels = Readonly<Record<string, string>>;
 
-const most = 32;
+const max = 32;
 
 /** Validates the labels of a node. Returns the reason why they are invalid, or undefined. */
 export function flawOf(labels: Labels): string | undefined {
   const all = Object.entries(labels);
-  if (all.length > most) return `A node may have at most ${most} labels; got ${all.length}.`;
+  if (all.length > max) return `A node may have at most ${max} labels; got ${all.length}.`;
   const invalid = all.find(([name, value]) => !isName(name) || !isValue(value));
   if (invalid === undefined) return undefined;
   return `Invalid label "${invalid.join('=')}"; use NAME=VALUE, each with 1 to 64 characters of A-Z a-z 0-9 . _ / -, e.g. zone=a.`;

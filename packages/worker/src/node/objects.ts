@@ -18,7 +18,7 @@ import {
   PeerResolver,
   StoreError,
 } from '@muster/store';
-import type { FileOrder } from '../executor/agent-connector.ts';
+import type { FileCommand } from '../executor/agent-connector.ts';
 import { maxObjectBytes } from '../wire/inbox.ts';
 import type { Draining, HandOver } from '../contract/hand-over.ts';
 import type { Job } from './jobs/job.ts';
@@ -182,13 +182,13 @@ export class Objects implements HandOver {
         return Buffer.alloc(0);
       case 'keepFile':
       case 'fetchFile':
-        return Buffer.from(await this.#operateOnFile(job, JSON.parse(key) as FileOrder));
+        return Buffer.from(await this.#operateOnFile(job, JSON.parse(key) as FileCommand));
       default:
         throw new ClusterError('protocol_error', `An executor requested the unknown store operation "${operation}".`);
     }
   }
 
-  async #operateOnFile(job: Job, order: FileOrder): Promise<string> {
+  async #operateOnFile(job: Job, order: FileCommand): Promise<string> {
     const { identity, address } = this.#options;
     const { session, counter, executor } = job;
     const path = resolve(order.path);

@@ -31,7 +31,7 @@ import type { Extension } from './extension.ts';
 import type { Health, Phase } from './health/health.ts';
 import { healthOf } from './health/health.ts';
 import type { HealthAddress, HealthServer } from './health/health-server.ts';
-import { metricsPlace, serveHealth } from './health/health-server.ts';
+import { metricsEndpoint, serveHealth } from './health/health-server.ts';
 import { InlineFaults } from './inline-faults.ts';
 import { NodeKeys } from './keys.ts';
 import { LaneWatch } from './lanes/lane-watch.ts';
@@ -243,7 +243,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
 
   #children(): ChildSpec[] {
     const { health, dial = [] } = this.#options;
-    const { own, besideHealth } = metricsPlace(this.#options);
+    const { own, besideHealth } = metricsEndpoint(this.#options);
     const parts: ChildSpec[] = [
       { id: 'executors', start: () => this.#startExecutors(), startMs: 'infinity', shutdown: 'infinity' },
       { id: 'lanes', kind: 'supervisor', start: () => this.#startLanes() },

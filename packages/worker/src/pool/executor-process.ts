@@ -313,7 +313,7 @@ export class ExecutorProcess implements PooledExecutor {
   /** The exceeded limit. Undefined: it did not die because of one. */
   #breach(code: number | null, signal: NodeJS.Signals | null): Breach | undefined {
     if (signal === 'SIGABRT' || code === aborted) return heapBreach(this.#spawned.cwd, this.#spawnLimits);
-    const most = signal === 'SIGKILL' && this.#memory?.starved === true ? this.#memory.most : undefined;
+    const most = signal === 'SIGKILL' && this.#memory?.starved === true ? this.#memory.maxBytes : undefined;
     return most === undefined ? undefined : { limit: 'memory', used: most, most };
   }
 

@@ -70,7 +70,7 @@ describe.each(versions)('A cgroup ($version) of an executor', ({ limit, none, un
     expect(s.read(unswapped[0])).toBe(unswapped[1]);
     group.lift();
     expect(await s.limitedTo(none)).toBe(true);
-    expect(group.most).toBeUndefined();
+    expect(group.maxBytes).toBeUndefined();
   });
 
   it('leaves room for files in memory that an earlier job has left', async () => {
@@ -79,7 +79,7 @@ describe.each(versions)('A cgroup ($version) of an executor', ({ limit, none, un
     const { group } = s;
     group.limit(160 * mebi);
     expect(await s.limitedTo(String(210 * mebi))).toBe(true);
-    expect(group.most).toBe(160 * mebi);
+    expect(group.maxBytes).toBe(160 * mebi);
   });
 
   it('has the last limit if limits change faster than the kernel accepts them', async () => {
@@ -121,7 +121,7 @@ describe.each(versions)('A cgroup ($version) of an executor', ({ limit, none, un
     const { group } = s;
     rmSync(s.dir, { recursive: true });
     group.limit(160 * mebi);
-    expect([group.starved, group.most]).toEqual([false, 160 * mebi]);
+    expect([group.starved, group.maxBytes]).toEqual([false, 160 * mebi]);
   });
 });
 

@@ -42,7 +42,7 @@ const dialects: readonly Dialect[] = [
 export class MemoryGroup {
   readonly #dir: string;
   readonly #dialect: Dialect;
-  #most: number | undefined;
+  #maxBytes: number | undefined;
   /** Bytes of files in memory that were there when the limit was set: an earlier job has left them, as in /dev/shm. */
   #left = 0;
   /** The last value that was written to the kernel; empty: none yet. */
@@ -63,26 +63,26 @@ export class MemoryGroup {
   }
 
   /** Bytes that its processes may have together. */
-  get most(): number | undefined {
-    return this.#most;
+  get maxBytes(): number | undefined {
+    return this.#maxBytes;
   }
 
   /** Whether the kernel has ended one of them for the limit that is set. */
   get starved(): boolean {
-    return this.#most !== undefined && this.#count('killed') > this.#killed && this.#count('met') > 0;
+    return this.#maxBytes !== undefined && this.#count('killed') > this.#killed && this.#count('met') > 0;
   }
 
-  limit(most: number): void {
+  limit(maxBytes: number): void {
     this.#killed = this.#count('killed');
     this.#left = this.#count('files');
-    this.#most = most;
+    this.#maxBytes = maxBytes;
     void this.#tell();
   }
 
   /** They may have as much as they like. At once, which costs the kernel nothing: the next job may begin in this very turn. */
   lift(): void {
-    if (this.#most === undefined) return;
-    this.#most = undefined;
+    if (this.#maxBytes === undefined) return;
+    this.#maxBytes = undefined;
     if (this.#telling) return; // A write in flight would arrive later, so this one follows it.
     this.#told = this.#text;
     try {
@@ -105,7 +105,7 @@ export class MemoryGroup {
   }
 
   get #text(): string {
-    return this.#most === undefined ? this.#dialect.none : String(this.#most + this.#left);
+    return this.#maxBytes === undefined ? this.#dialect.none : String(this.#maxBytes + this.#left);
   }
 
   /** If the kernel refuses, sampling enforces the limit: the group is gone, or already exceeds it. */

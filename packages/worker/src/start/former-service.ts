@@ -59,7 +59,7 @@ async function keepCopiesOut(logs: ActorLogs, log: Log, waits: { clock: Clock; s
   const told = new Set<string>();
   let nodesEnd: number | undefined;
   let rollEnd: number | undefined;
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const store = await logs.unchecked();
     nodesEnd = await showNodes(store, nodesEnd);
     const newest = await withLog(store, directoryLog, newestOf);
@@ -76,7 +76,7 @@ async function keepCopiesOut(logs: ActorLogs, log: Log, waits: { clock: Clock; s
     );
   };
   while (!waits.signal.aborted) {
-    await look().catch(() => undefined); // The store reports its own outages.
+    await poll().catch(() => undefined); // The store reports its own outages.
     await pause(heartbeatMs, waits);
   }
 }

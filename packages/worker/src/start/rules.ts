@@ -11,7 +11,7 @@ export interface Embedding {
   readonly startRunner: () => RunnerChild;
 }
 
-interface Place extends Pick<StorageOptions, 'copies' | 'logs'> {
+interface StartContext extends Pick<StorageOptions, 'copies' | 'logs'> {
   readonly embedding?: Embedding;
   readonly hasService?: boolean;
 }
@@ -20,7 +20,7 @@ interface Place extends Pick<StorageOptions, 'copies' | 'logs'> {
  * Derives a node's rules from how it was started: alone, for a service, or inside one. Code below this folder sees
  * only the rules.
  */
-export function rulesOf({ embedding, hasService, copies, logs }: Place): NodeRules {
+export function rulesOf({ embedding, hasService, copies, logs }: StartContext): NodeRules {
   const hasCopies = copies !== undefined && logs?.kind === 'postgres';
   if (embedding === undefined) return { wakesActors: !hasService, hasCopies };
   return {

@@ -228,10 +228,10 @@ function unpacked(bytes: Uint8Array): unknown {
   return bytes.length === 0 ? undefined : codec.unpack(bytes);
 }
 
-function batches(rows: readonly unknown[], most: number): { bytes: Uint8Array; count: number }[] {
+function batches(rows: readonly unknown[], max: number): { bytes: Uint8Array; count: number }[] {
   const all: { bytes: Uint8Array; count: number }[] = [];
-  for (let at = 0; at < rows.length; at += most) {
-    const some = rows.slice(at, at + most);
+  for (let at = 0; at < rows.length; at += max) {
+    const some = rows.slice(at, at + max);
     all.push({ bytes: codec.packRows(some.map((row) => codec.snapshot(row))), count: some.length });
   }
   return all;

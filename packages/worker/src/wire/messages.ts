@@ -201,7 +201,7 @@ export interface Drop {
 }
 
 /** An idle executor is to run its exit hooks, and end. It is killed after `ms`. */
-interface ExitOrder {
+interface ExitCommand {
   readonly type: 'exit';
   readonly ms: number;
 }
@@ -213,7 +213,7 @@ interface Flush {
 }
 
 export type ToExecutor =
-  | ExitOrder
+  | ExitCommand
   | Flush
   | Init
   | RunMessage

@@ -16,7 +16,7 @@ const loadAuthority = () => import('@muster/rexi/certificates');
 const day = 86_400_000;
 /** Clocks differ: a new certificate must be valid at once on every machine. */
 const leeway = 3_600_000;
-const leastAuthorityDays = 365;
+const minAuthorityDays = 365;
 
 /** A new certificate. */
 interface Row {
@@ -84,7 +84,7 @@ async function authorityIn(dir: string, days: number): Promise<Authority> {
     const text = `${dir} has only one of ca.pem and ca.key. Add the other one, or use another directory.`;
     throw new ClusterError('bad_options', text);
   }
-  const made = Authority.create(validity(Math.max(days, leastAuthorityDays)));
+  const made = Authority.create(validity(Math.max(days, minAuthorityDays)));
   save(file, made);
   return made;
 }

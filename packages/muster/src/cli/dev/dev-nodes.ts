@@ -5,7 +5,7 @@ import { inheritedFlags } from '@muster/worker';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { ClusterDirectory } from '../../managed/directory.ts';
-import type { Place } from '../../managed/in-process.ts';
+import type { NodeSettings } from '../../managed/in-process.ts';
 import { InProcessNodes } from '../../managed/in-process.ts';
 import { sharedSnapshots } from '../../managed/kept-directory.ts';
 import { Lifecycle } from '../../managed/lifecycle.ts';
@@ -134,7 +134,7 @@ function placesOf(
   { secret, count, port, data, files, logs, tell }: DevOptions,
   dir: string,
   snapshots: string,
-): Place[] {
+): NodeSettings[] {
   const addresses = Array.from({ length: count }, (_, at) => `ws://127.0.0.1:${port + at}`);
   const isTemporary = data === undefined && logs?.kind !== 'memory';
   const refusal = 'State would not last, since the folder .muster cannot be written. Name another with --data.';

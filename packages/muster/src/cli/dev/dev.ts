@@ -60,7 +60,7 @@ export const dev = command({
     const { port } = args;
     const logs = args.logs === undefined ? undefined : logsAt(args.logs);
     // With a server, several may run at once. Logs in memory say that nothing has to last.
-    const data = args.data ?? (logs === undefined || logs.kind === 'lmdb' ? await usualFolder() : undefined);
+    const data = args.data ?? (logs === undefined || logs.kind === 'lmdb' ? await defaultFolder() : undefined);
     const debugPort = args['inspect-port'] ?? (args.inspect ? 9_229 : undefined);
     const needed = data === undefined ? 0 : await neededNodes(data);
     const count = args.count ?? Math.max(needed, debugPort === undefined ? 2 : 1);
@@ -72,7 +72,7 @@ export const dev = command({
       directory: args.directory,
       leftovers: args.leftovers,
       logs,
-      files: isSharedKind(logs?.kind ?? '') && data === undefined ? await usualFolder() : undefined,
+      files: isSharedKind(logs?.kind ?? '') && data === undefined ? await defaultFolder() : undefined,
       tell: (text: string) => terminal.err(`${text}\n`),
       data:
         data === undefined ? undefined : await waitFor(keptDirectory(data, count, '--count', changes.drain), terminal),
@@ -149,7 +149,7 @@ function logsAt(place: string): NonNullable<NodeOptions['logs']> {
 }
 
 /** It is apart from that of `Cluster.start`, so that both can run. Undefined: it cannot be written. */
-function usualFolder(): Promise<string | undefined> {
+function defaultFolder(): Promise<string | undefined> {
   return makeOwnFolder().then(
     () => resolve('.muster', 'dev'),
     () => undefined,
@@ -208,7 +208,7 @@ interface Page {
   close(): Promise<void>;
 }
 
-const usualPort = 7_190;
+const defaultPort = 7_190;
 
 /** Serves the dashboard at its usual address, or at another port if that one is in use. It can only look. */
 async function openPage(nodes: readonly string[], secret: string): Promise<Page> {
@@ -216,7 +216,7 @@ async function openPage(nodes: readonly string[], secret: string): Promise<Page>
   const observer = operate({ nodes, secret, role: 'observer', id: 'dev' });
   const serve = (port: number): ReturnType<typeof serveDashboard> =>
     serveDashboard({ observer, listen: `127.0.0.1:${port}` });
-  const server = await serve(usualPort).catch(() => serve(0));
+  const server = await serve(defaultPort).catch(() => serve(0));
   return {
     url: server.url,
     async close() {

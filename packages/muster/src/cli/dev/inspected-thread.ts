@@ -3,7 +3,7 @@
 import { Session } from 'node:inspector';
 import { parentPort, workerData } from 'node:worker_threads';
 import { WebSocket } from 'ws';
-import type { Order } from './one-target.ts';
+import type { ExecutorCommand } from './one-target.ts';
 
 const { address, left } = workerData as { readonly address: string; readonly left: Int32Array };
 const socket = new WebSocket(address, { maxPayload: 0 });
@@ -18,7 +18,7 @@ function detach(): void {
 }
 
 socket.on('message', (data: Buffer) => {
-  const order = JSON.parse(data.toString()) as Order;
+  const order = JSON.parse(data.toString()) as ExecutorCommand;
   if (order === 'begin') return begin();
   if (order === 'detach') return detach();
   if (session === undefined) {

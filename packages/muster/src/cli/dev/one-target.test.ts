@@ -1,6 +1,6 @@
 import { systemClock } from '@muster/base';
 import { describe, expect, it, vi } from 'vitest';
-import type { Message, Order } from './one-target.ts';
+import type { Message, ExecutorCommand } from './one-target.ts';
 import { InspectorMultiplexer } from './one-target.ts';
 
 /** A target with a debugger, and executors that answer everything. */
@@ -9,7 +9,7 @@ function debugged() {
   const seen: Message[] = [];
   target.attach((message) => void seen.push(message));
   const add = () => {
-    const orders: Order[] = [];
+    const orders: ExecutorCommand[] = [];
     const executor = target.add((order) => {
       orders.push(order);
       if (typeof order === 'object') queueMicrotask(() => executor.heard({ id: order.id ?? 0, result: {} }));

@@ -21,11 +21,11 @@ interface Request extends Message {
 }
 
 /** A command for an executor. `begin`: it may load the jobs. `detach`: the debugger has left. */
-export type Order = Request | 'begin' | 'detach';
+export type ExecutorCommand = Request | 'begin' | 'detach';
 
 interface Executor {
   readonly number: number;
-  readonly send: (order: Order) => void;
+  readonly send: (order: ExecutorCommand) => void;
   readonly asked: Map<number, (answer: Message) => void>;
   /** By the executor's own ids. */
   readonly scripts: Map<string, Script>;

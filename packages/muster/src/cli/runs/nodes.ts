@@ -17,19 +17,19 @@ import { nodeLog } from '../../managed/log.ts';
 import { inScratch, settingsOf } from '../../managed/settings.ts';
 
 /** The flags that say where the runs are. */
-export const placeFlags = {
+export const nodeFlags = {
   ...serviceFlags('a node on this machine while the command runs'),
   ...group('Nodes', { data: option('DIR', 'where the node on this machine keeps runs (default .muster)') }),
 };
 
-export type Place = Given<typeof placeFlags>;
+export type NodeFlags = Given<typeof nodeFlags>;
 
-export const placeOptions = Object.keys(placeFlags) as (keyof typeof placeFlags)[];
+export const placeOptions = Object.keys(nodeFlags) as (keyof typeof nodeFlags)[];
 
 /** The same arguments with absolute paths, which hold in any directory. */
-export function withPlaces<Line extends Place>(args: Line): Line {
+export function withPlaces<Line extends NodeFlags>(args: Line): Line {
   const placed: Record<string, unknown> = { ...args, data: args.data ?? (args.nodes ? undefined : '.muster') };
-  for (const [name, { value }] of Object.entries(placeFlags)) {
+  for (const [name, { value }] of Object.entries(nodeFlags)) {
     const path = placed[name];
     if ((value === 'FILE' || value === 'DIR') && typeof path === 'string' && path !== '-') placed[name] = resolve(path);
   }
@@ -65,8 +65,8 @@ export interface Checkpoints {
 }
 
 /** Milliseconds that a command waits for another one that starts, ends or only reads, and between two polls. */
-const patience = 30_000;
-const lookMs = 100;
+const timeoutMs = 30_000;
+const pollMs = 100;
 
 /**
  * Connects for as long as the work takes. Without `jobs`, runs can only be looked at, also on the node of another command. If that
@@ -74,7 +74,7 @@ const lookMs = 100;
  * @throws ClusterError
  */
 export async function withNodes<T>(
-  args: Place,
+  args: NodeFlags,
   jobs: Checkpoints | undefined,
   terminal: Terminal,
   work: (cluster: Cluster) => Promise<T>,
@@ -91,7 +91,7 @@ export async function withNodes<T>(
 }
 
 async function onNodes<T>(
-  args: Place,
+  args: NodeFlags,
   jobs: Checkpoints | undefined,
   terminal: Terminal,
   work: (cluster: Cluster) => Promise<T>,
@@ -108,10 +108,10 @@ async function onNodes<T>(
     throw badUsage(
       `With NODE_ENV=production, Muster does not create ${dir}, since a deploy would leave it behind. Create it, or name a folder that lasts with --data.`,
     );
-  for (let began = systemClock.now(); ; await sleep(lookMs)) {
+  for (let began = systemClock.now(); ; await sleep(pollMs)) {
     const pid = await ownerOf(nodeIn(dir));
     const found = find(dir, pid);
-    const isLate = systemClock.now() - began > patience || terminal.end.aborted;
+    const isLate = systemClock.now() - began > timeoutMs || terminal.end.aborted;
     if (pid !== undefined && (isLate || (jobs !== undefined && found !== undefined && found.isBrief !== true)))
       throw badUsage(
         `--data ${dir}: another command (process ${pid}) runs its node there; wait for it, or name another directory.`,
@@ -136,7 +136,7 @@ async function asGuest<T>(dir: string, found: Found, work: (cluster: Cluster) =>
     await using cluster = await connect({ nodes: [found.address], secret: found.secret });
     // Requests would wait for the node to come back.
     const closeWithNode = async (): Promise<void> => {
-      while (await isThere()) await sleep(lookMs, undefined, { signal: over.signal });
+      while (await isThere()) await sleep(pollMs, undefined, { signal: over.signal });
       await cluster.close();
     };
     closeWithNode().catch(() => undefined);
@@ -182,7 +182,7 @@ async function alone<T>(
   const node = await nodes.start(settings, place).catch(async (error: unknown) => {
     if (!(error instanceof ClusterError && error.text.includes('is used by the running node'))) throw error;
     // Two commands that start together may both give way.
-    await sleep(randomInt(3 * lookMs));
+    await sleep(randomInt(3 * pollMs));
   });
   if (node === undefined) return undefined;
   // Other commands would report the end as an error.

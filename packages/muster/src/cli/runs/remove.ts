@@ -6,14 +6,14 @@ import type { ListedRun } from '@muster/engine';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { timeSpan, type Terminal } from '../command.ts';
-import type { Checkpoints, Place } from './nodes.ts';
+import type { Checkpoints, NodeFlags } from './nodes.ts';
 import { withNodes } from './nodes.ts';
 import { commandOf, entryOf, secretsOf, waitingOn } from './run.ts';
 
 type Entry = Pick<ListedRun, 'name' | 'command'>;
 
 /** Resolves with the exit code. */
-export async function remove(args: Place, age: string | undefined, terminal: Terminal): Promise<number> {
+export async function remove(args: NodeFlags, age: string | undefined, terminal: Terminal): Promise<number> {
   const [, name] = args.words;
   if ((name === undefined) === (age === undefined))
     throw badUsage('Name one run or an age, as in muster runs remove release, or muster runs remove --older-than 30d.');

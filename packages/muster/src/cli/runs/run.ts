@@ -29,7 +29,7 @@ import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
 import { command, type Terminal } from '../command.ts';
 import { located } from '../whereabouts.ts';
-import { placeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
+import { nodeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { LiveRegion, lineOf, treeLines } from './tree.ts';
 
 /** The flags that `muster runs resume` passes on. */
@@ -62,7 +62,7 @@ const flags = {
   'dry-run': toggle('runs the checkpoints without keeping their changes'),
   'keep-going': toggle('after a failure, runs what does not wait for the failed checkpoint'),
   'take-over': toggle('takes the run from a process that still has it'),
-  ...placeFlags,
+  ...nodeFlags,
 };
 
 type Arguments = Given<typeof flags>;
@@ -219,8 +219,8 @@ async function execute(
 
 /** The options that another command in this directory needs to find the same runs. */
 function placeOf(args: Arguments): string[] {
-  const isUsual = args.data === resolve('.muster');
-  return wordsOf(args, isUsual ? placeOptions.filter((name) => name !== 'data') : placeOptions);
+  const isDefault = args.data === resolve('.muster');
+  return wordsOf(args, isDefault ? placeOptions.filter((name) => name !== 'data') : placeOptions);
 }
 
 function forShell(words: readonly string[]): string {

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { command, printSaid, type Command, type Terminal } from '../command.ts';
 import { located, locatedAtAnyCopy } from '../whereabouts.ts';
 import { inScratch } from '../../managed/settings.ts';
-import { placeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
+import { nodeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { remove } from './remove.ts';
 import { entryOf, resumeFlags, run as runCommand } from './run.ts';
 import { LiveRegion, lineOf, statusOf, timeText, treeLines } from './tree.ts';
@@ -18,7 +18,7 @@ const flags = {
   'older-than': option('AGE', 'for remove: all runs that nobody has executed for so long: 30d, 12h, 5m'),
   json: toggle('prints the list as one JSON document'),
   ...group('For resume', resumeFlags),
-  ...placeFlags,
+  ...nodeFlags,
 };
 
 type Arguments = Given<typeof flags>;

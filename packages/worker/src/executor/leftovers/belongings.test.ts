@@ -8,7 +8,7 @@ const open = { holder: ended, what: 'a timer', isOpen: () => true };
 function foundAt(owners: ResourceOwners, isIdle: boolean, before: (now: number) => void = () => undefined) {
   for (let now = 0; now < 10_000; now += 100) {
     before(now);
-    if (owners.look(now, isIdle) !== undefined) return now;
+    if (owners.poll(now, isIdle) !== undefined) return now;
   }
   return 'never';
 }

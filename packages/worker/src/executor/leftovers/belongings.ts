@@ -41,7 +41,7 @@ export interface Activity {
 export const lateGrace = 5_000;
 
 /** Closing takes a few turns of the event loop, which last long in a busy process. So the number of polls counts too, not only the time. */
-const minLooks = 3;
+const minPolls = 3;
 
 /** Activity within this time in ms is one occasion, such as a last request. A second occasion is work that goes on. */
 const occasionMs = 1_000;
@@ -61,7 +61,7 @@ export class ResourceOwners {
   readonly #byHolder: WeakMap<Holder, Set<OwnedResource>> = new WeakMap();
   #limit = sweepFrom;
   /** Resources of ended holders: when the first poll found them, and how many polls have. */
-  #suspects: Map<OwnedResource, { readonly since: number; readonly looks: number }> = new Map();
+  #suspects: Map<OwnedResource, { readonly since: number; readonly polls: number }> = new Map();
   readonly #activities: Map<Holder, Activity[]> = new Map();
   readonly #firstActive: WeakMap<Holder, number> = new WeakMap();
 
@@ -133,26 +133,26 @@ export class ResourceOwners {
   }
 
   /** Describes work that has gone on for too long. Undefined: nothing. */
-  look(now: number, isIdle: boolean): string | undefined {
+  poll(now: number, isIdle: boolean): string | undefined {
     const before = this.#suspects.keys();
-    const left = this.#lookAtBelongings(now, isIdle);
+    const left = this.#pollResources(now, isIdle);
     const late = [...before, ...this.#suspects.keys()].filter(({ isLate }) => isLate === true);
-    return left ?? this.#lookAtActivities(now, new Set(late.map(({ holder }) => holder)));
+    return left ?? this.#pollActivities(now, new Set(late.map(({ holder }) => holder)));
   }
 
-  #lookAtBelongings(now: number, isIdle: boolean): string | undefined {
+  #pollResources(now: number, isIdle: boolean): string | undefined {
     const before = this.#suspects;
     this.#suspects = new Map();
     for (const resource of this.#ofEnded()) {
-      const { since, looks } = before.get(resource) ?? { since: now, looks: 0 };
+      const { since, polls } = before.get(resource) ?? { since: now, polls: 0 };
       const grace = isIdle && resource.isDoubtful !== true ? 0 : (resource.grace ?? 0);
-      if (looks + 1 >= minLooks && now - since >= grace) return leftBehind(resource);
-      this.#suspects.set(resource, { since, looks: looks + 1 });
+      if (polls + 1 >= minPolls && now - since >= grace) return leftBehind(resource);
+      this.#suspects.set(resource, { since, polls: polls + 1 });
     }
     return undefined;
   }
 
-  #lookAtActivities(now: number, requesting: ReadonlySet<Holder>): string | undefined {
+  #pollActivities(now: number, requesting: ReadonlySet<Holder>): string | undefined {
     const noted = [...this.#activities];
     this.#activities.clear();
     for (const [holder, activities] of noted) {

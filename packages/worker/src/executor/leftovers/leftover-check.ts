@@ -34,13 +34,13 @@ const releaseMs = 10;
 const killedMs = 2;
 
 /** Time between two polls in ms: after a job or while something is suspect, and while only idle connections are left. */
-const lookMs = { soon: 100, idle: 1_000 };
+const pollMs = { soon: 100, idle: 1_000 };
 
 /** How long the thread pool is followed after the last sign of a failed job, while other jobs run. In ms. */
 const afterFailureMs = 3_000;
 
 /** A program that was told to end may be found by so many looks. */
-const maxProgramLooks = 3;
+const maxProgramPolls = 3;
 
 /** The most that successful jobs may leave in one executor: timers and requests, open handles, and threads among those. */
 const maxAllowed = { resources: 10_000, handles: 256, threads: 32 };
@@ -121,14 +121,14 @@ export class LeftoverCheck {
   #spoiledBy: string | undefined;
   /** The holder of work that any job may have caused. */
   readonly #anybody: Holder;
-  #look: { readonly timer: Timer; readonly ms: number } | undefined;
+  #poll: { readonly timer: Timer; readonly ms: number } | undefined;
   /** Number of jobs that have ended. */
   #ends = 0;
   /** Whether a shared job has ended since the last check. */
   #isUnchecked = false;
   /** Bytes that had arrived on connections at the last poll, if no job has run since. */
   #received: number | undefined;
-  #programLooks = 0;
+  #programPolls = 0;
   #programsSeenAt = -Infinity;
   /** The last job that has started something while its promises were not tracked. */
   #stray: Holder | undefined;
@@ -154,7 +154,7 @@ export class LeftoverCheck {
         if (!isDue(holder) || isLoadingNativeStrings()) return;
         if (holder.hasFailed === true) this.#failedAt = options.clock.now();
         this.#owners.note(holder, { ...activity, callSite: this.#callSites.here() });
-        this.#lookAfter(lookMs.soon);
+        this.#pollAfter(pollMs.soon);
       },
     };
     this.#childProcesses = new ChildProcesses({
@@ -221,7 +221,7 @@ export class LeftoverCheck {
     this.#ends += 1;
     this.#isUnchecked ||= !isChecked;
     this.#received = undefined;
-    this.#lookAfter(lookMs.soon);
+    this.#pollAfter(pollMs.soon);
     if (job.mayLeave === true && this.#owners.has(job, endsByItself)) this.#tellUnfinished(true);
     if (job.isCutOff !== true || !this.#hasLeftHelpers) return;
     this.#spoiledBy = `${job.title} has ended early, and a thread or program that another job left may still work for it`;
@@ -356,7 +356,7 @@ export class LeftoverCheck {
     else tell('spoiled', `jobs have left more than ${handles} open handles behind`, false);
   }
 
-  #lookAtBounds(): string | undefined {
+  #pollBounds(): string | undefined {
     const allowed = this.#allows ? this.#owners.allowed : [];
     const last = allowed.findLast(({ callSite }) => callSite !== undefined);
     if (allowed.length <= maxAllowed.resources) return undefined;
@@ -399,30 +399,30 @@ export class LeftoverCheck {
     tell(why === undefined ? 'clean' : 'spoiled', why ?? '', hasOpened);
   }
 
-  #lookAfter(ms: number): void {
-    if (this.#look !== undefined && this.#look.ms <= ms) return;
-    this.#look?.timer.cancel();
-    this.#look = { ms, timer: outside(() => this.#options.clock.after(ms, () => this.#lookNow())) };
+  #pollAfter(ms: number): void {
+    if (this.#poll !== undefined && this.#poll.ms <= ms) return;
+    this.#poll?.timer.cancel();
+    this.#poll = { ms, timer: outside(() => this.#options.clock.after(ms, () => this.#pollNow())) };
   }
 
-  #lookNow(): void {
+  #pollNow(): void {
     const { clock, found } = this.#options;
     const isIdle = this.#anybody.isOver;
     // Work that ran while jobs did may have been theirs.
     if (!isIdle || this.#received === undefined) this.#owners.forgive(this.#anybody);
-    const hasConnections = isIdle && this.#lookAtConnections();
-    this.#look = undefined;
+    const hasConnections = isIdle && this.#pollConnections();
+    this.#poll = undefined;
     if (this.#suspects !== 'none') this.#threadPool?.follow();
     this.#tellUnfinished(this.#allows && this.#owners.unfinished.length > 0);
-    const why = this.#owners.look(clock.now(), isIdle) ?? this.#lookAtPrograms() ?? this.#lookAtBounds();
+    const why = this.#owners.poll(clock.now(), isIdle) ?? this.#pollPrograms() ?? this.#pollBounds();
     if (why !== undefined) return found(why);
     if (isIdle && this.#isUnchecked) this.#checkShared();
-    if (this.#owners.hasSuspects || this.#childProcesses.isDue) this.#lookAfter(lookMs.soon);
-    else if (hasConnections || this.#hasUnfinished) this.#lookAfter(lookMs.idle);
+    if (this.#owners.hasSuspects || this.#childProcesses.isDue) this.#pollAfter(pollMs.soon);
+    else if (hasConnections || this.#hasUnfinished) this.#pollAfter(pollMs.idle);
   }
 
   /** Returns whether jobs have left any open. */
-  #lookAtConnections(): boolean {
+  #pollConnections(): boolean {
     const { received } = this.#connections;
     if ((received ?? 0) > (this.#received ?? Infinity))
       this.#owners.note(this.#anybody, { what: 'reads from a connection' });
@@ -430,13 +430,13 @@ export class LeftoverCheck {
     return received !== undefined;
   }
 
-  #lookAtPrograms(): string | undefined {
+  #pollPrograms(): string | undefined {
     const now = this.#options.clock.now();
     if (now - this.#programsSeenAt < processes.viewPauseMs) return undefined;
     if (this.#childProcesses.isDue) this.#programsSeenAt = now;
     const why = this.#childProcesses.left(false);
-    this.#programLooks = why === undefined ? 0 : this.#programLooks + 1;
-    return this.#programLooks < maxProgramLooks ? undefined : why;
+    this.#programPolls = why === undefined ? 0 : this.#programPolls + 1;
+    return this.#programPolls < maxProgramPolls ? undefined : why;
   }
 
   /** The agent waits for no verdict of a shared executor, and searches no programs for it. */

@@ -9,7 +9,7 @@ import { framesOf, here } from './places.ts';
 
 /** A job counts as waiting for others after so many ms. */
 const patienceMs = 1_000;
-const lookMs = 250;
+const pollMs = 250;
 /** The oldest ones beyond this number never fire. */
 const maxHeld = 1_000;
 
@@ -40,7 +40,7 @@ export class MutedTimers {
   /** Returns whether the timer is held. */
   hold(owner: Owner, due: Due): boolean {
     if (this.#isAwaited) return false;
-    if (this.#held.size === 0) this.#lookLater();
+    if (this.#held.size === 0) this.#pollLater();
     this.#held.set(due.timer ?? due, { ...due, owner });
     // An interval goes on without its callback, and must not count as work that its actor has left.
     due.timer?.unref();
@@ -52,11 +52,11 @@ export class MutedTimers {
     return this.#running().some((job) => now - (job.waitsFrom ??= now) >= patienceMs);
   }
 
-  #lookLater(): void {
-    outside(() => this.#clock.after(lookMs, () => this.#look()));
+  #pollLater(): void {
+    outside(() => this.#clock.after(pollMs, () => this.#poll()));
   }
 
-  #look(): void {
+  #poll(): void {
     const isAwaited = this.#isAwaited;
     for (const [key, { owner, timer, resume }] of this.#held) {
       if (owner.holder?.isOver === true || this.#held.size > maxHeld) clearInterval(timer);
@@ -64,7 +64,7 @@ export class MutedTimers {
       else continue;
       this.#held.delete(key);
     }
-    if (this.#held.size > 0) this.#lookLater();
+    if (this.#held.size > 0) this.#pollLater();
   }
 }
 

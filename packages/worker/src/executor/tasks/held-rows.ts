@@ -37,12 +37,12 @@ export class RowBuffer {
   }
 
   /**
-   * Writes a row into the next batch, which may then have up to `most` bytes if it has other rows. Returns the size of the row in bytes.
+   * Writes a row into the next batch, which may then have up to `max` bytes if it has other rows. Returns the size of the row in bytes.
    * Undefined: the row has to be added, after the written ones were sent.
    */
-  write(row: unknown, most: number): number | undefined {
+  write(row: unknown, max: number): number | undefined {
     const { size, count } = this.#writer;
-    if (this.#rows.length > 0 || !this.#writer.add(row, count === 0 ? batchBytes : most)) return undefined;
+    if (this.#rows.length > 0 || !this.#writer.add(row, count === 0 ? batchBytes : max)) return undefined;
     return count === 0 ? this.#writer.size : this.#writer.size - size;
   }
 
@@ -65,15 +65,15 @@ export class RowBuffer {
     return isBatch(row) ? row.weight : bytes;
   }
 
-  /** The next batch, with at most `most` rows if they are not written yet. */
-  batch(most: number): Batch {
+  /** The next batch, with at most `max` rows if they are not written yet. */
+  batch(max: number): Batch {
     if (this.isWritten) {
       const { count, batch } = this.#writer;
       return { count, bytes: batch, keys: none, weight: batch.length };
     }
     const first = this.#rows[this.#sentCount];
     if (first !== undefined && isBatch(first)) return first;
-    return this.#packTogether(most);
+    return this.#packTogether(max);
   }
 
   /** The first `count` rows were sent. */
@@ -85,11 +85,11 @@ export class RowBuffer {
     this.#sentCount = 0;
   }
 
-  #packTogether(most: number): Batch {
+  #packTogether(max: number): Batch {
     const rows: Snapshot[] = [];
     let weight = 0;
     let items = 0;
-    for (let at = this.#sentCount; rows.length < most; at++) {
+    for (let at = this.#sentCount; rows.length < max; at++) {
       const row = this.#rows[at];
       if (row === undefined || isBatch(row)) break;
       items += row.items;

@@ -1,7 +1,7 @@
 import { killedProgramHint } from './killed-program.ts';
 
 /** Causes of causes that are looked at. */
-const mostCauses = 4;
+const maxCauses = 4;
 
 /**
  * Adds a hint about the likely cause to the message of a job's error. The error is changed in place, and is otherwise
@@ -10,7 +10,7 @@ const mostCauses = 4;
 export function addHint(error: unknown): void {
   try {
     let cause = error;
-    for (let step = 0; cause instanceof Error && step < mostCauses; step += 1) {
+    for (let step = 0; cause instanceof Error && step < maxCauses; step += 1) {
       const hint = killedProgramHint(cause);
       if (hint !== undefined) return append(cause, hint);
       cause = cause.cause;

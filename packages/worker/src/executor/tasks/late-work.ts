@@ -7,7 +7,7 @@ import { described } from './failure.ts';
 const graceMs = 2_000;
 
 /** The time between two polls of those requests, in ms. */
-const lookMs = 5;
+const pollMs = 5;
 
 /** Tracks the work that a successful job may finish after its reply: the promises of `ctx.waitUntil`, and then its HTTP requests in flight. */
 export class LateWork {
@@ -31,7 +31,7 @@ export class LateWork {
       .catch((error: unknown) => this.failed(error))
       .then(() => {
         this.#promises -= 1;
-        this.#look();
+        this.#poll();
       });
   }
 
@@ -49,7 +49,7 @@ export class LateWork {
     if (this.hasPromises) return;
     const text = `An HTTP request was in flight when ${title} returned, and is killed unless it ends within ${graceMs / 1_000} s. Await it and read its response, or pass it to ctx.waitUntil.`;
     if (!this.#task.keepsLeftovers) host.send({ type: 'warning', text, once: title });
-    this.#look();
+    this.#poll();
   }
 
   /** Stops waiting. Work that still runs is a leftover. */
@@ -60,11 +60,11 @@ export class LateWork {
     done?.();
   }
 
-  #look(until: number = this.#task.host.clock.now() + graceMs): void {
+  #poll(until: number = this.#task.host.clock.now() + graceMs): void {
     const { host } = this.#task;
     this.#timer?.cancel();
     if (this.#done === undefined || this.hasPromises) return;
     if (host.clock.now() >= until || !host.hasRequests(this.#task)) return this.end();
-    this.#timer = outside(() => host.clock.after(lookMs, () => this.#look(until)));
+    this.#timer = outside(() => host.clock.after(pollMs, () => this.#poll(until)));
   }
 }

@@ -360,10 +360,10 @@ export abstract class RunningTask implements HostedTask {
   }
 
   /** The packed value if it is small enough, or has objects that no stored value can have. A value too large for any message may still fit into the store. */
-  #packed(value: unknown, most: number): Packed | undefined {
+  #packed(value: unknown, max: number): Packed | undefined {
     try {
       const packed = this.pack(value, false);
-      return packed.value.length <= most || pinOf(packed) !== undefined ? packed : undefined;
+      return packed.value.length <= max || pinOf(packed) !== undefined ? packed : undefined;
     } catch {
       return undefined; // The store reports the error, if any.
     }

@@ -260,7 +260,7 @@ export class StreamTask extends RunningTask {
 
   /** Sends all rows with credit, and the end after the last one. */
   #flush(): void {
-    for (let most = this.#flow.next; most > 0; most = this.#flow.next) if (!this.#send(most)) break;
+    for (let max = this.#flow.next; max > 0; max = this.#flow.next) if (!this.#send(max)) break;
     if (this.#flow.held > 0) return;
     this.#cancelTimer();
     if (this.#end === undefined || this.#concluded) return;
@@ -270,8 +270,8 @@ export class StreamTask extends RunningTask {
   }
 
   /** Sends one batch with at most this number of rows. Returns false if not even one row may be sent. */
-  #send(most: number): boolean {
-    const { count, bytes, keys, weight } = this.#rows.batch(most);
+  #send(max: number): boolean {
+    const { count, bytes, keys, weight } = this.#rows.batch(max);
     if (!this.#flow.fits(count, bytes.length)) {
       this.#flow.shrink(count, bytes.length);
       return count > 1 && !this.#rows.isWritten;

@@ -6,7 +6,7 @@ import type { JobContext, JobShard, JobStore } from '../../job/context.ts';
 import { JobCluster } from '../../nested/job-cluster.ts';
 import { TaskCluster } from './task-cluster.ts';
 import { packLine, packProgress } from '../../wire/notice.ts';
-import type { FileOrder } from '../agent-connector.ts';
+import type { FileCommand } from '../agent-connector.ts';
 import type { HostedTask } from '../host.ts';
 import { madeDataDir, makeTmpDir, removeTmpDir } from '../working-directory.ts';
 import type { RunMessage, Traced } from '../../wire/messages.ts';
@@ -168,7 +168,7 @@ export class TaskContext implements JobContext {
   }
 
   /** For the stages of a statement, which pass files to each other. See `KeptFiles`. */
-  get orderFile(): (order: FileOrder) => Promise<string> {
+  get orderFile(): (order: FileCommand) => Promise<string> {
     const task = this.#task;
     return async (order) => {
       const operation = 'key' in order ? 'fetchFile' : 'keepFile';

@@ -31,16 +31,16 @@ it('A node with few free file descriptors refuses new jobs and continues running
 });
 
 it('Descriptors are counted at most four times per second; if that fails, all count as used', () => {
-  let looks = 0;
+  let polls = 0;
   const clock = virtualClock(1_000);
   const files = {
     open(): number {
-      looks += 1;
+      polls += 1;
       throw Object.assign(new Error('EMFILE'), { code: 'EMFILE' });
     },
     most: 100,
   };
   const descriptors = new Descriptors(clock, files);
   for (let cast = 0; cast < 1_000; cast += 1) expect(descriptors.full).toContain('0 of its 100 file descriptors left');
-  expect(looks).toBe(1);
+  expect(polls).toBe(1);
 });

@@ -40,7 +40,7 @@ export function healthPage(request: PageRequest, { look, metrics, everywhere = f
   return jsonPage(403, { error });
 }
 
-export interface MetricsPlace {
+export interface MetricsEndpoint {
   /** The address of a server for `/metrics` alone. Undefined: none is needed. */
   readonly own: HealthAddress | undefined;
   /** Whether the server for health shows metrics to everybody who can reach it. */
@@ -48,10 +48,10 @@ export interface MetricsPlace {
 }
 
 /** Where a node shows its metrics. If both options name one port, there is one server. */
-export function metricsPlace({
+export function metricsEndpoint({
   health,
   metrics,
-}: Partial<Record<'health' | 'metrics', HealthAddress | undefined>>): MetricsPlace {
+}: Partial<Record<'health' | 'metrics', HealthAddress | undefined>>): MetricsEndpoint {
   const isSame =
     metrics !== undefined &&
     metrics.port !== 0 &&

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Health } from './health.ts';
 import { healthOf } from './health.ts';
 import type { HealthServer } from './health-server.ts';
-import { healthPage, metricsPlace, serveHealth } from './health-server.ts';
+import { healthPage, metricsEndpoint, serveHealth } from './health-server.ts';
 
 describe('a node is ready', () => {
   it('if it accepts jobs and executors can start; otherwise it lists the reasons', () => {
@@ -101,11 +101,11 @@ describe('the metrics of a node, which name its jobs,', () => {
 
   it('have a server of their own unless both ports are the same', () => {
     const health = { port: 7180, host: '0.0.0.0' };
-    expect(metricsPlace({ health })).toEqual({ own: undefined, besideHealth: false });
-    expect(metricsPlace({ health, metrics: { port: 7180 } })).toEqual({ own: undefined, besideHealth: true });
+    expect(metricsEndpoint({ health })).toEqual({ own: undefined, besideHealth: false });
+    expect(metricsEndpoint({ health, metrics: { port: 7180 } })).toEqual({ own: undefined, besideHealth: true });
     const other = { port: 7180, host: '127.0.0.1' };
-    expect(metricsPlace({ health, metrics: other })).toEqual({ own: other, besideHealth: false });
-    expect(metricsPlace({ metrics: { port: 0 }, health: { port: 0 } })).toEqual({
+    expect(metricsEndpoint({ health, metrics: other })).toEqual({ own: other, besideHealth: false });
+    expect(metricsEndpoint({ metrics: { port: 0 }, health: { port: 0 } })).toEqual({
       own: { port: 0 },
       besideHealth: false,
     });

@@ -15,7 +15,7 @@ const gatherMs = 100;
 const minParkedMs = 10;
 
 /** A request for events. */
-export interface EventQuestion {
+export interface EventRequest {
   /** The `next` of the answer before. Undefined: all that are remembered. */
   readonly after?: number | undefined;
   /** How long the answer may wait for an event, in ms. */
@@ -120,7 +120,7 @@ export class History {
    * The events behind `after`, the oldest first. An answer without events may be held. `asker`: has one held question at a
    * time; another one ends the wait.
    */
-  ask(asker: object, question: EventQuestion): NodeEvents | Promise<NodeEvents> {
+  ask(asker: object, question: EventRequest): NodeEvents | Promise<NodeEvents> {
     this.#remember();
     this.#held.get(asker)?.();
     const { wait, after, rate } = question;
@@ -158,7 +158,7 @@ export class History {
     for (const answer of [...this.#held.values()]) answer();
   }
 
-  #read({ after, limit }: EventQuestion): NodeEvents {
+  #read({ after, limit }: EventRequest): NodeEvents {
     const oldest = this.#count - this.#kept;
     // A greater number is from an earlier life of the node.
     const asked = after === undefined || after > this.#count ? oldest : after;

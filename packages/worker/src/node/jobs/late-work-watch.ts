@@ -3,7 +3,7 @@ import type { Session } from '../sessions.ts';
 import type { Job } from './job.ts';
 import { isHandedOver } from './job.ts';
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** So many processes for late work are worth a warning before any job waits. */
 const manyProcesses = 8;
 
@@ -16,7 +16,7 @@ export class LateWorkWatch {
   readonly #named: Set<string> = new Set();
   /** The number of such jobs in each session. */
   readonly #pending: WeakMap<Session, number> = new WeakMap();
-  #willLook = false;
+  #willPoll = false;
 
   constructor(jobs: JobsContext) {
     this.#jobs = jobs;
@@ -38,18 +38,18 @@ export class LateWorkWatch {
 
   /** Looks from time to time, until no late work is left. */
   start(): void {
-    if (!this.#willLook) this.#jobs.clock.after(lookMs, () => this.#look());
-    this.#willLook = true;
+    if (!this.#willPoll) this.#jobs.clock.after(pollMs, () => this.#poll());
+    this.#willPoll = true;
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, port, table } = this.#jobs;
     const jobs = table.all.filter(({ kind, state }) => kind.host === undefined && state !== 'dying');
     const late = jobs.filter(({ isAnswered }) => isAnswered);
-    this.#willLook = false;
+    this.#willPoll = false;
     if (late.length > 0) this.start();
     const processes = late.filter(({ executor }) => executor?.isolation === 'exclusive').length;
-    const waiting = jobs.filter((job) => !isHandedOver(job) && clock.now() - job.since >= lookMs).length;
+    const waiting = jobs.filter((job) => !isHandedOver(job) && clock.now() - job.since >= pollMs).length;
     if (waiting === 0 && processes < manyProcesses) return;
     for (const { entry } of late) {
       if (!this.#named.has(entry.name)) port.note('late-work-crowds', { job: entry.name, processes, waiting });

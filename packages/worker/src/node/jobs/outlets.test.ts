@@ -12,18 +12,18 @@ const codec = new ValueCodec();
 const session = { number: 1, supports: () => true } as unknown as Session;
 const constants = { inFlight: 10_000, noticeQueue: 30_000 };
 
-/** Outlets for a link that accepts messages only when the test says so. */
+/** A `NoticeSender` for a link that accepts messages only when the test says so. */
 class Rig {
   readonly sent: Message[] = [];
   readonly answers: string[] = [];
   /** Log lines of the job, including lost ones. */
   readonly logged: string[] = [];
-  readonly outlets: NoticeSender;
+  readonly sender: NoticeSender;
   readonly #leaving: (() => void)[] = [];
   #jobs = 0;
 
   constructor() {
-    this.outlets = new NoticeSender({
+    this.sender = new NoticeSender({
       constants,
       said: (_job, lines) =>
         this.logged.push(...lines.map((line) => (codec.unpack(line) as { message: string }).message)),
@@ -71,8 +71,8 @@ describe('Rule 17: notices of the jobs of a session', () => {
   it('are sent at once while the link has room, and confirmed when they were sent', () => {
     const rig = new Rig();
     const [one, two] = [rig.job(), rig.job()];
-    rig.outlets.add(one, { ...lines('a'), ping: true });
-    rig.outlets.add(two, progress(100));
+    rig.sender.add(one, { ...lines('a'), ping: true });
+    rig.sender.add(two, progress(100));
     expect(rig.said).toEqual(['ping 1', 'log 1', 'progress 2']);
     expect(rig.answers).toEqual([]);
     rig.take();
@@ -81,14 +81,14 @@ describe('Rule 17: notices of the jobs of a session', () => {
 
   it('with progress show that the job is alive', () => {
     const rig = new Rig();
-    rig.outlets.add(rig.job(), { ...progress(1), ping: true });
+    rig.sender.add(rig.job(), { ...progress(1), ping: true });
     expect(rig.said).toEqual(['progress 1']);
   });
 
   it('wait in order behind unsent ones, however large one is', () => {
     const rig = new Rig();
     const jobs = [rig.job(), rig.job(), rig.job()];
-    for (const [i, job] of jobs.entries()) rig.outlets.add(job, progress(i === 0 ? 50_000 : 9_000));
+    for (const [i, job] of jobs.entries()) rig.sender.add(job, progress(i === 0 ? 50_000 : 9_000));
     expect(rig.said).toEqual(['progress 1']);
     rig.take();
     expect(rig.said).toEqual(['progress 1', 'progress 2']);
@@ -100,10 +100,10 @@ describe('Rule 17: notices of the jobs of a session', () => {
   it('are dropped beyond the queue limit, and requested again when the link has room', () => {
     const rig = new Rig();
     const jobs = Array.from({ length: 6 }, () => rig.job());
-    for (const job of jobs) rig.outlets.add(job, progress(9_000));
+    for (const job of jobs) rig.sender.add(job, progress(9_000));
     for (let i = 0; i < 10; i += 1) rig.take();
     expect(rig.answers.filter((answer) => answer.endsWith('again'))).toEqual(['5 again', '6 again']);
-    rig.outlets.add(jobs[4] as Job, progress(9_000));
+    rig.sender.add(jobs[4] as Job, progress(9_000));
     expect(rig.said.at(-1)).toBe('progress 5');
   });
 
@@ -112,7 +112,7 @@ describe('Rule 17: notices of the jobs of a session', () => {
     const chunk = Buffer.alloc(65_536);
     const line = packLine(codec, 'short');
     chunk.set(line);
-    rig.outlets.add(rig.job(), { ...lines(), lines: [chunk.subarray(0, line.length)] });
+    rig.sender.add(rig.job(), { ...lines(), lines: [chunk.subarray(0, line.length)] });
     const [sent] = rig.sent as { value: Uint8Array }[];
     chunk.fill(0);
     expect(codec.unpack(sent?.value as Uint8Array)).toEqual({ message: 'short' });
@@ -121,18 +121,18 @@ describe('Rule 17: notices of the jobs of a session', () => {
   it('never arrive after the end: waiting ones are sent before it, and dropped ones are counted', () => {
     const rig = new Rig();
     const [first, job] = [rig.job(), rig.job()];
-    rig.outlets.add(first, progress(20_000));
-    rig.outlets.add(job, lines('a'));
+    rig.sender.add(first, progress(20_000));
+    rig.sender.add(job, lines('a'));
     const large = lines(...Array.from({ length: 40 }, () => 'x'.repeat(900)));
     expect(sizeOf(large)).toBeGreaterThan(constants.noticeQueue);
-    rig.outlets.add(job, large);
-    rig.outlets.flush(job);
+    rig.sender.add(job, large);
+    rig.sender.flush(job);
     expect(rig.said).toEqual(['progress 1', 'log 2', 'log 2']);
     expect(codec.unpack((rig.sent.at(-1) as { value: Uint8Array }).value)).toEqual({
       message: '40 lines dropped',
       fields: { dropped: 40 },
     });
-    rig.outlets.forget(job);
+    rig.sender.forget(job);
     for (let i = 0; i < 5; i += 1) rig.take();
     expect(rig.answers).toEqual(['1 taken']);
   });
@@ -140,27 +140,27 @@ describe('Rule 17: notices of the jobs of a session', () => {
   it('are logged once when they are queued, not when they are sent, with the number of dropped ones', () => {
     const rig = new Rig();
     const [first, job, last] = [rig.job(), rig.job(), rig.job()];
-    rig.outlets.add(first, progress(20_000));
-    rig.outlets.add(job, lines('kept'));
+    rig.sender.add(first, progress(20_000));
+    rig.sender.add(job, lines('kept'));
     expect(rig.logged).toEqual(['kept']);
     const large = lines(...Array.from({ length: 40 }, (_, i) => `${i} ${'x'.repeat(900)}`));
-    rig.outlets.add(last, large);
+    rig.sender.add(last, large);
     expect(rig.logged).toEqual(['kept']);
     for (let i = 0; i < 5; i += 1) rig.take();
     expect(rig.answers).toContain('3 again');
-    rig.outlets.add(last, large);
+    rig.sender.add(last, large);
     expect(rig.logged).toHaveLength(41);
-    rig.outlets.add(job, { ...progress(20_000), lines: [] });
-    rig.outlets.add(job, large);
-    rig.outlets.flush(job);
+    rig.sender.add(job, { ...progress(20_000), lines: [] });
+    rig.sender.add(job, large);
+    rig.sender.flush(job);
     expect(rig.logged.slice(41)).toEqual(['40 lines dropped']);
   });
 
   it('of a killed job are removed, and the next ones are sent', () => {
     const rig = new Rig();
     const [one, two, three] = [rig.job(), rig.job(), rig.job()];
-    for (const job of [one, two, three]) rig.outlets.add(job, progress(9_000));
-    rig.outlets.forget(two);
+    for (const job of [one, two, three]) rig.sender.add(job, progress(9_000));
+    rig.sender.forget(two);
     rig.take();
     expect(rig.said).toEqual(['progress 1', 'progress 3']);
   });
@@ -168,7 +168,7 @@ describe('Rule 17: notices of the jobs of a session', () => {
   it('from an executor that does not wait for confirmations are a protocol violation', () => {
     const rig = new Rig();
     const job = rig.job();
-    for (let i = 0; i < 2; i += 1) rig.outlets.add(job, progress(1));
-    expect(() => rig.outlets.add(job, progress(1))).toThrow(InvalidMessage);
+    for (let i = 0; i < 2; i += 1) rig.sender.add(job, progress(1));
+    expect(() => rig.sender.add(job, progress(1))).toThrow(InvalidMessage);
   });
 });

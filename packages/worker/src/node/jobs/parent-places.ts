@@ -8,20 +8,20 @@ import { releaseSlot } from './job.ts';
 // A parent keeps its process while it waits, and a node can hold only so many. So further calls of a job that has had children wait here,
 // without a slot or an executor. Children never do. A call is held back while
 //
-//   the node is full      all places are taken, or memory is short. It begins anyway once no parent has got an answer for `stallMs`,
-//                         since they may be waiting for it. If there is no place then, its requests fail with `overloaded`.
-//   the node is crowded   children wait, or may need the remaining places. One call of each job still begins every `passMs`,
+//   the node is full      all slots for parents are taken, or memory is short. It begins anyway once no parent has got an answer for `stallMs`,
+//                         since they may be waiting for it. If there is no slot then, its requests fail with `overloaded`.
+//   the node is crowded   children wait, or may need the remaining slots. One call of each job still begins every `passMs`,
 //                         or when the one before it has ended.
 
 const stallMs = 30_000;
 const passMs = 1_000;
 /** Time between two polls in ms, while calls are held back. */
-const lookMs = 100;
-/** The calls of a job get so many places although memory is short. */
-const leastPlaces = 4;
+const pollMs = 100;
+/** The calls of a job get so many slots although memory is short. */
+const minSlots = 4;
 /** So many calls of a job may wait for their children although the node is crowded. */
-const leastWaiting = 2;
-/** The part of the places that is left to children with children of their own. */
+const minWaiting = 2;
+/** The share of the slots that is left to children with children of their own. */
 const reserve = 1 / 4;
 /** So many calls of a job go on to wait for an executor at a time. */
 const maxReleased = 8;
@@ -62,7 +62,7 @@ export class ParentAdmission {
   readonly #children: Set<Job> = new Set();
   readonly #waitingChildren: Set<Job> = new Set();
   #movedAt = 0;
-  #isLooking = false;
+  #isPolling = false;
   #isWaking = false;
 
   constructor(options: ParentAdmissionOptions) {
@@ -87,7 +87,7 @@ export class ParentAdmission {
   suspended(job: Job): void {
     const { clock, table } = this.#options;
     const { name } = job.entry;
-    if (!takesPlace(job)) return;
+    if (!takesSlot(job)) return;
     if (!this.#calls.has(name)) {
       this.#calls.set(name, {
         running: new Set(),
@@ -123,7 +123,7 @@ export class ParentAdmission {
     this.#held.add(job);
     const priority = isNext ? job.priority + 0.5 : job.priority;
     calls.held.enqueue(job, { id: job.task.ref, client: job.session.incarnation, priority });
-    this.#lookLater();
+    this.#pollLater();
     return true;
   }
 
@@ -157,7 +157,7 @@ export class ParentAdmission {
   }
 
   #callsOf(job: Job): Calls | undefined {
-    return this.#calls.size > 0 && takesPlace(job) ? this.#calls.get(job.entry.name) : undefined;
+    return this.#calls.size > 0 && takesSlot(job) ? this.#calls.get(job.entry.name) : undefined;
   }
 
   #sizeOf({ size, sizeAt }: Calls): number {
@@ -173,8 +173,8 @@ export class ParentAdmission {
     const size = Math.min(room.most, this.#sizeOf(calls));
     const needed = calls.running.size * size;
     // Calls that have begun may not have made all their parents yet.
-    if (Math.max(taken, needed) + size > room.most || (needed >= leastPlaces && room.isMemoryShort)) return false;
-    const areMany = [...calls.running].filter(isWaiting).length >= leastWaiting;
+    if (Math.max(taken, needed) + size > room.most || (needed >= minSlots && room.isMemoryShort)) return false;
+    const areMany = [...calls.running].filter(isWaiting).length >= minWaiting;
     const usual = (1 - reserve) * room.most;
     const isCrowded = needed >= usual || (areMany && (taken >= usual || this.#waitingChildren.size > 0));
     return !isCrowded || (hasWaited && now - (calls.latest?.at ?? -Infinity) >= passMs);
@@ -198,15 +198,15 @@ export class ParentAdmission {
     }
   }
 
-  #lookLater(): void {
+  #pollLater(): void {
     const { clock, ping } = this.#options;
-    if (this.#held.size === 0 || this.#isLooking) return;
-    this.#isLooking = true;
-    clock.after(lookMs, () => {
-      this.#isLooking = false;
+    if (this.#held.size === 0 || this.#isPolling) return;
+    this.#isPolling = true;
+    clock.after(pollMs, () => {
+      this.#isPolling = false;
       for (const job of [...this.#held].slice(0, maxPinged)) ping(job);
       this.#wakeSoon();
-      this.#lookLater();
+      this.#pollLater();
     });
   }
 
@@ -219,6 +219,6 @@ export class ParentAdmission {
 }
 
 /** A statement waits for its turn in the service. */
-function takesPlace({ isolation, kind, entry }: Job): boolean {
+function takesSlot({ isolation, kind, entry }: Job): boolean {
   return isolation === 'exclusive' && kind.host === undefined && entry.isFinite !== true;
 }

@@ -4,7 +4,7 @@ import type { Clock } from '@muster/rexi';
 const maxPollMs = 0.3;
 
 /** Each gap that was shorter earns a point, and each other one costs several. So about four of five have to be short. */
-const points = { needed: 16, most: 32, lost: 4 };
+const points = { needed: 16, max: 32, lost: 4 };
 
 /** A round has so many gaps. The first two of each cycle are trials. */
 const gapsPerRound = 64;
@@ -53,7 +53,7 @@ export class Polling {
     this.#since = now;
     // A single long pause must not decide a trial.
     if (this.#points >= points.needed) this.#probe.add(Math.min(gap, 2 * maxPollMs));
-    this.#points = gap <= maxPollMs ? Math.min(points.most, this.#points + 1) : Math.max(0, this.#points - points.lost);
+    this.#points = gap <= maxPollMs ? Math.min(points.max, this.#points + 1) : Math.max(0, this.#points - points.lost);
     if (!this.#isScheduled) this.#poll();
   }
 

@@ -14,8 +14,8 @@ import { killExecutor, KillPolicy } from './stopping.ts';
 //
 //   reply, fail   it has ended by itself, or with its executor. With late work, it stays after its reply
 //   end           it is killed: `cancel`, `kill`, `drain`, `endSession`, timeouts and limits all lead here
-//   Stopping      aborts it, and kills its executor if it does not end in time. `end` does so itself if it is alone and has no grace
-//   notRecalled   does the same for a job that was sent ahead, and has got its turn there after all
+//   KillPolicy    aborts it, and kills its executor if it does not end in time. `end` does so itself if it is alone and has no grace
+//   notRecalled   does the same for a prefetched job that has begun after all
 //   finish        takes it out of the table, and frees what it held; every way ends here
 //
 // That is all for a plain job. One with a `host`, such as a message of an actor, runs inside a longer task and may get more time.

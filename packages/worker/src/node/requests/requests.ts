@@ -105,7 +105,7 @@ export async function answer(node: RequestedNode, { peer, send }: Requester, req
 /** Maximum size of a request's value: the longest list of references. */
 const maxValueBytes = 262_144;
 /** A request is a record of texts and numbers, and of one list. The agent reads it, and must not stand still meanwhile. */
-const questionCodec = new ValueCodec({ limits: { depth: 2, items: maxListed + 64, entries: 0 } });
+const requestCodec = new ValueCodec({ limits: { depth: 2, items: maxListed + 64, entries: 0 } });
 
 function valueOf({ name, value }: Request): unknown {
   if (value.length > maxValueBytes) {
@@ -114,7 +114,7 @@ function valueOf({ name, value }: Request): unknown {
       `The value of "${name}" may have at most ${maxValueBytes} bytes; got ${value.length}.`,
     );
   }
-  return value.length === 0 ? undefined : questionCodec.unpack(value);
+  return value.length === 0 ? undefined : requestCodec.unpack(value);
 }
 
 function notAllowed({ role }: Peer, name: string): ClusterError {
