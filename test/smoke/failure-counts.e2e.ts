@@ -44,9 +44,9 @@ it('Commands, dashboard and metrics agree with each other, and with what the job
     const program = drawProgram(new Random(seed), jobActions);
     const threw: string[] = [];
     await using stage = await MemoryStage.open(watchedJobs(threw));
-    const { world, keeping, observer, nodes } = stage;
+    const { world, stores, observer, nodes } = stage;
     const kills = nodes.map(({ agent }) => vi.spyOn(agent.jobs.termination, 'end'));
-    await perform(program, { world, keeping, patience: new StuckDetector(60_000), name: 'test' });
+    await perform(program, { world, stores, stuckDetector: new StuckDetector(60_000), name: 'test' });
     await until('nothing is left', async () => (await stage.leftOver()) === '');
 
     const page = dashboard({ observer, may: () => 'observer' });

@@ -102,7 +102,7 @@ describe('A write', () => {
     expect([...writing]).toEqual([1]);
   });
 
-  it('that still waits is made before the gate is idle', async () => {
+  it('that still waits is made before the lock is idle', async () => {
     const { gateOf, work, done, pass, opening } = machine();
     const writer = gateOf(1);
     opening.add(2);

@@ -222,7 +222,7 @@ describe('ObjectServerCore', () => {
     });
   });
 
-  describe('a full keeper', () => {
+  describe('a full server', () => {
     const three = { budget: 3 * (1_000 + entryCost) };
 
     it('refuses new objects, and keeps the existing ones', () => {

@@ -52,7 +52,7 @@ export async function settle(
 }
 
 /** A script takes its node with it. */
-function observerOf({ entrance: { nodes, secretFile } }: Deployment): Promise<Cluster> | undefined {
+function observerOf({ endpoints: { nodes, secretFile } }: Deployment): Promise<Cluster> | undefined {
   if (nodes.length === 0) return undefined;
   const observer = { nodes, minNodes: nodes.length, reminders: false, id: 'queues-sweep' };
   return connect({ ...observer, secret: readFileSync(secretFile, 'utf8'), seams: { spawn: noGuardian } });

@@ -117,7 +117,7 @@ export class Deployment {
   }
 
   /** How commands reach the nodes: past the proxies, where no fault meets a connection. Each node inside a service has its own secret. */
-  get entrance(): { readonly nodes: string[]; readonly secretFile: string } {
+  get endpoints(): { readonly nodes: string[]; readonly secretFile: string } {
     if (!this.#isOpen) return { nodes: [], secretFile: '' };
     const { lab, listed, traffic } = this;
     const ids = this.isInside ? [listed.find((id) => id === traffic.queueNode) ?? listed[0] ?? []].flat() : listed;
@@ -262,7 +262,7 @@ export class Deployment {
   }
 
   begin(action: Action, mayLeave = false): Task {
-    const { nodes, secretFile } = this.entrance;
+    const { nodes, secretFile } = this.endpoints;
     const cluster = { ...this.#scratch(0), MUSTER_NODES: nodes.join(), MUSTER_SECRET_FILE: secretFile };
     const { load, check, reset, faults = {} } = this.#options;
     const isUsers = [load, check, reset, ...Object.values(faults)].includes(action);
