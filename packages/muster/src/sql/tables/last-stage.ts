@@ -7,7 +7,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import { numbered } from '../statement.ts';
 import { type Asked, bind, parse } from './binding.ts';
 import { withTime } from './clock.ts';
-import { type Places, placesIn, withPlaces } from './decimal-places.ts';
+import { withPlaces } from './decimal-places.ts';
 import type { Declaration } from './declaration.ts';
 import { reasonOf } from './declined.ts';
 import { Engine, type Session } from './engine.ts';
@@ -27,12 +27,12 @@ import {
   overBudget,
   PartsLost,
   type Reply,
-  Stale,
   type Typed,
 } from './messages.ts';
 import { bytesOf, readParts, rowsOf } from './parts.ts';
-import { isTrusted, type Plan, Planner, tentative } from './plan.ts';
+import { isTrusted, type Plan, Planner } from './plan.ts';
 import { batchesOf } from './results.ts';
+import { type Decision, type Failure, firstTry, next } from './retries.ts';
 import { digestOf } from './schema.ts';
 import { joinedBytes, largeBytes, manyTables, planWithSmall, smallAmong, withSent } from './small-tables.ts';
 import { maxSentBytes } from './storage.ts';
@@ -48,8 +48,6 @@ interface Planned extends Plan {
 const descriptions = new LruCache<string, readonly Description[]>(2 ** 22, 2 ** 22);
 const plans = new LruCache<string, Planned>(2 ** 22);
 
-const maxTries = 4;
-
 export async function* lastStage(
   declaration: Declaration,
   request: LastRequest,
@@ -60,22 +58,25 @@ export async function* lastStage(
   if (reason !== undefined) yield* runOnShards(asked, reason);
 }
 
+/** Tries the statement on the shards until it succeeds, or until `next` gives up. */
 async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply, void> {
   const { declaration, parsed, ctx } = asked;
-  let { request } = asked;
-  const shards = new Shards(declaration, request, ctx);
+  const shards = new Shards(declaration, asked.request, ctx);
   const key = JSON.stringify([declaration.id, parsed.tables]);
-  /** The error of a shard in a rewritten plan. It may have met a row that one DuckDB would have dropped first. */
-  let fault: ClusterError | undefined;
-  const failures: Plan['declined'][number][] = [];
-  const places: Places[] = [];
-  for (let tries = 1; ; tries += 1) {
-    const mayRetry = (): boolean => tries < maxTries + shards.losses + failures.length + places.length;
-    const kept = tries === 1 && declaration.needsShards ? descriptions.get(key) : undefined;
-    const described = await shards.describe(parsed.tables, kept).catch((error: unknown) => {
-      if (!mayRetry() || !(error instanceof Stale)) throw error;
-    });
-    if (!described) continue;
+  let state = firstTry(asked.request.without);
+  let decision: Decision;
+  for (;;) {
+    const request = { ...asked.request, without: state.without };
+    shards.losses = state.losses;
+    const kept = state.tries === 1 && declaration.needsShards ? descriptions.get(key) : undefined;
+    let described: readonly Description[];
+    try {
+      described = await shards.describe(parsed.tables, kept);
+    } catch (error) {
+      [state, decision] = next(state, { step: 'describe', error });
+      if (decision.action === 'fail') throw decision.error;
+      continue;
+    }
     if (kept === undefined) descriptions.set(key, described, serialize(described).length);
     const engine = await Engine.of(ctx, { ...declaration.settings, ...described[0]?.settings }, { isSealed: true });
     using session = await engine.connect(ctx.signal);
@@ -90,45 +91,30 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply,
             queries,
             exchanges,
             notExchanged,
-            declined: [...failures, ...(plan?.declined ?? [])],
+            declined: [...state.declined, ...(plan?.declined ?? [])],
             leftOut: leftOutBy(described),
             last: { node: ctx.node, sql: last.text },
           }
         : undefined;
     try {
       const small = request.small ?? smallAmong(parsed.tables, described, declaration, shards.maxBytes);
-      const situation = { ...asked, request, small, described, engine, session, isPlain: fault !== undefined };
-      plan = await planOf({ ...situation, described: withPlaces(described, parsed.tables, places) });
+      const situation = { ...asked, request, small, described, engine, session, isPlain: state.fault !== undefined };
+      plan = await planOf({ ...situation, described: withPlaces(described, parsed.tables, state.places) });
       ready = await bringRows(plan, situation, shards, kept === undefined);
     } catch (error) {
       ctx.signal.throwIfAborted();
-      const needed = placesIn(error);
-      const isNew = places.every(
-        ({ table, column, places: had }) => table !== needed?.table || column !== needed.column || had < needed.places,
-      );
-      if (needed && isNew) {
-        places.push(needed);
-        continue;
-      }
-      if (error instanceof PartsLost) shards.losses += 1;
       if (error instanceof ClusterError && error.code === 'limit') descriptions.delete(key);
-      if (plan?.isTentative && (error as ClusterError).code !== 'unavailable') {
-        failures.push({ rewrite: 'a first plan', reason: messageOf(error) });
-        request = { ...request, without: [...(request.without ?? []), ...tentative] };
-        continue;
-      }
-      const mayBeOutdated = error instanceof Stale || (plan === undefined && kept !== undefined);
-      const isFault = error instanceof ClusterError && error.detail === 'sql' && plan?.isPlain === false;
-      if (!mayRetry() || !(mayBeOutdated || isFault)) {
-        if (!(error instanceof ClusterError && error.code === 'limit'))
-          throw withAdvice(error, parsed.tables, described);
-        if (plan === undefined || error.detail !== 'maxBytes') throw fault ?? error;
-        const why = plan.mayExchange ? error.text : 'no join, group or window has a key that an exchange can use';
-        return yield { ...failed(fault ?? error), explanation: explain(stageOf(plan, []), why), isLast: true };
-      }
-      if (isFault) failures.push({ rewrite: 'all', reason: error.message });
-      if (isFault) fault = error;
-      continue;
+      const failure: Failure = plan
+        ? { step: 'gather', error, plan }
+        : { step: 'plan', error, isCached: kept !== undefined };
+      [state, decision] = next(state, failure);
+      if (decision.action !== 'fail') continue;
+      if (decision.add === 'advice') throw withAdvice(decision.error, parsed.tables, described);
+      if (decision.add !== 'explanation' || plan === undefined) throw decision.error;
+      const why = plan.mayExchange
+        ? (error as ClusterError).text
+        : 'no join, group or window has a key that an exchange can use';
+      return yield { ...failed(decision.error), explanation: explain(stageOf(plan, []), why), isLast: true };
     }
     const { columns } = plan;
     const { stage, notExchanged } = ready;
