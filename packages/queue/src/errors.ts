@@ -1,6 +1,6 @@
 import { explained, hideRetryable, MusterError } from '@muster/base';
 
-/** How a call of a queue can fail: a closed list. `says` is what happened, `todo` what the reader of the error can do. */
+/** The closed list of a queue's error codes. `says` describes the error, and `todo` is advice. */
 export const queueCodes = {
   unknown_queue: {
     says: 'there is no such queue',

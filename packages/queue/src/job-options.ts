@@ -4,7 +4,7 @@ import type { NewJob, Retrying, Unique } from './protocol.ts';
 
 /** The options of a job in a queue. Those for retries default to the queue's. */
 export interface JobOptions extends Retrying {
-  /** Whose job it is, such as a customer. Keys take turns, and `perKey` limits each. A number stands for its string. Default: none. */
+  /** The job's group, such as a customer. Keys are served round robin, and `perKey` limits each. A number stands for its string. Default: none. */
   readonly key?: string | number | bigint | undefined;
   /** 0 to 255. Higher ones start first. Default 128. */
   readonly priority?: number | undefined;
@@ -68,7 +68,7 @@ export function checkWithin(
     throw new ClusterError('bad_options', `${within}${missing} is missing; it must be ${rules[missing]?.is}.`);
 }
 
-/** What is said about retries, in options that have passed their rules. Undefined: nothing. @throws ClusterError `bad_options` */
+/** Extracts the retry options from options that have passed their rules. Undefined: there are none. @throws ClusterError `bad_options` */
 export function retryingOf({ attempts, crashes, backoff, timeout }: Retrying, of: string): Retrying | undefined {
   if ((attempts ?? crashes ?? backoff ?? timeout) === undefined) return undefined;
   checkWithin(backoff, { first: milliseconds(0), max: milliseconds(0) }, { of, within: 'backoff.', needed: ['first'] });

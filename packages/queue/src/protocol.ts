@@ -1,4 +1,4 @@
-// What clients and runners say to the actor of a queue. Builds of different ages speak it, so fields are only ever added.
+// The messages that clients and runners send to the actor of a queue. Old and new builds exchange them, so fields are only ever added.
 import type { Carrier } from '@muster/base';
 import type { Queued } from '@muster/rexi';
 import type { QueueErrorCode } from './errors.ts';
@@ -16,7 +16,7 @@ export const inlineBytes = 65_536;
 export const messageBytes: number = 4 * 2 ** 20;
 export const maxValueBytes = 16_000_000;
 
-/** How long a runner's message may stay unanswered. A queue that moves or reloads waits for it, and everybody else for the queue. */
+/** How long a runner's message may stay unanswered. A queue that moves or reloads waits for that message, and all callers wait for the queue. */
 export function parkMsOf(lease: number): number {
   return Math.min(lease / 10, 2_000);
 }
@@ -39,7 +39,7 @@ export interface Retrying {
 export interface Unique {
   readonly name: string;
   /**
-   * What happens to a second job. `drop` (default): it is not added. `after`: the same, but if the first one is running, it runs once
+   * Decides about a second job. `drop` (default): it is not added. `after`: the same, but if the first one is running, it runs once
    * afterwards. `replace`: like `after`, but a job that waits gets the new arguments and options.
    */
   readonly second?: 'drop' | 'after' | 'replace' | undefined;
@@ -60,13 +60,13 @@ export interface NewJob {
   /** Milliseconds since the epoch. */
   readonly at?: number | undefined;
   readonly unique?: Unique | undefined;
-  /** What differs from the queue's declaration. */
+  /** The retry options that differ from the queue's declaration. */
   readonly retrying?: Retrying | undefined;
   /** The span that has added it. */
   readonly carrier?: Carrier | undefined;
 }
 
-/** A sender has one message under way, and numbers them. The queue answers a repetition as before. */
+/** A sender has one message in flight, and numbers them. The queue answers a repeated message as before. */
 export interface AddMessage {
   readonly sender: string;
   readonly serial: number;
@@ -103,7 +103,7 @@ export interface Attempt {
   readonly error?: AttemptError | undefined;
 }
 
-/** What lists show of a job. Times are milliseconds since the epoch. */
+/** A job as lists show it. Times are milliseconds since the epoch. */
 export interface JobSummary {
   readonly id: string;
   readonly job: string;
@@ -179,7 +179,7 @@ export interface ScheduleSpec {
   readonly job: Omit<NewJob, 'id'>;
 }
 
-/** A position in the events of a queue. `serial` is that of the table, which also later lives understand. */
+/** A position in the events of a queue. `serial` is that of the table, which later activations understand too. */
 export type Cursor = readonly [feed: string, index: number, serial: number];
 
 /** Answered when there are events, and after `ms`, or 5 s, in any case. Without `after`: at once, with the present position. */
@@ -201,7 +201,7 @@ export interface EventsPage {
 /** For the first of the ids that were asked for, as many as fit into a message. */
 export type FinishedAnswer = readonly (PackedInfo | 'open' | 'unknown')[];
 
-/** Each can be repeated without harm. */
+/** Reads and commands of a queue handle. Each is idempotent. */
 export type Question =
   | { readonly op: 'get' | 'cancel' | 'remove'; readonly id: string }
   /** Only if the job's `runAt` is still this one. */
@@ -248,7 +248,7 @@ export interface Ended {
  * the message has ends, or if `wait` is false. Otherwise it does within `parkMsOf` the lease, or when the runner's next message arrives.
  */
 export interface WorkMessage {
-  /** Names one life of one runner. */
+  /** Identifies one incarnation of one runner. */
   readonly runner: string;
   readonly node: string;
   /** Rises with each message. A message that another one has overtaken is ignored. */
@@ -308,7 +308,7 @@ export interface WorkAnswer {
   readonly inboxError?: string | undefined;
 }
 
-/** Asks a renamed queue for jobs. `taken`: those of its last answer that the new queue has. */
+/** Asks a renamed queue for jobs. `taken`: the jobs of its last answer that the new queue has. */
 export interface GiveQuestion {
   readonly runner: string;
   readonly taken: readonly string[];

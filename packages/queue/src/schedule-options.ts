@@ -18,11 +18,11 @@ export interface ScheduleOptions extends JobOptions {
   readonly zone?: string | undefined;
   /** Milliseconds between two jobs, at least 100. Their times are multiples of it since the epoch. */
   readonly every?: number | undefined;
-  /** What happens to times at which the queue was away for more than a minute: nothing, one job for all (default), or one for each. */
+  /** For times at which the queue was unavailable for more than a minute: add nothing, one job for all (default), or one for each. */
   readonly missed?: 'skip' | 'once' | 'all' | undefined;
   /** How many milliseconds `missed: 'all'` goes back, but at least a minute. Default: 7 days. */
   readonly window?: number | undefined;
-  /** What happens to times at which the queue is paused: each adds a job that waits (default), or they are skipped. */
+  /** For times at which the queue is paused: add a job that waits (default), or skip them. */
   readonly whilePaused?: 'add' | 'skip' | undefined;
 }
 

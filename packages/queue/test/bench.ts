@@ -37,7 +37,7 @@ export class Bench {
   #options: QueueOptions;
   #snapshot: Snapshot | undefined;
   #log: (readonly Fact[])[] = [];
-  #life = 0;
+  #activation = 0;
 
   constructor(options: QueueOptions = {}, start = '2027-01-01T00:00:00Z') {
     this.#epoch = Date.parse(start);
@@ -55,26 +55,26 @@ export class Bench {
     return this.#epoch + this.clock.now();
   }
 
-  /** Ends the life of the queue. Time may pass before `restart`. */
+  /** Ends the activation of the queue. Time may pass before `restart`. */
   stop(): void {
-    this.#life += 1;
+    this.#activation += 1;
   }
 
-  /** Begins a new life from the log, perhaps with other code. */
+  /** Begins a new activation from the log, perhaps with other code. */
   restart(options: QueueOptions = this.#options): void {
     this.#options = options;
-    const life = (this.#life += 1);
+    const activation = (this.#activation += 1);
     this.table = this.replayed();
     this.owner = new QueueOwner(this.table, settingsOf(options), {
-      entropy: seededEntropy(life),
+      entropy: seededEntropy(activation),
       names: ['a', 'b'],
       now: () => ({ monotonic: this.clock.now(), wall: this.now }),
-      after: (ms, run) => this.clock.after(ms, () => life === this.#life && run()),
+      after: (ms, run) => this.clock.after(ms, () => activation === this.#activation && run()),
       record: (facts) => void this.#log.push(copy(facts)),
     });
   }
 
-  /** Begins a new life from the whole log, or from a snapshot that is taken now. */
+  /** Begins a new activation from the whole log, or from a snapshot that is taken now. */
   restartFrom(source: (typeof sources)[number]): void {
     if (source === 'snapshot') this.snapshot();
     this.restart();
@@ -113,7 +113,7 @@ export class Bench {
     const { id, of } = message as { id: string; of: string };
     const job = this.table.find(id);
     const answer = await (handler === 'value'
-      ? valueOf(of === 'args' ? job!.args : job!.life!.result!)
+      ? valueOf(of === 'args' ? job!.args : job!.history!.result!)
       : this.owner[handler as 'add' | 'ask' | 'watch'](message));
     if (this.link === 'one way') throw new ClusterError('down', 'The session is lost.');
     return copy(answer);

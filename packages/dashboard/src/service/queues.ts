@@ -1,6 +1,6 @@
 import type { Operator } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
-import { glanceAt, queuesAt, type Glance, type SeenJob } from '@muster/queue/client';
+import { overviewOf, queuesAt, type QueueOverview, type SeenJob } from '@muster/queue/client';
 import { aboutFormerQueue, type NodeFacts, type QueueRequest } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import type { Listed, Missing, QueueInfo } from '../wire/answers.ts';
@@ -47,7 +47,7 @@ export class QueueHistory {
     const found = await Promise.all(
       names.slice(0, maxQueues).map(async (name) => {
         try {
-          const { stats, jobs } = (await this.#glance({ queue: name }, nodes)) as Required<Glance>;
+          const { stats, jobs } = (await this.#overview({ queue: name }, nodes)) as Required<QueueOverview>;
           const inbox = stats.inboxError !== undefined && { inboxError: format(stats.inboxError) };
           return { ...stats, ...inbox, name, failures: jobs, history: this.#remember(name, stats, now()) };
         } catch (error) {
@@ -61,7 +61,7 @@ export class QueueHistory {
   }
 
   async jobs(question: QueueRequest): Promise<readonly SeenJob[]> {
-    return (await this.#glance(question, await this.#nodes())).jobs;
+    return (await this.#overview(question, await this.#nodes())).jobs;
   }
 
   /** For the overview, which waits for no queue: what is known now. */
@@ -88,21 +88,21 @@ export class QueueHistory {
     return new Map((await source.nodes()).answers.map(({ address, value }) => [address, value]));
   }
 
-  async #glance(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
+  async #overview(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<QueueOverview> {
     const { cluster, format } = this.#options;
     const glance = await (cluster && queuesAt(cluster.nodes()).includes(question.queue)
-      ? glanceAt(cluster.queue(question.queue, { timeout }), question)
+      ? overviewOf(cluster.queue(question.queue, { timeout }), question)
       : this.#askNode(question, nodes));
     return { ...glance, jobs: glance.jobs.map((job) => formatted(job, format)) };
   }
 
-  async #askNode(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<Glance> {
+  async #askNode(question: QueueRequest, nodes: ReadonlyMap<string, NodeFacts>): Promise<QueueOverview> {
     const [address] =
       [...nodes].find(([, { queues, draining }]) => !draining && queues?.includes(question.queue)) ?? [];
     if (address === undefined) throw new Error('No node works this queue off.');
     const { answers, failures } = await (this.#options.source as Operator).queue(question, { only: [address] });
     if (answers[0] === undefined) throw new Error(failures[0]?.error.text);
-    return answers[0].value as Glance;
+    return answers[0].value as QueueOverview;
   }
 
   #remember(name: string, stats: QueueStats, now: number): QueueInfo['history'] {

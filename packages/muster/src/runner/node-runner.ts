@@ -1,7 +1,7 @@
 import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
 import type { Cluster, ConnectOptions, DirectCastEnd } from '@muster/coordinator';
 import { connect, DirectCasts, RosterAdmin } from '@muster/coordinator';
-import { glanceAt, queuesAt } from '@muster/queue/client';
+import { overviewOf, queuesAt } from '@muster/queue/client';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import {
   actorKey,
@@ -139,7 +139,7 @@ export class NodeRunner {
 
   async glance(request: QueueRequest): Promise<unknown> {
     if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
-    return glanceAt(this.#cluster.queue(request.queue, { timeout: 3_000 }), request);
+    return overviewOf(this.#cluster.queue(request.queue, { timeout: 3_000 }), request);
   }
 
   /** @throws ClusterError */

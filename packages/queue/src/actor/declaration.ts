@@ -11,7 +11,7 @@ import { scheduleOf } from '../state/cron.ts';
 
 /** Options of `queue`. Those for retries are the defaults of its jobs. */
 export interface QueueOptions extends Retrying {
-  /** The most jobs that run at a time on one node. Default 8. */
+  /** The maximum number of jobs that run at a time on one node. Default 8. */
   readonly perNode?: number | undefined;
   /** The same in the whole cluster. Default: no limit. */
   readonly concurrency?: number | undefined;
@@ -97,7 +97,7 @@ const rules: Rules<QueueOptions> = {
   renamedJobs: anObject,
 };
 
-/** @throws ClusterError `bad_options`, `not_serializable` */
+/** Checks the options of `queue()`, and fills in the defaults. @throws ClusterError `bad_options`, `not_serializable` */
 export function settingsOf(options: QueueOptions): Settings {
   checkOptions(options, rules, { of });
   const { perKey, keep, schedules = {} } = options;

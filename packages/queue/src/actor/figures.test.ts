@@ -6,13 +6,13 @@ import { Table } from '../state/table.ts';
 import { done, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 import { settingsOf, type QueueOptions } from './declaration.ts';
-import { Life } from './life.ts';
+import { QueueActivation } from './life.ts';
 
 let serial = 0;
 
-/** A life whose timers never fire. Its name is its own, since the metrics belong to the whole process. */
+/** An activation whose timers never fire. Its name is its own, since the metrics belong to the whole process. */
 function open(options: QueueOptions = {}) {
-  const [name, settings, end] = [`figures-${(serial += 1)}`, settingsOf(options), new AbortController()];
+  const [name, settings, end] = [`metrics-${(serial += 1)}`, settingsOf(options), new AbortController()];
   const after = () => ({ cancel: () => undefined });
   const ctx = {
     key: 'queue',
@@ -22,13 +22,13 @@ function open(options: QueueOptions = {}) {
     saved: async () => undefined,
     warn() {},
   };
-  const life = new Life(new Table(settings), { name, options, settings, jobs: ['a', 'b'] }, ctx);
-  onTestFinished(() => life.close());
+  const activation = new QueueActivation(new Table(settings), { name, options, settings, jobs: ['a', 'b'] }, ctx);
+  onTestFinished(() => activation.close());
   const add = (id: string, more = {}): unknown =>
-    life.add({ sender: id, serial: 1, jobs: [{ id, job: 'a', args: packValue(1, 'args'), ...more }] });
+    activation.add({ sender: id, serial: 1, jobs: [{ id, job: 'a', args: packValue(1, 'args'), ...more }] });
   const work = (ended: Ended[] = [], ready: number[] = []): Promise<WorkAnswer> => {
     const rest = { settled: 0, dying: 0, holds: ready, killing: [], waiting: ready, ready, progress: [], wait: false };
-    return life.owner.work({ runner: 'r', node: 'n', serial: (serial += 1), jobs: ['a'], ended, ...rest });
+    return activation.owner.work({ runner: 'r', node: 'n', serial: (serial += 1), jobs: ['a'], ended, ...rest });
   };
   /** The series of this queue that are not 0, by their other labels. */
   const read = async (metric: string): Promise<Record<string, number>> => {
@@ -37,7 +37,7 @@ function open(options: QueueOptions = {}) {
     const own = all.filter(([labels]) => labels.split(' ')[0] === name);
     return Object.fromEntries(own.map(([labels, value]) => [labels.slice(name.length + 1) || 'all', value]));
   };
-  return { life, end, add, work, read };
+  return { activation, end, add, work, read };
 }
 
 it('A queue counts its jobs, their starts and how their attempts end; a job has failed only with its last attempt', async () => {
@@ -72,10 +72,10 @@ it.each([{ rate }, { perKey: { rate } }])('Jobs that wait for %j are held back, 
 });
 
 it.each(['is closed', 'crashes'])('A queue that %s shows no gauges any more', async (how) => {
-  const { life, end, read } = open();
-  life.owner.ask({ op: 'pause', isPaused: true });
+  const { activation, end, read } = open();
+  activation.owner.ask({ op: 'pause', isPaused: true });
   expect(await read('paused')).toEqual({ all: 1 });
   if (how === 'crashes') end.abort();
-  else await life.close();
+  else await activation.close();
   expect(await read('paused')).toEqual({});
 });

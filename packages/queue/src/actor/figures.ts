@@ -6,10 +6,10 @@ import { waitsSince } from '../state/job.ts';
 import type { Table } from '../state/table.ts';
 
 /** The queues of this process, with their names. Undefined: there was none yet. */
-let owners: Map<Figures, readonly [string, QueueOwner]> | undefined;
+let owners: Map<QueueMetrics, readonly [string, QueueOwner]> | undefined;
 
-/** The metrics of one life of a queue. Counters follow its facts; gauges are read when somebody looks. */
-export class Figures {
+/** The metrics of one activation of a queue. Counters follow its facts; gauges are read at each scrape. */
+export class QueueMetrics {
   readonly #name: string;
   readonly #table: Table;
   readonly #added: Counter;
@@ -25,7 +25,7 @@ export class Figures {
     this.#waited = shared.histogram('muster_queue_wait_seconds').of(name);
   }
 
-  /** The table has these facts already. */
+  /** Updates the counters. The table must already have applied these facts. */
   count(facts: readonly Fact[]): void {
     for (const fact of facts) {
       if (fact[0] === 'add') this.#added.add();
@@ -61,26 +61,26 @@ export class Figures {
   }
 }
 
-type Look = QueueStats & { readonly name: string; readonly isHeldBack: boolean };
-let looks: readonly Look[] | undefined;
+type Sample = QueueStats & { readonly name: string; readonly isHeldBack: boolean };
+let samples: readonly Sample[] | undefined;
 
-/** `stats` visits every key, so all gauges of one scrape share a look. */
-function look(): readonly Look[] {
-  if (looks === undefined) queueMicrotask(() => (looks = undefined));
-  looks ??= Array.from(owners?.values() ?? [], ([name, owner]) => ({
+/** `stats` visits every key, so all gauges of one scrape share a sample. */
+function sample(): readonly Sample[] {
+  if (samples === undefined) queueMicrotask(() => (samples = undefined));
+  samples ??= Array.from(owners?.values() ?? [], ([name, owner]) => ({
     ...owner.stats(),
     name,
     isHeldBack: owner.isHeldBack,
   }));
-  return looks;
+  return samples;
 }
 
 function observe(): void {
   const states = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'] as const;
   shared.observed('muster_queue_jobs', () =>
-    look().flatMap((one) => states.map((state) => [one.name, state, one[state]] as const)),
+    sample().flatMap((one) => states.map((state) => [one.name, state, one[state]] as const)),
   );
-  const each = (of: (one: Look) => number) => () => look().map((one) => [one.name, of(one)] as const);
+  const each = (of: (one: Sample) => number) => () => sample().map((one) => [one.name, of(one)] as const);
   const gauges = [
     ['muster_queue_oldest_job_seconds', each(({ oldest }) => oldest / 1_000)],
     ['muster_queue_paused', each(({ isPaused }) => Number(isPaused))],

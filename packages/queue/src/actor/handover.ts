@@ -7,10 +7,10 @@ import { packValue } from '../values.ts';
 import type { LargeValues } from './large-values.ts';
 
 const maxJobs = 500;
-/** A node that still works off the old name asks for jobs more often than this. */
+/** A node that still processes the old queue asks for jobs more often than this. */
 const quietMs = 3_000;
 /** Longer than a runner takes to deliver jobs. */
-const turnMs = 30_000;
+const deliveryMs = 30_000;
 
 /** Gives the jobs of a renamed queue to one runner at a time, and removes them when the new queue has them. */
 export class Handover {
@@ -19,7 +19,7 @@ export class Handover {
   readonly #values: LargeValues;
   readonly #clock: Clock;
   #workedAt: number;
-  #turn: { readonly runner: string; readonly until: number } | undefined;
+  #delivery: { readonly runner: string; readonly until: number } | undefined;
 
   constructor(table: Table, owner: QueueOwner, values: LargeValues, clock: Clock) {
     this.#table = table;
@@ -32,17 +32,17 @@ export class Handover {
   /** No job starts here while the new queue may have it too. */
   admit(message: WorkMessage): WorkMessage {
     if (message.jobs.length > 0) this.#workedAt = this.#clock.now();
-    return this.#turn === undefined ? message : { ...message, jobs: [] };
+    return this.#delivery === undefined ? message : { ...message, jobs: [] };
   }
 
   async give({ runner, taken }: GiveQuestion): Promise<GiveAnswer> {
     for (const id of taken) for (const op of ['cancel', 'remove'] as const) this.#owner.ask({ op, id });
     const [{ open, failed, specs, running, isPaused }, now] = [this.#table, this.#clock.now()];
     const isEmpty = open.size + failed.size + specs.size === 0;
-    if (this.#turn?.runner === runner || now >= (this.#turn?.until ?? 0)) this.#turn = undefined;
-    if (isEmpty || isPaused || running > 0 || this.#turn !== undefined || now - this.#workedAt < quietMs)
+    if (this.#delivery?.runner === runner || now >= (this.#delivery?.until ?? 0)) this.#delivery = undefined;
+    if (isEmpty || isPaused || running > 0 || this.#delivery !== undefined || now - this.#workedAt < quietMs)
       return { jobs: [], isEmpty };
-    this.#turn = { runner, until: now + turnMs };
+    this.#delivery = { runner, until: now + deliveryMs };
     const jobs: InboxJob[] = [];
     let bytes = 0;
     for (const job of (open.size > 0 ? open : failed).values()) {
@@ -52,15 +52,15 @@ export class Handover {
     return { jobs, schedules: [...specs].slice(0, maxJobs), isEmpty };
   }
 
-  /** Undefined: the store of its arguments is away. */
+  /** Returns the job for the new queue. Undefined: the store of its arguments is unavailable. */
   async #moved(job: Job): Promise<InboxJob | undefined> {
-    const { id, name, key, priority, retrying, unique, runAt, life, carrier } = job;
+    const { id, name, key, priority, retrying, unique, runAt, history, carrier } = job;
     const args = await this.#values.read(valueOf(job.args));
     if ('refused' in args)
       return args.refused === 'lost'
         ? { id, job: name, key, args: packValue(undefined, 'args'), problem: 'The store has lost its arguments.' }
         : undefined;
-    const problem = life?.finished && ((life.error ?? life.attempts.at(-1)?.error)?.message ?? '');
+    const problem = history?.finished && ((history.error ?? history.attempts.at(-1)?.error)?.message ?? '');
     const at = isTimed(job) ? runAt : undefined;
     return {
       id,

@@ -10,7 +10,7 @@ export interface LargeValuesOptions {
   readonly store: Omit<ConnectorConfig, 'name'> | undefined;
   readonly table: Table;
   readonly owner: QueueOwner;
-  /** Resolves when the log has all facts, and this life of the queue is still the newest. */
+  /** Resolves when the log has all facts, and this activation of the queue is still the newest. */
   readonly saved: () => Promise<void>;
   readonly warn: (text: string) => void;
 }

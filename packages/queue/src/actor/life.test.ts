@@ -5,16 +5,16 @@ import type { Fact } from '../state/facts.ts';
 import { Table } from '../state/table.ts';
 import { packValue } from '../values.ts';
 import { settingsOf } from './declaration.ts';
-import { Life } from './life.ts';
+import { QueueActivation } from './life.ts';
 
 const settings = settingsOf({});
 
-/** Begins a life on this log at that time, and returns the fence of a new job. */
+/** Begins an activation on this log at that time, and returns the fence of a new job. */
 async function fenceOf(log: Fact[], time: string): Promise<number> {
   vi.setSystemTime(time);
   const table = new Table(settings);
   for (const fact of log) table.apply(fact);
-  const life = new Life(
+  const activation = new QueueActivation(
     table,
     { name: 'fences', options: {}, settings, jobs: ['a'] },
     {
@@ -26,7 +26,7 @@ async function fenceOf(log: Fact[], time: string): Promise<number> {
       warn() {},
     },
   );
-  await life.add({ sender: time, serial: 1, jobs: [{ id: time, job: 'a', args: packValue(1, 'args') }] });
+  await activation.add({ sender: time, serial: 1, jobs: [{ id: time, job: 'a', args: packValue(1, 'args') }] });
   const rest = {
     settled: 0,
     dying: 0,
@@ -38,8 +38,8 @@ async function fenceOf(log: Fact[], time: string): Promise<number> {
     progress: [],
     wait: false,
   };
-  const { start } = await life.owner.work({ runner: time, node: 'n', serial: 1, jobs: ['a'], ...rest });
-  await life.close();
+  const { start } = await activation.owner.work({ runner: time, node: 'n', serial: 1, jobs: ['a'], ...rest });
+  await activation.close();
   return start[0]!.fence;
 }
 
@@ -56,7 +56,7 @@ it('Fences go on rising when an older backup of the queue is restored, and when 
 
 it('A deployment reports neither the old failures of a renamed queue, nor a new job whose runners may still come', async () => {
   const [clock, warn, args] = [virtualClock(), vi.fn<() => void>(), packValue(1, 'args')];
-  const life = new Life(
+  const activation = new QueueActivation(
     new Table(settings),
     { name: 'news', options: {}, settings, jobs: ['a'] },
     {
@@ -68,14 +68,14 @@ it('A deployment reports neither the old failures of a renamed queue, nor a new 
       warn,
     },
   );
-  onTestFinished(() => life.close());
+  onTestFinished(() => activation.close());
   const question = { op: 'events', after: undefined, ms: 0 } as const;
-  const { next: after } = (await life.owner.ask(question)) as EventsPage;
-  await life.takeOver([
+  const { next: after } = (await activation.owner.ask(question)) as EventsPage;
+  await activation.takeOver([
     { id: 'old', job: 'a', args, problem: 'no', wasReported: true },
     { id: 'new', job: 'b', args },
   ]);
-  expect(await life.owner.ask({ ...question, after })).toMatchObject({ jobs: [{ id: 'new' }] });
+  expect(await activation.owner.ask({ ...question, after })).toMatchObject({ jobs: [{ id: 'new' }] });
   clock.advance(5_000);
   expect(warn).not.toHaveBeenCalled();
   clock.advance(20_000);

@@ -20,11 +20,11 @@ import { valueOf } from '../state/job.ts';
 import type { Settings } from '../state/settings.ts';
 import type { Table } from '../state/table.ts';
 import type { QueueOptions } from './declaration.ts';
-import { Figures } from './figures.ts';
+import { QueueMetrics } from './figures.ts';
 import { Handover } from './handover.ts';
 import { LargeValues } from './large-values.ts';
 
-/** What a queue needs of the context of its actor. */
+/** The part of its actor's context that a queue uses. */
 export interface ActorContext {
   readonly key: string;
   readonly dataDir?: string;
@@ -48,15 +48,18 @@ export interface Declared {
 }
 
 const sweepMs = 1_000;
-/** Longer than runners take to find a new life of the queue. */
+/** Longer than runners take to find a new activation of the queue. */
 const orphansMs = 5_000;
 const warnMs = 60_000;
 const maxReasonLength = 1_000;
 /** More than a queue can start, so the clock stays ahead of its fences. They are safe integers for a thousand years. */
 const fencesPerMs = 256;
 
-/** A queue at work: its owner on the clocks of this process, and its store. It begins when the log has been replayed. */
-export class Life {
+/**
+ * One activation of a queue's actor. It connects the `QueueOwner` to this process's clocks, the store of large values, the inbox and
+ * the metrics. It begins after the log has been replayed.
+ */
+export class QueueActivation {
   readonly owner: QueueOwner;
   readonly handover: Handover;
   readonly #notes: Pick<QueueStats, 'isTemporary' | 'renamedTo'>;
@@ -65,7 +68,7 @@ export class Life {
   readonly #values: LargeValues;
   readonly #inbox: InboxReader | undefined;
   readonly #name: string;
-  readonly #figures: Figures;
+  readonly #metrics: QueueMetrics;
   /** The ids of the jobs with `wasReported` that are being taken over. */
   readonly #reported: Set<unknown> = new Set();
   #warnedAt = -Infinity;
@@ -76,7 +79,7 @@ export class Life {
     this.#name = name;
     const mark = ctx.dataDir && join(ctx.dataDir, temporaryMark);
     this.#notes = { ...(mark && existsSync(mark) && { isTemporary: true }), ...(renamedTo && { renamedTo }) };
-    const figures = (this.#figures = new Figures(name, table));
+    const metrics = (this.#metrics = new QueueMetrics(name, table));
     const owner = (this.owner = new QueueOwner(table, settings, {
       entropy: systemEntropy,
       names: jobs,
@@ -87,14 +90,14 @@ export class Life {
         ctx.record(facts);
         const news = this.#reported.size === 0 ? facts : facts.filter(([, id]) => !this.#reported.has(id));
         this.#reported.clear();
-        figures.count(news);
+        metrics.count(news);
         for (const fact of news) this.#notice(fact);
       },
     }));
-    figures.show(owner);
+    metrics.show(owner);
     if (renamedTo === undefined) this.#reportOrphans([]);
-    // A life that crashes is not closed.
-    ctx.signal.addEventListener('abort', () => figures.hide());
+    // An activation that crashes is not closed.
+    ctx.signal.addEventListener('abort', () => metrics.hide());
     const warn = (text: string): void => this.#warn(text);
     this.#values = new LargeValues({ store: options.store, table, owner, saved: () => ctx.saved(), warn });
     if (options.store !== undefined) this.#sweep();
@@ -177,13 +180,13 @@ export class Life {
 
   async value({ id, of }: Parameters<Handlers['value']>[0]): Promise<Uint8Array | Refusal> {
     const job = this.#table.find(id);
-    const value = of === 'args' ? job?.args : job?.life?.result;
+    const value = of === 'args' ? job?.args : job?.history?.result;
     if (value === undefined) return { refused: 'not_found', detail: 'it has just been removed' };
     return this.#values.read(valueOf(value));
   }
 
   async close(): Promise<void> {
-    this.#figures.hide();
+    this.#metrics.hide();
     await Promise.all([this.#inbox?.close(), this.#values.close()]);
   }
 
@@ -206,7 +209,7 @@ export class Life {
     });
   }
 
-  /** Nobody may be waiting for a job that has used up its attempts. */
+  /** Logs a job that has used up its attempts, since no caller may be waiting for it. */
   #reportFailure(fact: Fact): void {
     if (!((fact[0] === 'end' && fact[4] === 'failed') || (fact[0] === 'finish' && fact[3] === 'failed'))) return;
     const [id, error] = [fact[1], fact[0] === 'end' ? fact[6] : fact[4]];

@@ -13,7 +13,7 @@ import type { Fact } from '../state/facts.ts';
 import { restoreInto, snapshotOf, type Snapshot } from '../state/snapshot.ts';
 import { Table } from '../state/table.ts';
 import { settingsOf, type QueueOptions } from './declaration.ts';
-import { Life, type ActorContext, type Declared } from './life.ts';
+import { QueueActivation, type ActorContext, type Declared } from './life.ts';
 
 /** A queue, exported from a jobs module. `cluster.queue(NAME)` reaches it. */
 export interface QueueDeclaration {
@@ -26,7 +26,7 @@ class State {
   readonly table: Table;
   readonly #declared: Declared;
   readonly #ctx: ActorContext;
-  #life: Life | undefined;
+  #activation: QueueActivation | undefined;
   #isReplayed = false;
 
   constructor(declared: Declared, ctx: ActorContext) {
@@ -36,10 +36,10 @@ class State {
     this.#ctx = ctx;
   }
 
-  /** Not before the first message: while the log is read, nothing can be recorded. */
-  get life(): Life {
+  /** Created at the first message, because nothing can be recorded while the log is replayed. */
+  get activation(): QueueActivation {
     this.#isReplayed = true;
-    return (this.#life ??= new Life(this.table, this.#declared, this.#ctx));
+    return (this.#activation ??= new QueueActivation(this.table, this.#declared, this.#ctx));
   }
 
   /** Each decision builds on the one before, so the table has new facts before they are recorded. */
@@ -54,7 +54,7 @@ class State {
   }
 
   async close(): Promise<void> {
-    await this.#life?.close();
+    await this.#activation?.close();
   }
 }
 
@@ -65,15 +65,16 @@ const handlers: {
     ctx: { readonly signal: AbortSignal },
   ) => Promise<ReturnType<Handlers[Name]>>;
 } = {
-  add: async ({ life }, message) => life.add(message),
-  ask: async ({ life }, question, { signal }) =>
+  add: async ({ activation }, message) => activation.add(message),
+  ask: async ({ activation }, question, { signal }) =>
     question.op === 'stats'
-      ? life.stats()
-      : life.about('id' in question ? question.id : undefined, () => life.owner.ask(question, signal)),
-  watch: async ({ life }, message, { signal }) => life.about(message.id, () => life.owner.watch(message, signal)),
-  value: async ({ life }, message) => life.value(message),
-  end: async ({ life }, ended) => life.end(ended),
-  [workHandler]: async ({ life }, message, { signal }) => life.work(message, signal),
+      ? activation.stats()
+      : activation.about('id' in question ? question.id : undefined, () => activation.owner.ask(question, signal)),
+  watch: async ({ activation }, message, { signal }) =>
+    activation.about(message.id, () => activation.owner.watch(message, signal)),
+  value: async ({ activation }, message) => activation.value(message),
+  end: async ({ activation }, ended) => activation.end(ended),
+  [workHandler]: async ({ activation }, message, { signal }) => activation.work(message, signal),
 };
 
 /**
@@ -93,9 +94,11 @@ function declare(options: QueueOptions, renamedTo: string | undefined): QueueDec
   const { renamedFrom, schedules: _, ...inherited } = options;
   const all = {
     ...handlers,
-    ...(renamedFrom && { [takeHandler]: ({ life }: State, jobs: GiveAnswer['jobs']) => life.takeOver(jobs) }),
+    ...(renamedFrom && {
+      [takeHandler]: ({ activation }: State, jobs: GiveAnswer['jobs']) => activation.takeOver(jobs),
+    }),
     ...(renamedTo && {
-      [giveHandler + renamedTo]: ({ life }: State, question: GiveQuestion) => life.handover.give(question),
+      [giveHandler + renamedTo]: ({ activation }: State, question: GiveQuestion) => activation.handover.give(question),
     }),
   } as typeof handlers;
   const actor = ownActor({
@@ -122,13 +125,13 @@ function declare(options: QueueOptions, renamedTo: string | undefined): QueueDec
   });
   return Object.freeze({
     ...actor,
-    [Symbol.for('muster.queue')]: (name: string, jobs: readonly string[]) => place(declared, name, jobs),
+    [Symbol.for('muster.queue')]: (name: string, jobs: readonly string[]) => onLoad(declared, name, jobs),
     [Symbol.for('muster.queue.former')]: (name: string) => renamedFrom?.map((old) => [old, declare(inherited, name)]),
   });
 }
 
 /** The node has loaded the module. @throws ClusterError `bad_options` */
-function place(declared: Declared, name: string, jobs: readonly string[]): void {
+function onLoad(declared: Declared, name: string, jobs: readonly string[]): void {
   Object.assign(declared, { name, jobs });
   for (const job of declared.settings.renamedJobs.values())
     if (!jobs.includes(job))

@@ -1,22 +1,25 @@
 import type { Attempt, JobSummary, QueueStats } from '../protocol.ts';
 import type { Queue } from './queue.ts';
 
-/** What observers may see of a job: no values, and no key, since keys are often customers. */
+/** A job as the dashboard sees it: without values, and without its key, since keys are often customers. */
 export type SeenJob = Omit<JobSummary, 'key' | 'priority' | 'error'> & {
   readonly error: string;
   readonly attempts?: readonly Attempt[];
 };
 
-export interface Glance {
+export interface QueueOverview {
   readonly stats?: QueueStats;
   readonly jobs: readonly SeenJob[];
 }
 
-/** With `id`: that job and its attempts. With `state`: the newest such jobs. Otherwise the counts, and the latest failures. */
-export async function glanceAt(
+/**
+ * Reads a queue for observers such as the dashboard. With `id`, it returns that job and its attempts. With `state`, it returns the
+ * newest such jobs. Otherwise it returns the counts and the latest failures.
+ */
+export async function overviewOf(
   queue: Pick<Queue, 'stats' | 'list' | 'get'>,
   { id, state }: { readonly id?: string | undefined; readonly state?: string | undefined },
-): Promise<Glance> {
+): Promise<QueueOverview> {
   if (id !== undefined) {
     const job = await queue.get(id);
     return { jobs: job === undefined ? [] : [{ ...seen(job), attempts: job.attempts }] };

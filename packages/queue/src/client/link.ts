@@ -8,7 +8,7 @@ type CallOptions = {
   readonly signal?: AbortSignal;
 };
 
-/** What a queue handle needs of its cluster. */
+/** The part of a cluster that a queue handle uses. */
 export interface QueueHost {
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -23,7 +23,7 @@ export interface Bounds {
   readonly signal?: AbortSignal | undefined;
   /** When to give up, on the host's clock. Default: after the handle's timeout. */
   readonly until?: number | undefined;
-  /** The job that it is about. */
+  /** The id of the job that the message is about. */
   readonly id?: string | undefined;
 }
 
@@ -37,7 +37,7 @@ const silentMs = 15_000;
 const lastAskMs = 3_000;
 const backoff = { first: 20, max: 500 };
 
-/** The way to a queue. All messages can be repeated without harm, which is what happens when an answer is lost. */
+/** Sends a handle's messages to the actor of its queue, and retries if an answer is lost. All messages are idempotent. */
 export class Link {
   readonly host: QueueHost;
   readonly name: string;
@@ -73,7 +73,7 @@ export class Link {
 
   #told(cause: unknown, id: string | undefined): unknown {
     if (!(cause instanceof ClusterError) || cause.code === 'cancelled' || cause.code === 'closed') return cause;
-    // The node has no place for the queue, so nothing was done, and no retry helps.
+    // The node has no data directory for the queue, so nothing was done, and no retry helps.
     if (cause.code === 'bad_options' && cause.detail === 'dataDir') return cause;
     if (cause.code === 'unknown_job') return new QueueError('unknown_queue', `"${this.name}"`, { cause });
     return new QueueError('unavailable', `"${this.name}": ${cause.text}`, { id, cause });

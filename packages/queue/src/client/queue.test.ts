@@ -4,7 +4,7 @@ import { Bench, done, sources, threw } from '../../test/bench.ts';
 import { packValue } from '../values.ts';
 
 describe('Adding', () => {
-  it('combines jobs of one turn into one message, and keeps their order', async () => {
+  it('combines jobs of one tick into one message, and keeps their order', async () => {
     const bench = new Bench();
     const numbers = Array.from({ length: 1_500 }, (_, n) => n);
     await bench.soon(Promise.all(numbers.map((n) => bench.queue.jobs['a']!.add(n))));

@@ -79,7 +79,7 @@ export interface WaitOptions {
   readonly timeout?: number | undefined;
 }
 
-/** Chooses the jobs that have all that it names. */
+/** Selects the jobs that match all given fields. */
 interface Filter extends Omit<ListFilter, 'key'>, Pick<JobOptions, 'key'> {}
 
 interface EventsOptions extends Filter {
@@ -94,7 +94,7 @@ interface RemoveFilter extends Filter {
 }
 
 export interface ListOptions extends Filter {
-  /** The most jobs. Default: all. */
+  /** The maximum number of jobs. Default: all. */
   readonly limit?: number | undefined;
   /** Begin with the job that was added last, or has finished last. Default: false. */
   readonly newest?: boolean | undefined;
@@ -109,7 +109,7 @@ export interface Added<Result = unknown> {
   result(options?: WaitOptions): Promise<Result>;
 }
 
-/** All that a queue knows of a job. */
+/** A job with its arguments, attempts, progress and result. */
 export interface JobInfo extends JobSummary {
   readonly args: unknown;
   /** The latest 20, oldest first. */
@@ -119,7 +119,7 @@ export interface JobInfo extends JobSummary {
   readonly result: unknown;
 }
 
-/** What you can do with one job of the module. */
+/** One job of the module, as in `queue.jobs.NAME`. */
 export interface QueuedJob<Args = unknown, Result = unknown> {
   /**
    * Adds the job. When this resolves, the queue's log has it.
@@ -388,7 +388,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     await this.#ask({ op: 'pause', isPaused: false });
   }
 
-  /** How many jobs are in each state, which nodes work them off, and when the schedules are due. */
+  /** How many jobs are in each state, which nodes process them, and when the schedules are due. */
   async stats(): Promise<QueueStats> {
     return this.#ask({ op: 'stats' });
   }
@@ -435,7 +435,7 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   async #unpacked(info: PackedInfo, known?: Pick<JobInfo, 'args'>): Promise<JobInfo> {
     const { version: _, ...packed } = info;
     const { id } = packed;
-    // A job that has failed for want of its arguments says so itself, and its attempts must still be shown.
+    // If a job has failed because its arguments were lost, its error says so, and its attempts must still be shown.
     const unlessLost = (error: unknown): undefined => {
       if (!(error instanceof QueueError && error.code === 'lost' && packed.error?.code === 'lost')) throw error;
     };

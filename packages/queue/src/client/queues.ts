@@ -7,7 +7,7 @@ import { Queue, type QueueHandleOptions } from './queue.ts';
 
 const rules = { timeout: orInfinity(milliseconds(1)), schema: aSchema };
 
-/** The queue handles of one service or job. Those of one name share their messages, so nobody has to keep a handle. */
+/** Creates the queue handles of one service or job. Handles of one name share their messages, so callers need not keep one. */
 export class Queues {
   readonly #host: QueueHost;
   readonly #handles: Map<string, Queue> = new Map();

@@ -15,7 +15,10 @@ const maxJobs = 1_000;
 const idBytes = 12;
 const idsAtOnce = 64;
 
-/** Brings new jobs to a queue, in order. While a message is on its way, further jobs gather, since those of one message share a write to the log. */
+/**
+ * Sends new jobs to a queue, in order. While a message is in flight, further jobs are batched, since the jobs of one message share a
+ * write to the log.
+ */
 export class Sender {
   readonly #link: Link;
   #name: string | undefined;
@@ -76,7 +79,7 @@ export class Sender {
       serial: (this.#serial += 1),
       jobs: all.map(({ job }) => job),
     };
-    // A long line before a queue that answers is no reason to give up.
+    // A long backlog is no reason to give up while the queue answers.
     const until = this.#isAway ? all.at(-1)?.until : undefined;
     try {
       const others = new Map(await this.#link.send('add', message, { until }));

@@ -13,9 +13,12 @@ interface Wait {
 const idsAtOnce = 2_000;
 const searchesAtOnce = 16;
 /** New waits are noticed within this time. */
-const lookMs = 250;
+const pollMs = 250;
 
-/** Waits for any number of jobs with one poll. It follows the ids of the jobs that finish, and fetches those that somebody waits for. */
+/**
+ * Waits for the results of any number of jobs with one poll. It follows the ids of the jobs that finish, and fetches those that a
+ * caller waits for.
+ */
 export class Waits {
   readonly #link: Link;
   readonly #waits: Map<string, Set<Wait>> = new Map();
@@ -55,7 +58,7 @@ export class Waits {
     this.#isFollowing = true;
     try {
       for (let after: Cursor | undefined; this.#waits.size > 0;) {
-        const ms = this.#unchecked.size > 0 ? 0 : Math.min(lookMs, this.#link.timeout / 2);
+        const ms = this.#unchecked.size > 0 ? 0 : Math.min(pollMs, this.#link.timeout / 2);
         const page = (await this.#link.send('ask', { op: 'events', after, ms, idsOnly: true })) as EventsPage;
         for (const id of page.finished ?? this.#waits.keys()) if (this.#waits.has(id)) this.#unchecked.add(id);
         after = page.next;

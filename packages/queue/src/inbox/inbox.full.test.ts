@@ -16,7 +16,7 @@ import { prepareInbox } from './prepare.ts';
 const codec = new ValueCodec();
 
 interface Kind {
-  init(key: string, ctx: ActorContext): { readonly life: unknown };
+  init(key: string, ctx: ActorContext): { readonly activation: unknown };
   apply(state: unknown, facts: readonly Fact[]): void;
   terminate(state: unknown): Promise<void>;
   readonly handlers: Readonly<Record<string, (state: unknown, message: unknown, ctx: object) => Promise<unknown>>>;
@@ -29,14 +29,14 @@ class Rig {
   readonly warn = vi.fn<ActorContext['warn']>();
   /** Called before facts reach the log, and after. */
   hooks: Partial<Record<'before' | 'after' | 'record', () => unknown>> = {};
-  #life: { kind: Kind; state: unknown; ending: AbortController } | undefined;
+  #activation: { kind: Kind; state: unknown; ending: AbortController } | undefined;
   readonly #inbox: { readonly url: string; readonly schema: string };
 
   constructor(inbox: { readonly url: string; readonly schema: string }) {
     this.#inbox = inbox;
     const call = async (handler: string, message: unknown): Promise<unknown> => {
-      if (this.#life === undefined) throw new ClusterError('down', 'No node runs.');
-      return this.#life.kind.handlers[handler]?.(this.#life.state, message, {});
+      if (this.#activation === undefined) throw new ClusterError('down', 'No node runs.');
+      return this.#activation.kind.handlers[handler]?.(this.#activation.state, message, {});
     };
     const host = { clock: systemClock, entropy: systemEntropy, actor: () => ({ call }) };
     const queues = new Queues({ ...host, unpack: (bytes) => codec.unpack(bytes) });
@@ -45,7 +45,7 @@ class Rig {
   }
 
   get isUp(): boolean {
-    return this.#life !== undefined;
+    return this.#activation !== undefined;
   }
 
   /** The ids of all jobs that the log has ever got. */
@@ -75,15 +75,15 @@ class Rig {
       },
     });
     kind.apply(state, this.log);
-    this.#life = { kind, state, ending };
-    return state.life;
+    this.#activation = { kind, state, ending };
+    return state.activation;
   }
 
   async stop(): Promise<void> {
-    const life = this.#life;
-    [this.#life, this.hooks] = [undefined, {}];
-    life?.ending.abort();
-    await life?.kind.terminate(life.state);
+    const activation = this.#activation;
+    [this.#activation, this.hooks] = [undefined, {}];
+    activation?.ending.abort();
+    await activation?.kind.terminate(activation.state);
   }
 }
 
@@ -198,7 +198,7 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
     }
   });
 
-  it('stays in the inbox if it cannot be recorded, and that life of the queue ends', async () => {
+  it('stays in the inbox if it cannot be recorded, and that activation of the queue ends', async () => {
     const rig = await newRig();
     await committed(rig, [1]);
     rig.start();

@@ -9,7 +9,10 @@ export const aSchema: Rule = {
   is: "the schema of the queue's option inbox",
 };
 
-/** What the tables call a queue. Each sweep of `muster chaos` has another name, so that it takes no real job and none of another sweep. */
+/**
+ * The name of a queue in the inbox tables. Each sweep of `muster chaos` uses another name, so that it takes no real job and none of
+ * another sweep.
+ */
 export function nameInInbox(queue: string): string {
   const scratch = serviceEnvironment()['MUSTER_CHAOS_DATA'];
   return scratch ? `chaos:${scratch}:${queue}` : queue;

@@ -10,33 +10,36 @@ export interface InboxReaderOptions {
   readonly owner: Pick<QueueOwner, 'inboxTaken' | 'inboxCleared'>;
   /** Like `fromInbox` of the owner. */
   readonly take: (jobs: readonly InboxJob[]) => Promise<readonly string[]>;
-  /** Resolves when the log has all facts, and this life of the queue is still the newest. */
+  /** Resolves when the log has all facts, and this activation of the queue is still the newest. */
   readonly saved: () => Promise<void>;
   /** Given if the log is temporary. A row then stays in the inbox while this holds for its job. */
   readonly isUnfinished: ((id: string) => boolean) | undefined;
-  /** Ends this life, whose table may be ahead of its log. */
+  /** Ends this activation, whose table may be ahead of its log. */
   readonly crash: (error: unknown) => void;
   readonly warn: (text: string) => void;
   readonly clock: Clock;
-  /** This life is ending. */
+  /** Aborted when this activation ends. */
   readonly signal: AbortSignal;
 }
 
 const maxRows = 1_000;
-/** Milliseconds between two looks: short after a job has come, then longer. */
-const looks = { first: 10, max: 250 };
+/** Milliseconds between two polls: short after a job has come, then longer. */
+const pollDelays = { first: 10, max: 250 };
 /** The same while the queue is full or the database fails. */
-const restMs = 1_000;
+const pauseMs = 1_000;
 /** How long a question about a job waits for its row to be taken. The client then asks again. */
 const catchUpMs = 2_000;
-/** Milliseconds. The lease of a temporary queue must also outlast its jobs. One that is refused for `rival` is not that of an earlier life. */
+/**
+ * Milliseconds. The lease of a temporary queue must also outlast its jobs. A lease that blocks this reader for `rival` ms is not
+ * that of an earlier activation.
+ */
 const leases = { renew: 1_000, durable: 3_000, temporary: 10_000, rival: 15_000, release: 500 };
 const mayRepeat =
   " (The queue's log is temporary, so another copy of the service may now run its unfinished jobs too. To prevent that, give all copies logs: { kind: 'postgres', url }.)";
 
 /**
- * Turns the rows of the inbox into jobs. A row is deleted only when the log has its job. Until that is done, the log also has its id, so a
- * later life deletes it instead of taking it again.
+ * Polls the inbox table in PostgreSQL, and turns its rows into jobs. A row is deleted only when the log has its job. Until then, the log also
+ * has the row's id, so a later activation deletes the row instead of taking it again.
  */
 export class InboxReader {
   /** Why the inbox cannot be read at present. */
@@ -47,12 +50,12 @@ export class InboxReader {
   #rows: Promise<Rows> | undefined;
   #isClosed = false;
   #isFull = false;
-  #most = maxRows;
+  #limit = maxRows;
   #hasRows = false;
   #leasedAt = -Infinity;
   #refusedAt: number | undefined;
   #closing: Promise<void> | undefined;
-  /** Ends the pause behind the present pass. */
+  /** Ends the pause after the current pass. */
   #hurry = new AbortController();
 
   constructor(options: InboxReaderOptions) {
@@ -60,22 +63,22 @@ export class InboxReader {
     void this.#read();
   }
 
-  /** Waits until the queue has the job, if that is in the inbox. So nobody hears that a committed job does not exist. */
+  /** If the job is in the inbox, waits until the queue has it. So no caller hears that a committed job does not exist. */
   async catchUp(id: string, isKnown: () => boolean): Promise<Refusal | undefined> {
     const { clock } = this.#options;
     try {
       if (!(await (await this.#open()).has(id))) return undefined;
     } catch (error) {
-      // A life that ends cannot tell, but the next one can.
+      // An activation that is ending cannot tell, but the next one can.
       const refused = this.#isOver ? 'unavailable' : 'storage';
       return isKnown() ? undefined : { refused, detail: (error as Error).message };
     }
     if (!this.#isFull) this.#hurry.abort();
     const end = clock.now() + catchUpMs;
-    for (let look = 0; !isKnown(); look += 1) {
+    for (let polls = 0; !isKnown(); polls += 1) {
       const why = this.#isFull ? 'the queue is full' : 'others are before it';
       if (clock.now() >= end) return { refused: 'unavailable', detail: `the job waits in the inbox, because ${why}` };
-      await pause(backoffDelay({ first: 2, max: 100 }, look), { clock });
+      await pause(backoffDelay({ first: 2, max: 100 }, polls), { clock });
     }
     return undefined;
   }
@@ -112,11 +115,11 @@ export class InboxReader {
     const { clock, warn } = this.#options;
     for (let quiet = 0; !this.#isOver;) {
       const { signal } = (this.#hurry = new AbortController());
-      let ms = restMs;
+      let ms = pauseMs;
       try {
         quiet = (await this.#pass()) ? 0 : quiet + 1;
         this.trouble = undefined;
-        ms = quiet === 0 ? 0 : this.#isFull ? restMs : backoffDelay(looks, quiet - 1);
+        ms = quiet === 0 ? 0 : this.#isFull ? pauseMs : backoffDelay(pollDelays, quiet - 1);
       } catch (error) {
         if (this.#isOver) break;
         this.trouble = (error as Error).message;
@@ -127,19 +130,19 @@ export class InboxReader {
     await this.close();
   }
 
-  /** Returns whether to look again at once. */
+  /** Returns whether to poll again at once. */
   async #pass(): Promise<boolean> {
     const rows = await this.#open();
     await this.#clear(rows);
     await this.#clearFinished(rows);
     const isMine = await this.#lease(rows);
-    const jobs = await rows.oldest(isMine ? this.#most : 1, [...this.#kept]);
+    const jobs = await rows.oldest(isMine ? this.#limit : 1, [...this.#kept]);
     this.#hasRows = jobs.length + this.#kept.size > 0;
     if (this.#isOver || !isMine) return this.#hasRows && this.#refusedAt === undefined;
     const taken = jobs.length === 0 ? [] : await this.#recording(() => this.#options.take(jobs));
     this.#isFull = taken.length < jobs.length;
-    // What a full queue leaves would be fetched again and again.
-    this.#most = Math.min(maxRows, this.#isFull ? taken.length + 1 : 2 * this.#most);
+    // Rows that a full queue leaves would be fetched again and again.
+    this.#limit = Math.min(maxRows, this.#isFull ? taken.length + 1 : 2 * this.#limit);
     return taken.length > 0;
   }
 

@@ -10,7 +10,7 @@ import { isStored, kept } from '../state/job.ts';
 import { packValue } from '../values.ts';
 import { nameInInbox } from './insert.ts';
 
-/** Of both tables. It is in a comment, which needs no permission to read. Tables without one have version 1. */
+/** The schema version of both tables. It is in a comment, which needs no permission to read. Tables without one have version 1. */
 const version = 1;
 
 const table: Table = {
@@ -30,11 +30,11 @@ const table: Table = {
 
 const now = 'floor(1000 * extract(epoch from clock_timestamp()))::bigint';
 
-/** The rows of one queue in the inbox. All calls throw `BackendError`. */
+/** Reads, leases and deletes the rows of one queue in PostgreSQL's inbox table. All calls throw `BackendError`. */
 export class InboxRows {
   readonly #connection: PostgresConnection;
   readonly #name: string;
-  /** Another one than `name` in a sweep. */
+  /** Differs from `name` during a sweep of `muster chaos`. */
   readonly #realName: string;
   readonly #reader: string = Buffer.from(systemEntropy.bytes(8)).toString('hex');
 
@@ -79,7 +79,7 @@ export class InboxRows {
   }
 
   /** The oldest rows that are there now. It keeps no position, because transactions commit in another order than they insert. */
-  async oldest(most: number, except: readonly string[]): Promise<InboxJob[]> {
+  async oldest(limit: number, except: readonly string[]): Promise<InboxJob[]> {
     const others =
       except.length === 0
         ? ''
@@ -89,7 +89,7 @@ export class InboxRows {
       select id, job, encode(options, 'base64'), encode(args, 'base64'), 1000 * extract(epoch from clock_timestamp() - inserted)
       from ${schema}.queues left join (
         select *, sum(length(args)) over (order by serial) - length(args) as bytes
-        from (select * from ${schema}.inbox where ${this.#isOwn(1_000)} ${others} order by serial limit ${most}) as near
+        from (select * from ${schema}.inbox where ${this.#isOwn(1_000)} ${others} order by serial limit ${limit}) as near
       ) as counted on bytes < ${messageBytes} where name = ${this.#name} order by serial`;
     const rows = await this.#connection.query({ text });
     // Without jobs, a queue that is registered has one empty row.
@@ -135,7 +135,7 @@ function textOf(text: string): string {
 const codec = new ValueCodec();
 const rules = { ...jobRules, delay: milliseconds(0), at: milliseconds(-Number.MAX_SAFE_INTEGER) };
 
-/** Whoever may insert can write anything, and what reaches the log is there for good. */
+/** Validates a row: a client that may insert can write anything, and the log keeps it for good. */
 function jobOf([given, name, options, packed, age]: Row): InboxJob {
   const [id, job, args] = [given ?? '', name ?? '', bytesOf(packed)];
   const isPacked = args.length > 0 && args.length <= maxValueBytes && !isStored(kept(args.subarray(0, 1)));

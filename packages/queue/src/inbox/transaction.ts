@@ -1,3 +1,4 @@
+// Runs a statement in the user's PostgreSQL transaction, whichever client library it belongs to.
 import { isObject, type Rule } from '@muster/base';
 
 type With<Name extends string> = Readonly<Record<Name, (...args: never[]) => unknown>>;
@@ -59,7 +60,7 @@ const libraries: Readonly<Record<string, Library>> = {
     method: 'execute',
     isPool: (handle) => !('rollback' in handle),
     // It takes parameters only in objects of its own classes.
-    args: (text, values) => [text.replaceAll(/\$(\d)/g, (_, place: string) => literalOf(values[Number(place) - 1]))],
+    args: (text, values) => [text.replaceAll(/\$(\d)/g, (_, number: string) => literalOf(values[Number(number) - 1]))],
   },
 };
 
@@ -79,7 +80,7 @@ export const aTransaction: Rule = {
   isSecret: true,
 };
 
-/** Runs a statement in what `aTransaction` has accepted. It must use each parameter once, in order. */
+/** Runs a statement in a transaction that has passed `aTransaction`. It must use each parameter once, in order. */
 export async function runIn(transaction: Transaction, text: string, values: Values): Promise<void> {
   const { method, args } = libraryOf(transaction) as Library;
   await Reflect.apply((transaction as Handle)[method] as () => unknown, transaction, args(text, values));

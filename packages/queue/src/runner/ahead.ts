@@ -1,14 +1,17 @@
 import type { Start } from '../protocol.ts';
 
-/** A runner asks for as many jobs ahead as it has completed in about so many milliseconds. */
+/** A runner prefetches as many jobs as it has completed in about so many milliseconds. */
 const paceMs = 25;
 /** Fewer would save nothing, and might wait here while another node is idle. */
-const [minAhead, maxAhead] = [4, 512];
-/** A job that has found no place within this time goes back to the queue. */
+const [minPrefetch, maxPrefetch] = [4, 512];
+/** A job that has found no slot within this time goes back to the queue. */
 const keptMs = 100;
 
-/** Jobs that a runner has taken before it has room for them. Short jobs would otherwise wait for one write to the log each time that a place is free. */
-export class Ahead {
+/**
+ * Jobs that a runner has taken before it has a slot for them. Without this, each free slot would wait for a write to the log, which
+ * slows short jobs.
+ */
+export class PrefetchedJobs {
   /** By fence, in the order in which they came. */
   readonly #jobs: Map<number, { readonly start: Start; readonly until: number }> = new Map();
   #pace = 0;
@@ -35,7 +38,7 @@ export class Ahead {
 
   wanted(now: number): number {
     const pace = Math.floor(this.#paceAt(now));
-    return pace < minAhead ? 0 : Math.min(pace, maxAhead);
+    return pace < minPrefetch ? 0 : Math.min(pace, maxPrefetch);
   }
 
   #paceAt(now: number): number {

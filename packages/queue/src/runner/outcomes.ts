@@ -1,3 +1,4 @@
+// Turns the result or error of a queued job into the outcome that its runner reports to the queue.
 import type { ClusterError, ErrorCode } from '@muster/base';
 import { isObject, messageOf } from '@muster/base';
 import { droppedResult } from '@muster/rexi';
@@ -12,7 +13,7 @@ const maxMessage = 2_000;
 const maxStack = 6_000;
 const maxCauses = 8;
 
-/** The job itself has failed. With these arguments, the last two would again. */
+/** The codes with which the job itself has failed. The last two would recur with the same arguments. */
 const failures: Readonly<Partial<Record<ErrorCode, 'passing' | 'final'>>> = {
   job_failed: 'passing',
   deadline: 'passing',
@@ -60,9 +61,9 @@ export function outcomeOfError(error: ClusterError): Outcome {
   return { is: 'failed', error: attemptError(cause, code), isFinal: final === true };
 }
 
-/** `usual`: the code if the error has none. */
-export function attemptError(error: unknown, usual?: string): AttemptError {
-  const { name = 'Error', message, code = usual } = fieldsOf(error);
+/** `defaultCode` applies if the error has none. */
+export function attemptError(error: unknown, defaultCode?: string): AttemptError {
+  const { name = 'Error', message, code = defaultCode } = fieldsOf(error);
   const all = withCauses(error).map(fieldsOf);
   const stacks = all.map((each) => cut(each.stack ?? each.message, Math.floor(maxStack / (all.length + 1))));
   return {

@@ -3,7 +3,7 @@ import { giveHandler, takeHandler, type GiveAnswer } from '../protocol.ts';
 /** Sends a message to a queue. It settles within ten seconds. */
 type Send = (queue: string, handler: string, message: unknown) => Promise<unknown>;
 
-/** Carries the jobs of renamed queues to the new ones. Jobs keep their ids, so a delivery can be repeated. */
+/** Moves the jobs of renamed queues to the new ones, in a runner. Jobs keep their ids, so a delivery can be repeated. */
 export class Renames {
   /** Whether a renamed queue has handed over everything, as far as that is known. */
   readonly isEmpty: Map<string, boolean> = new Map();
@@ -26,7 +26,7 @@ export class Renames {
     return this.#targets.has(queue);
   }
 
-  /** Call it regularly. A failure waits for the next time, since runners report a queue that is away. */
+  /** Call it regularly. A failure waits for the next call, since runners report a queue that is unavailable. */
   carry(send: Send): void {
     for (const [from, to] of this.#targets) {
       if (this.#busy.has(from)) continue;

@@ -266,7 +266,7 @@ describe('A runner with short jobs', () => {
   }
   const started = (bench: Bench): unknown[] => bench.did('start').flatMap(([, fence = 0]) => (fence > 4 ? fence : []));
 
-  it('asks for jobs ahead, and starts one whenever a place is free, without waiting for the queue', () => {
+  it('prefetches jobs, and starts one whenever a slot is free, without waiting for the queue', () => {
     const bench = busy();
     expect(started(bench)).toEqual([5, 6]);
     bench.end(done, 6);

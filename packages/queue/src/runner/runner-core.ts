@@ -1,7 +1,7 @@
 import { backoffDelay } from '@muster/base';
 import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
-import { Ahead } from './ahead.ts';
+import { PrefetchedJobs } from './ahead.ts';
 import { refusedMs } from './outcomes.ts';
 
 export type RunnerEffect =
@@ -48,13 +48,14 @@ const retries = { first: 50, max: 1_000 };
 /** Between two messages that are sent for progress alone. */
 const progressMs = 200;
 /** Until a queue has said what its lease is. */
-const usualLease = 20_000;
-/** What an end takes in a message beside its result or error. */
+const defaultLease = 20_000;
+/** The bytes that an ended attempt takes in a message, beside its result or error. */
 const endBytes = 64;
 const maxEnds = 10_000;
 
 /**
- * What one runner does for one queue. Events change what it knows, and `step` returns what to do about that.
+ * The state machine of one runner for one queue: it takes jobs, renews its lease, and kills jobs when that expires. Events update its state,
+ * and `step` returns the effects for `Runner` to perform.
  *
  * A message with ends is answered at once, and further ends gather meanwhile. Only a message with nothing to say may be parked, and the next one
  * takes its place.
@@ -64,7 +65,7 @@ export class RunnerCore {
   dying = 0;
   readonly #options: RunnerCoreOptions;
   readonly #held: Map<number, Held> = new Map();
-  readonly #ahead: Ahead = new Ahead();
+  readonly #prefetched: PrefetchedJobs = new PrefetchedJobs();
   readonly #sent: Map<number, Sent> = new Map();
   readonly #progress: Map<number, Uint8Array> = new Map();
   #ended: Ended[] = [];
@@ -74,16 +75,16 @@ export class RunnerCore {
   #dead: readonly string[] | undefined;
   #exited: readonly string[] | undefined;
   #serial = 0;
-  #lease = { ms: usualLease, until: -Infinity, serial: 0 };
+  #lease = { ms: defaultLease, until: -Infinity, serial: 0 };
   /** The end of the last lease that has run out. */
   #expiredAt = -Infinity;
   #running = 0;
   /** Those that run or are being killed, and how many may. */
   #alive = 0;
-  #places = Infinity;
+  #slots = Infinity;
   /** The last message before jobs were given back. Those in answers up to it go back too, or they would pass them. */
   #gaveBackAfter = 0;
-  /** The queue must hear something that is no end. */
+  /** The queue must be told something other than the end of an attempt. */
   #hasNews = true;
   #isDelivering = false;
   /** When running jobs are killed. Undefined: it serves the queue. */
@@ -94,7 +95,7 @@ export class RunnerCore {
   #deliverAt = -Infinity;
   #progressAt = -Infinity;
   /** It takes no jobs before this time, since its node has refused one. */
-  #restUntil: number | undefined;
+  #pausedUntil: number | undefined;
   #giveUpAt = Infinity;
   #trouble: { readonly since: number; readonly why: string } | undefined;
 
@@ -152,10 +153,10 @@ export class RunnerCore {
     const outcome = held.gate === undefined ? reported : beforeBeginning(reported);
     if (held.state === 'running') this.#running -= 1;
     this.#alive -= 1;
-    if (outcome.is === 'completed') this.#ahead.count(now);
+    if (outcome.is === 'completed') this.#prefetched.count(now);
     held.state = 'ended';
     this.#progress.delete(fence);
-    if (outcome.is === 'refused') this.#restUntil = now + outcome.ms;
+    if (outcome.is === 'refused') this.#pausedUntil = now + outcome.ms;
     const isLarge = outcome.is === 'completed' && outcome.result.length > inlineBytes;
     (isLarge ? this.#large : this.#ended).push({ id: held.id, fence, outcome });
   }
@@ -167,7 +168,7 @@ export class RunnerCore {
     this.#failures = 0;
     this.#trouble = undefined;
     this.#expire(now);
-    // A later life may grant less. The queue still waits for the longest lease that it has granted.
+    // A later activation may grant less. The queue still waits for the longest lease that it has granted.
     if (lease !== undefined && serial > this.#lease.serial)
       this.#lease = { ms: lease, until: Math.max(this.#lease.until, sent.at + lease), serial };
     for (const { fence } of sent.ended) this.#held.delete(fence);
@@ -175,11 +176,11 @@ export class RunnerCore {
     if (sent.hasDead) this.#dead = undefined;
     if (sent.isLast && serial === this.#serial) this.#hasLeft = true;
     const mayStart = this.#leaveAt === undefined && now < Math.min(this.#lease.until, sent.at + (lease ?? 0));
-    this.#places = places ?? this.#places;
-    if (mayStart && serial > this.#gaveBackAfter) for (const job of start) this.#ahead.add(job, now);
+    this.#slots = places ?? this.#slots;
+    if (mayStart && serial > this.#gaveBackAfter) for (const job of start) this.#prefetched.add(job, now);
     else this.#hasNews ||= start.length > 0; // The queue takes back what the next message does not hold.
     for (const fence of kill)
-      if (this.#ahead.drop(fence)) this.#hasNews = true;
+      if (this.#prefetched.drop(fence)) this.#hasNews = true;
       else this.#kill(fence, Infinity);
     for (const fence of begin) this.#permit(fence);
   }
@@ -216,8 +217,9 @@ export class RunnerCore {
   /** Call it after events, and at `wakeAt`. */
   step(now: number): RunnerEffect[] {
     this.#expire(now);
-    if (this.#restUntil !== undefined && now >= this.#restUntil) [this.#restUntil, this.#hasNews] = [undefined, true];
-    this.#fillPlaces(now);
+    if (this.#pausedUntil !== undefined && now >= this.#pausedUntil)
+      [this.#pausedUntil, this.#hasNews] = [undefined, true];
+    this.#fillSlots(now);
     const [large] = this.#large;
     if (large !== undefined && !this.#isDelivering && now >= this.#deliverAt) {
       this.#isDelivering = true;
@@ -236,23 +238,23 @@ export class RunnerCore {
       this.#running > 0 ? Math.min(this.#lease.until, this.#leaveAt ?? Infinity) : Infinity,
       this.#lease.until > this.#expiredAt && this.#held.size > 0 ? this.#lease.until : Infinity,
       this.#giveUpAt,
-      this.#ahead.until,
-      this.#restUntil ?? Infinity,
+      this.#prefetched.until,
+      this.#pausedUntil ?? Infinity,
       this.#large.length > 0 && !this.#isDelivering ? this.#deliverAt : Infinity,
     );
   }
 
-  /** Starts jobs as far as there is room. Those that cannot start soon go back. */
-  #fillPlaces(now: number): void {
-    const isServing = this.#leaveAt === undefined && this.#restUntil === undefined && this.#jobs.length > 0;
+  /** Starts jobs while slots are free. Those that cannot start soon go back. */
+  #fillSlots(now: number): void {
+    const isServing = this.#leaveAt === undefined && this.#pausedUntil === undefined && this.#jobs.length > 0;
     if (this.#leaveAt !== undefined)
       for (const [fence, { gate }] of this.#held) if (gate !== undefined) this.#kill(fence, Infinity);
-    if (!isServing || now >= Math.min(this.#lease.until, this.#ahead.until)) {
-      if (this.#ahead.dropAll()) [this.#hasNews, this.#gaveBackAfter] = [true, this.#serial];
+    if (!isServing || now >= Math.min(this.#lease.until, this.#prefetched.until)) {
+      if (this.#prefetched.dropAll()) [this.#hasNews, this.#gaveBackAfter] = [true, this.#serial];
       return;
     }
-    while (this.#alive < this.#places) {
-      const start = this.#ahead.take();
+    while (this.#alive < this.#slots) {
+      const start = this.#prefetched.take();
       if (start === undefined) return;
       this.#start(start);
     }
@@ -315,7 +317,7 @@ export class RunnerCore {
     const lists = this.#listsWithout(ended);
     const { holds, ready } = lists;
     const isLeaving = this.#leaveAt !== undefined;
-    const jobs = isLeaving || this.#restUntil !== undefined ? [] : this.#jobs;
+    const jobs = isLeaving || this.#pausedUntil !== undefined ? [] : this.#jobs;
     const isEmpty = holds.length === 0;
     // Without jobs that could end, nothing gathers behind a parked message.
     const mayWait = this.#failures === 0 && ready.length === 0;
@@ -324,16 +326,16 @@ export class RunnerCore {
     this.#sent.set(serial, { at: now, wait, ended, progress, hasDead: dead !== undefined, isLast });
     this.#hasNews = this.#hasLeft = false;
     const { dying } = this;
-    const ahead = this.#ahead.wanted(now);
+    const ahead = this.#prefetched.wanted(now);
     const buried = { dead, ...(dead && this.#exited && { exited: this.#exited }) };
     const message = { runner, node, serial, settled, dying, jobs, ahead, ...lists, ended, progress, ...buried, wait };
     const { ms } = this.#lease;
-    this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + patienceOf(ms) });
+    this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + timeoutOf(ms) });
   }
 
   #listsWithout(ended: readonly Ended[]): Pick<WorkMessage, 'holds' | 'killing' | 'waiting' | 'ready'> {
     const reported = new Set(ended.map(({ fence }) => fence));
-    const [holds, waiting] = [[...this.#ahead.fences], this.#ahead.asking];
+    const [holds, waiting] = [[...this.#prefetched.fences], this.#prefetched.asking];
     const [killing, ready]: [number[], number[]] = [[], []];
     for (const [fence, { state, gate }] of this.#held) {
       if (reported.has(fence)) continue;
@@ -369,14 +371,14 @@ export class RunnerCore {
   }
 }
 
-/** What has not begun can neither crash nor be interrupted. */
+/** An attempt that has not begun can neither crash nor be interrupted. */
 function beforeBeginning(outcome: Outcome): Outcome {
   if (outcome.is === 'interrupted') return { is: 'refused', ms: 0 };
   return outcome.is === 'crashed' ? { is: 'refused', ms: refusedMs } : outcome;
 }
 
-/** The time for an answer that is not parked. The lease leaves room to find the queue on another node. */
-function patienceOf(lease: number): number {
+/** The timeout for an answer that is not parked. The lease leaves time to find the queue on another node. */
+function timeoutOf(lease: number): number {
   return Math.min(Math.max(lease / 4, 1_000), 15_000);
 }
 

@@ -20,7 +20,7 @@ export interface AttemptEvents {
   ended(outcome: Outcome): void;
 }
 
-/** The surroundings of a runner: its node and a cluster, or a simulation. */
+/** The environment of a runner: its node and a cluster, or a simulation. */
 export interface RunnerPort {
   readonly clock: Clock;
   /** See `WorkMessage.dying`. */
@@ -40,10 +40,10 @@ export interface RunnerPort {
 
 /** For large arguments and results. */
 const transferMs = 30_000;
-/** How long a job waits whose arguments the queue's store could not give. */
+/** How long a job waits if the queue's store could not provide its arguments. */
 const storeAwayMs = 2_000;
 
-/** Works off one queue: carries out what its `RunnerCore` decides. */
+/** Runs the jobs of one queue on one node. It performs the effects that its `RunnerCore` returns. */
 export class Runner {
   readonly #port: RunnerPort;
   readonly #core: RunnerCore;
@@ -98,7 +98,7 @@ export class Runner {
     this.#wake?.timer.cancel();
   }
 
-  /** What happens in one turn shares a message. */
+  /** The events of one tick share a message. */
   #stepSoon(): void {
     if (this.#isDue) return;
     this.#isDue = true;
@@ -174,7 +174,7 @@ export class Runner {
     if (this.#attempts.get(fence) !== waiting || this.#isStopped) return;
     if (args instanceof Uint8Array) return this.#run(start, args);
     if (args === undefined) return this.#ended(fence, { is: 'refused', ms: refusedMs });
-    // A store that is away is no fault of the job, and no reason for the node to take no others.
+    // An unavailable store is no fault of the job, and no reason for the node to take no others.
     if (args.refused === 'storage') return this.#ended(fence, { is: 'later', ms: storeAwayMs });
     const { name, code, message } = new QueueError(args.refused, args.detail);
     this.#ended(fence, { is: 'failed', error: { name, code, message } });

@@ -1,3 +1,4 @@
+// Computes the times of a schedule, from a cron pattern or an interval.
 import { badOptions, ClusterError, shown } from '@muster/base';
 import { Cron } from 'croner';
 import type { ScheduleSpec } from '../protocol.ts';

@@ -1,4 +1,5 @@
-// What the log of a queue holds: what has happened, never why. So a later life replays it alike, whatever its declaration says.
+// The entries of a queue's log. They say what has happened, never why, so a later activation gets the same state whatever its declaration
+// says.
 // Stored for good: a kind keeps its fields, and is never reused. Earlier builds ignore the optional fields.
 import type { Carrier } from '@muster/base';
 import type { AddAnswer, AttemptError, Outcome, Retrying, ScheduleSpec } from '../protocol.ts';

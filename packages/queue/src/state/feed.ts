@@ -4,7 +4,10 @@ import { maxPage, pageOf, summaryOf } from './views.ts';
 
 const keptEvents = 50_000;
 
-/** The latest changes of jobs, in memory. A reader whose position is not among them catches up from the table, and so misses no end of a job that is kept. */
+/**
+ * Keeps the latest changes of jobs in memory, for `queue.events()`. A reader whose position is too old catches up from the table,
+ * and so sees the end of every job that is kept.
+ */
 export class Feed {
   readonly #name: string;
   readonly #table: Table;

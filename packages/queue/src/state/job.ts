@@ -1,3 +1,4 @@
+// A job as the queue holds it in memory.
 import type { Carrier } from '@muster/base';
 import type { Attempt, AttemptError, Retrying } from '../protocol.ts';
 import type { Finished, Value } from './facts.ts';
@@ -26,8 +27,8 @@ export interface Run {
   gate?: 'closed' | 'open';
 }
 
-/** What has become of a job. One that only waits has none. */
-export interface Life {
+/** The attempts and the outcome of a job. A job that has only waited has no history. */
+export interface JobHistory {
   attempts: Attempt[];
   failures: number;
   crashes: number;
@@ -45,7 +46,7 @@ export interface Job {
   readonly key: string | undefined;
   readonly priority: number;
   readonly addedAt: number;
-  /** When it came due, or will. That is its place in the order, so an attempt that ends through no fault of its own leaves it. */
+  /** When it came due, or will. This decides its position, so it stays if an attempt ends through no fault of the job. */
   runAt: number;
   readonly args: Kept;
   readonly retrying: Retrying | undefined;
@@ -53,33 +54,33 @@ export interface Job {
   readonly carrier?: Carrier | undefined;
   /** Rises along each map of the table. */
   serial: number;
-  life: Life | undefined;
-  /** The rest belongs to `Lineup`: the neighbours in its line, and its index among the delayed jobs or -1. */
+  history: JobHistory | undefined;
+  /** The rest belongs to `ReadyQueue`: the neighbours in its bucket, and its index among the delayed jobs or -1. */
   before: Job | undefined;
   behind: Job | undefined;
   delayedAt: number;
 }
 
-export const bytesOf = ({ args, carrier, life }: Job): number =>
-  args.length + (carrier?.baggage?.length ?? 0) + (life?.result?.length ?? 0);
+export const bytesOf = ({ args, carrier, history }: Job): number =>
+  args.length + (carrier?.baggage?.length ?? 0) + (history?.result?.length ?? 0);
 
-/** Whether a time gives it its place: that of a delay or a retry. Other jobs stay due, and keep their order, even if the clock is set back. */
+/** Whether a delay or a retry decides its position. Other jobs stay due, and keep their order, even if the clock is set back. */
 export const isTimed = ({ runAt, addedAt }: Job): boolean => runAt !== addedAt;
 export const isDelayed = (job: Job, now: number): boolean => job.runAt > now && isTimed(job);
 
-/** A job that has crashed keeps its place, but has not waited while it ran. */
-export const waitsSince = ({ runAt, life }: Job): number =>
-  Math.max(runAt, life?.attempts.findLast(({ endedAt }) => endedAt !== undefined)?.endedAt ?? 0);
+/** A job that has crashed keeps its position, but has not waited while it ran. */
+export const waitsSince = ({ runAt, history }: Job): number =>
+  Math.max(runAt, history?.attempts.findLast(({ endedAt }) => endedAt !== undefined)?.endedAt ?? 0);
 
-/** Whether `runAt` is the end of its crash. Older logs have that, although the job has kept its place. */
-export function isTimedByCrash({ runAt, life }: Job): boolean {
-  if (life === undefined || life.crashes === 0) return false;
-  const last = life.attempts.findLast(({ outcome }) => outcome !== undefined && outcome !== 'interrupted');
+/** Whether `runAt` is the end of its crash. Older logs have that, although the job has kept its position. */
+export function isTimedByCrash({ runAt, history }: Job): boolean {
+  if (history === undefined || history.crashes === 0) return false;
+  const last = history.attempts.findLast(({ outcome }) => outcome !== undefined && outcome !== 'interrupted');
   return last?.outcome === 'crashed' && last.endedAt === runAt && last.startedAt < runAt;
 }
 
-export function lifeOf(job: Job): Life {
-  return (job.life ??= {
+export function historyOf(job: Job): JobHistory {
+  return (job.history ??= {
     attempts: [],
     failures: 0,
     crashes: 0,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Bench, crashed, done } from '../../test/bench.ts';
 
-describe('The lineup', () => {
+describe('The ready queue', () => {
   it.each([false, true])(
     'keeps the places of jobs without a key that a runner gives back (restart: %s)',
     async (restarts) => {
@@ -38,17 +38,20 @@ describe('The lineup', () => {
     [1, 3],
     [3, 1],
     [3, 0],
-  ])('gives a job that waited for its unique name its place, behind %i jobs and before %i', async (earlier, later) => {
-    const bench = new Bench({ perKey: { concurrency: 1 } });
-    const runner = bench.runner();
-    const unique = { name: 'sync', second: 'after' } as const;
-    await bench.add('a', 'first', { key: 'ada', unique });
-    const [first] = await runner.take();
-    const order = Array.from({ length: earlier + 1 + later }, (_, at) => at);
-    for (const at of order) await bench.add('a', at, { key: 'ada', ...(at === earlier && { unique }) });
-    await runner.end(first!, done());
-    expect(await runner.workOff()).toEqual(order);
-  });
+  ])(
+    'gives a job that waited for its unique name its position, behind %i jobs and before %i',
+    async (earlier, later) => {
+      const bench = new Bench({ perKey: { concurrency: 1 } });
+      const runner = bench.runner();
+      const unique = { name: 'sync', second: 'after' } as const;
+      await bench.add('a', 'first', { key: 'ada', unique });
+      const [first] = await runner.take();
+      const order = Array.from({ length: earlier + 1 + later }, (_, at) => at);
+      for (const at of order) await bench.add('a', at, { key: 'ada', ...(at === earlier && { unique }) });
+      await runner.end(first!, done());
+      expect(await runner.workOff()).toEqual(order);
+    },
+  );
 
   it('lets no job that waited for its unique name pass one that was due before, although the timer is late', async () => {
     const bench = new Bench();
@@ -64,7 +67,7 @@ describe('The lineup', () => {
     expect(await runner.workOff()).toEqual([1, 2]);
   });
 
-  it('shows a watcher the crash of a job, although that is back in its place', async () => {
+  it('shows a watcher the crash of a job, although that is back in its position', async () => {
     const bench = new Bench();
     const [runner, id] = [bench.runner(), await bench.add('a', 1)];
     const before = await bench.owner.watch({ id, ms: 0 });
@@ -75,7 +78,7 @@ describe('The lineup', () => {
   });
 
   it.each([false, true])(
-    'keeps the place of a job whose log has the time of its crash as its next time (snapshot: %s)',
+    'keeps the position of a job whose log has the time of its crash as its next time (snapshot: %s)',
     async (snapshots) => {
       const bench = new Bench();
       const id = await bench.add('a', 1);
@@ -111,7 +114,7 @@ describe('The lineup', () => {
     expect(state).toBe('waiting');
   });
 
-  it('has no place after a restart for a retried job that runs', async () => {
+  it('has no position after a restart for a retried job that runs', async () => {
     const bench = new Bench();
     const id = await bench.add('a', 1);
     await bench.queue.cancel(id);

@@ -1,34 +1,34 @@
 import { Heap } from '@muster/base';
 import { isDelayed, isTimed, waitsSince, type Job } from './job.ts';
-import type { Starts } from './starts.ts';
+import type { RateWindow } from './starts.ts';
 
 /** The jobs of one key that are due or running. Jobs without a key share one, which has no limits. */
 interface Key {
   readonly name: string | undefined;
   running: number;
-  /** The key with the lowest one is next. */
-  turn: number;
-  /** Whether a limit holds it back. Its lines are then in no heap. */
+  /** The key with the lowest rank is next. A key gets the highest one when it starts a job. */
+  rank: number;
+  /** Whether a limit holds it back. Its buckets are then in no heap. */
   isHeld: boolean;
-  /** The first of its lines. Most keys have one. */
-  lines: Line | undefined;
+  /** The first of its buckets. Most keys have one. */
+  buckets: Bucket | undefined;
 }
 
 /** The due jobs of one key, name and priority, oldest first. */
-interface Line {
+interface Bucket {
   readonly key: Key;
   /** A copy of the key's, since a heap must learn of one change before the next. */
-  turn: number;
+  rank: number;
   /** In the heap of its name. */
   index: number;
   first: Job;
   last: Job;
-  sibling: Line | undefined;
+  sibling: Bucket | undefined;
 }
 
-function isBefore(a: Line, b: Line): boolean {
+function isBefore(a: Bucket, b: Bucket): boolean {
   if (a.first.priority !== b.first.priority) return a.first.priority > b.first.priority;
-  return a.turn === b.turn ? cameDueFirst(a.first, b.first) : a.turn < b.turn;
+  return a.rank === b.rank ? cameDueFirst(a.first, b.first) : a.rank < b.rank;
 }
 
 function cameDueFirst(a: Job, b: Job): boolean {
@@ -37,15 +37,15 @@ function cameDueFirst(a: Job, b: Job): boolean {
 }
 
 /**
- * Which job is next: the highest priority, then the key that has waited longest for its turn, then its oldest job. Finding it does not depend on
- * how many jobs wait, nor on how many keys are held back. It follows from the table, so each life makes it anew.
+ * Picks the next job: the highest priority, then the key that has waited longest, then that key's oldest job. The cost depends neither on how
+ * many jobs wait, nor on how many keys are held back. It is derived from the table, so each activation rebuilds it.
  */
-export class Lineup {
+export class ReadyQueue {
   readonly #concurrency: number;
-  readonly #starts: Starts;
+  readonly #window: RateWindow;
   readonly #keys: Map<string | undefined, Key> = new Map();
   /** By the name of the job, since a runner takes only jobs that it has. */
-  readonly #heaps: Map<string, Heap<Line>> = new Map();
+  readonly #heaps: Map<string, Heap<Bucket>> = new Map();
   readonly #delayed: Heap<Job> = new Heap<Job>(
     (a, b) => (a.runAt === b.runAt ? a.serial < b.serial : a.runAt < b.runAt),
     (job, index) => (job.delayedAt = index),
@@ -53,12 +53,12 @@ export class Lineup {
   /** Keys that their rate holds back. */
   readonly #resting: Heap<{ readonly until: number; readonly key: string }> = new Heap((a, b) => a.until < b.until);
   readonly #rests: Set<string> = new Set();
-  #turns = 0;
+  #lastRank = 0;
 
   /** The limits of each key. */
-  constructor(concurrency: number, starts: Starts) {
+  constructor(concurrency: number, window: RateWindow) {
     this.#concurrency = concurrency;
-    this.#starts = starts;
+    this.#window = window;
   }
 
   get delayed(): number {
@@ -78,27 +78,28 @@ export class Lineup {
   /** Since when the job that has waited longest does so. It looks at every key. */
   get oldest(): number {
     let oldest = Infinity;
-    for (const { lines } of this.#keys.values())
-      for (let line = lines; line !== undefined; line = line.sibling) oldest = Math.min(oldest, longestWaitSince(line));
+    for (const { buckets } of this.#keys.values())
+      for (let bucket = buckets; bucket !== undefined; bucket = bucket.sibling)
+        oldest = Math.min(oldest, longestWaitSince(bucket));
     return oldest;
   }
 
-  /** `keepsPlace`: it has run or waited outside, and goes to where it came due, not to the back. */
-  add(job: Job, now: number, keepsPlace = false): void {
+  /** `keepsPosition`: the job has run or waited outside, and is sorted in by the time at which it came due, not put at the back. */
+  add(job: Job, now: number, keepsPosition = false): void {
     if (isDelayed(job, now)) return this.#delayed.push(job);
     const key = this.#keyOf(job, now);
-    const line = lineOf(key, job);
-    if (line === undefined) {
-      key.lines = { key, turn: key.turn, index: -1, first: job, last: job, sibling: key.lines };
-      if (!key.isHeld) this.#enter(key.lines);
+    const bucket = bucketOf(key, job);
+    if (bucket === undefined) {
+      key.buckets = { key, rank: key.rank, index: -1, first: job, last: job, sibling: key.buckets };
+      if (!key.isHeld) this.#enter(key.buckets);
       return;
     }
-    const behind = keepsPlace ? firstBehind(line, job) : undefined;
-    const before = behind === undefined ? line.last : behind.before;
+    const behind = keepsPosition ? firstBehind(bucket, job) : undefined;
+    const before = behind === undefined ? bucket.last : behind.before;
     [job.before, job.behind] = [before, behind];
-    if (before === undefined) line.first = job;
+    if (before === undefined) bucket.first = job;
     else before.behind = job;
-    if (behind === undefined) line.last = job;
+    if (behind === undefined) bucket.last = job;
     else behind.before = job;
   }
 
@@ -128,7 +129,7 @@ export class Lineup {
 
   /** The next job among those with these names. It stays until it has `started`. */
   next(names: ReadonlySet<string>): Job | undefined {
-    let best: Line | undefined;
+    let best: Bucket | undefined;
     for (const [name, { first }] of this.#heaps)
       if (first !== undefined && names.has(name) && (best === undefined || isBefore(first, best))) best = first;
     return best?.first;
@@ -139,12 +140,12 @@ export class Lineup {
     const key = this.#keyOf(job, now);
     this.#unlink(key, job);
     key.running += 1;
-    key.turn = this.#turns += 1;
+    key.rank = this.#lastRank += 1;
     this.#review(key, now);
     if (key.isHeld) return;
-    for (let line = key.lines; line !== undefined; line = line.sibling) {
-      line.turn = key.turn;
-      this.#heaps.get(line.first.name)?.replace(line.index, line);
+    for (let bucket = key.buckets; bucket !== undefined; bucket = bucket.sibling) {
+      bucket.rank = key.rank;
+      this.#heaps.get(bucket.first.name)?.replace(bucket.index, bucket);
     }
   }
 
@@ -168,21 +169,21 @@ export class Lineup {
   #keyOf({ key: name }: Job, now: number): Key {
     const known = this.#keys.get(name);
     if (known !== undefined) return known;
-    const key: Key = { name, running: 0, turn: (this.#turns += 1), isHeld: false, lines: undefined };
+    const key: Key = { name, running: 0, rank: (this.#lastRank += 1), isHeld: false, buckets: undefined };
     this.#keys.set(name, key);
     this.#review(key, now);
     return key;
   }
 
   #forgetIfIdle(key: Key): void {
-    if (key.running === 0 && key.lines === undefined) this.#keys.delete(key.name);
+    if (key.running === 0 && key.buckets === undefined) this.#keys.delete(key.name);
   }
 
   /** Holds a key back or lets it go, as its limits say. */
   #review(key: Key, now: number): void {
     const { name } = key;
     if (name === undefined) return;
-    const until = this.#starts.freeAt(name);
+    const until = this.#window.freeAt(name);
     if (until > now && until < Infinity && !this.#rests.has(name)) {
       this.#rests.add(name);
       this.#resting.push({ until, key: name });
@@ -190,48 +191,48 @@ export class Lineup {
     const isHeld = until > now || key.running >= this.#concurrency;
     if (isHeld === key.isHeld) return;
     key.isHeld = isHeld;
-    for (let line = key.lines; line !== undefined; line = line.sibling)
-      if (isHeld) this.#leave(line);
-      else this.#enter(line);
+    for (let bucket = key.buckets; bucket !== undefined; bucket = bucket.sibling)
+      if (isHeld) this.#leave(bucket);
+      else this.#enter(bucket);
   }
 
-  #enter(line: Line): void {
-    const { name } = line.first;
-    const heap = this.#heaps.get(name) ?? new Heap<Line>(isBefore, placed);
+  #enter(bucket: Bucket): void {
+    const { name } = bucket.first;
+    const heap = this.#heaps.get(name) ?? new Heap<Bucket>(isBefore, placed);
     this.#heaps.set(name, heap);
-    line.turn = line.key.turn;
-    heap.push(line);
+    bucket.rank = bucket.key.rank;
+    heap.push(bucket);
   }
 
-  #leave(line: Line): void {
-    const heap = this.#heaps.get(line.first.name);
-    heap?.remove(line.index);
-    if (heap?.size === 0) this.#heaps.delete(line.first.name);
+  #leave(bucket: Bucket): void {
+    const heap = this.#heaps.get(bucket.first.name);
+    heap?.remove(bucket.index);
+    if (heap?.size === 0) this.#heaps.delete(bucket.first.name);
   }
 
   #unlink(key: Key, job: Job): void {
-    const line = lineOf(key, job);
+    const bucket = bucketOf(key, job);
     const { before, behind } = job;
-    if (line === undefined || (before === undefined && line.first !== job)) return;
+    if (bucket === undefined || (before === undefined && bucket.first !== job)) return;
     job.before = job.behind = undefined;
-    if (before === undefined && behind === undefined) return this.#drop(line);
-    if (before === undefined) line.first = behind as Job;
+    if (before === undefined && behind === undefined) return this.#drop(bucket);
+    if (before === undefined) bucket.first = behind as Job;
     else before.behind = behind;
-    if (behind === undefined) line.last = before as Job;
+    if (behind === undefined) bucket.last = before as Job;
     else behind.before = before;
   }
 
-  #drop(line: Line): void {
-    const { key } = line;
-    if (!key.isHeld) this.#leave(line);
-    if (key.lines === line) key.lines = line.sibling;
-    for (let other = key.lines; other !== undefined; other = other.sibling)
-      if (other.sibling === line) other.sibling = line.sibling;
+  #drop(bucket: Bucket): void {
+    const { key } = bucket;
+    if (!key.isHeld) this.#leave(bucket);
+    if (key.buckets === bucket) key.buckets = bucket.sibling;
+    for (let other = key.buckets; other !== undefined; other = other.sibling)
+      if (other.sibling === bucket) other.sibling = bucket.sibling;
   }
 }
 
-/** The first job that came due after this one. It is searched from both ends, since it is mostly near one and the line may be long. */
-function firstBehind({ first, last }: Line, job: Job): Job | undefined {
+/** The first job that came due after this one. The search starts at both ends, since it is mostly near one and the bucket may be long. */
+function firstBehind({ first, last }: Bucket, job: Job): Job | undefined {
   let front: Job | undefined = first;
   for (let back: Job | undefined = last; front !== undefined && back !== undefined; back = back.before) {
     if (!cameDueFirst(front, job)) return front;
@@ -242,19 +243,20 @@ function firstBehind({ first, last }: Line, job: Job): Job | undefined {
 }
 
 /** Jobs that have run are back at the front, and one behind them may have waited for longer. */
-function longestWaitSince({ first }: Line): number {
+function longestWaitSince({ first }: Bucket): number {
   let since = Infinity;
   for (let job: Job | undefined = first; job !== undefined && job.runAt < since; job = job.behind)
     since = Math.min(since, waitsSince(job));
   return since;
 }
 
-function placed(line: Line, index: number): void {
-  line.index = index;
+function placed(bucket: Bucket, index: number): void {
+  bucket.index = index;
 }
 
-function lineOf({ lines }: Key, { name, priority }: Job): Line | undefined {
-  let line = lines;
-  while (line !== undefined && (line.first.name !== name || line.first.priority !== priority)) line = line.sibling;
-  return line;
+function bucketOf({ buckets }: Key, { name, priority }: Job): Bucket | undefined {
+  let bucket = buckets;
+  while (bucket !== undefined && (bucket.first.name !== name || bucket.first.priority !== priority))
+    bucket = bucket.sibling;
+  return bucket;
 }

@@ -23,15 +23,13 @@ const outcomes: readonly Outcome[] = [
   ...([{ is: 'later', ms: 300 }, { is: 'interrupted' }, { is: 'refused', ms: 0 }] as const),
 ];
 
-/** What the table must have in any life. Starts of long ago are forgotten at different times. */
+/** What the table must have in any activation. Starts of long ago are forgotten at different times. */
 const contentOf = (table: Table): unknown => ({
   ...snapshotOf(table),
   keyStarts: [],
   running: table.running,
-  // Two snapshots would be equal also in what they leave out. The place in the lineup is not stored.
-  jobs: table.shelves.map((shelf) =>
-    [...shelf.values()].map((job) => ({ ...job, before: 0, behind: 0, delayedAt: 0 })),
-  ),
+  // Two snapshots would be equal also in what they leave out. The position in the ready queue is not stored.
+  jobs: table.lists.map((list) => [...list.values()].map((job) => ({ ...job, before: 0, behind: 0, delayedAt: 0 }))),
   rest: [table.names, table.reserved, table.senders, table.schedules],
 });
 
@@ -43,11 +41,11 @@ function startable(
 ): Job[] {
   const open = [...table.open.values()];
   const hasRoom = (key: string): boolean =>
-    open.filter((other) => other.key === key && other.life?.run).length < options.perKey.concurrency &&
+    open.filter((other) => other.key === key && other.history?.run).length < options.perKey.concurrency &&
     starts.filter((start) => start.key === key && start.at > now - keyRate.ms).length < keyRate.max;
   return open.filter(
     (job) =>
-      job.life?.run === undefined &&
+      job.history?.run === undefined &&
       job.runAt <= now &&
       names.includes(job.name) &&
       (job.key === undefined || hasRoom(job.key)) &&
@@ -74,7 +72,7 @@ it('Over a long, mixed life, the queue starts what a look at all jobs would, and
     const bench = new Bench(options);
     const played = [['a'], ['a', 'b']].map((names, at) => ({ names, runner: bench.runner(`n${at}`, names) }));
     const starts: { key: string | undefined; at: number }[] = [];
-    const someJob = (): Job | undefined => life.pick(bench.table.shelves.flatMap((shelf) => [...shelf.values()]));
+    const someJob = (): Job | undefined => life.pick(bench.table.lists.flatMap((list) => [...list.values()]));
 
     async function take(runner: PlayedRunner, names: readonly string[]): Promise<void> {
       const best = Math.max(...startable(bench, starts, names).map(({ priority }) => priority));
@@ -89,7 +87,7 @@ it('Over a long, mixed life, the queue starts what a look at all jobs would, and
       const isFull = bench.table.running === options.concurrency || mine === options.perNode;
       assert.ok(isFull || startable(bench, starts, names).length === 0, 'a job that may start was left');
       for (const key of ['x', 'y']) {
-        assert.ok([...bench.table.open.values()].filter((job) => job.key === key && job.life?.run).length <= 2);
+        assert.ok([...bench.table.open.values()].filter((job) => job.key === key && job.history?.run).length <= 2);
         assert.ok(starts.filter((one) => one.key === key && one.at > bench.now - keyRate.ms).length <= keyRate.max);
       }
       starts.splice(0, starts.length - 100);
@@ -102,7 +100,7 @@ it('Over a long, mixed life, the queue starts what a look at all jobs would, and
       else if (dice < 40) await take(runner, names);
       else if (dice < 80) await (held && runner.end(held, life.pick(outcomes)));
       else if (dice < 83) bench.owner.ask({ op: 'cancel', id: job?.id ?? '' });
-      else if (dice < 86) bench.owner.ask({ op: 'retry', jobs: [[job?.id ?? '', job?.life?.endedAt ?? 0]] });
+      else if (dice < 86) bench.owner.ask({ op: 'retry', jobs: [[job?.id ?? '', job?.history?.endedAt ?? 0]] });
       else if (dice < 98) bench.clock.advance(life.int(100) === 0 ? 15_000 : life.int(400));
       else {
         assert.deepEqual(contentOf(bench.replayed()), contentOf(bench.table));

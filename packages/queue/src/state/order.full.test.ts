@@ -106,7 +106,7 @@ class Order {
 
   #take(names: readonly string[]): void {
     const [core, jobs] = [this.#core, [] as Job[]];
-    // A new runner has room for one job.
+    // A new runner has a slot for one job.
     const runner = `n${this.story.length}`;
     core.record(['lease', runner, runner, 1]);
     core.hand([{ runner, serial: 1, names: new Set(names), jobs, ahead: 0 }], this.#now);
@@ -144,9 +144,9 @@ class Order {
     if (waits && this.#isUnsteady) return;
     const real = this.#core.table.open.get(job.id)!;
     this.#tell('end', job.id, outcome.is, waits);
-    this.#core.end({ id: job.id, fence: real.life!.run!.fence, outcome }, this.#now);
+    this.#core.end({ id: job.id, fence: real.history!.run!.fence, outcome }, this.#now);
     job.isRunning = false;
-    if (real.life?.finished !== undefined) this.#forget(job.id);
+    if (real.history?.finished !== undefined) this.#forget(job.id);
     else if (waits) [job.due, job.hasWaited] = ['ms' in outcome ? this.#now + outcome.ms : real.runAt, true];
   }
 
@@ -161,11 +161,13 @@ class Order {
 
   #retry(): void {
     const { failed, completed } = this.#core.table;
-    const ended = [...failed.values(), ...completed.values()].filter(({ life }) => life?.finished !== 'completed');
+    const ended = [...failed.values(), ...completed.values()].filter(
+      ({ history }) => history?.finished !== 'completed',
+    );
     const job: Job | undefined = this.#life.pick(ended);
     if (job === undefined || this.#isUnsteady) return;
     this.#tell('retry', job.id);
-    this.#core.retry(job.id, job.life!.endedAt!, this.#now);
+    this.#core.retry(job.id, job.history!.endedAt!, this.#now);
     this.#enter(job, this.#now);
   }
 
@@ -174,7 +176,7 @@ class Order {
     if (this.#life.int(2) === 0) [this.#snapshot, this.#log] = [structuredClone(snapshotOf(this.#core.table)), []];
     this.#tell('restart', this.#log.length === 0 ? 'from a snapshot' : 'from the log');
     this.#core = this.#replayed();
-    // Whose turn it is, is not stored.
+    // The order of the keys is not stored.
     this.#passed.clear();
   }
 

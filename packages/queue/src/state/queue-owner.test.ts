@@ -110,7 +110,7 @@ describe('The order of jobs', () => {
 });
 
 describe('Limits', () => {
-  it('hold over all nodes and through a restart, and a place is free exactly when its attempt has ended', async () => {
+  it('hold over all nodes and through a restart, and a slot is free exactly when its attempt has ended', async () => {
     const bench = new Bench({ concurrency: 3, perKey: { concurrency: 1 } });
     for (const key of 'xxyzw') await bench.add('a', key, { key });
     const [one, two] = [bench.runner('n1'), bench.runner('n2')];
@@ -260,7 +260,7 @@ describe('The lease of a runner', () => {
     expect(await bench.queue.result(id)).toBe('in time');
   });
 
-  it('is waited for in full by a new life, even if that has a shorter one', async () => {
+  it('is waited for in full by a new activation, even if that has a shorter one', async () => {
     const bench = new Bench();
     await bench.add('a');
     await bench.runner('n1').take();
@@ -273,7 +273,7 @@ describe('The lease of a runner', () => {
     expect(await other.take()).toHaveLength(1);
   });
 
-  it('is granted only together with a write to the log, which a replaced life could not make', async () => {
+  it('is granted only together with a write to the log, which a replaced activation could not make', async () => {
     const bench = new Bench();
     await bench.add('a');
     const runner = bench.runner();
@@ -462,7 +462,7 @@ describe('Rows of the inbox', () => {
   const row = (id: string, more = {}) => ({ id, job: 'a', args: packValue(id, 'args'), ...more });
 
   it.each(sources)(
-    'become jobs once, although a new life sees them again after they were worked off and removed (%s)',
+    'become jobs once, although a new activation sees them again after they were worked off and removed (%s)',
     async (source) => {
       const bench = new Bench({ keep: { completed: { count: 0 } } });
       expect(bench.owner.fromInbox([row('1')])).toEqual(['1']);
@@ -485,7 +485,7 @@ describe('Rows of the inbox', () => {
   });
 });
 
-describe('A runner that asks for jobs ahead', () => {
+describe('A runner that prefetches jobs', () => {
   async function taken(options: object, jobOptions: object = {}): Promise<unknown[]> {
     const bench = new Bench({ perNode: 1, ...options });
     for (const n of [1, 2, 3, 4]) await bench.add('a', n, jobOptions);

@@ -18,17 +18,17 @@ import { Core } from './core.ts';
 import type { Fact } from './facts.ts';
 import { Feed } from './feed.ts';
 import { isDelayed, waitsSince, type Job } from './job.ts';
-import { Runners, type Asking, type Now } from './runners.ts';
+import { Runners, type WorkRequest, type Now } from './runners.ts';
 import type { Settings } from './settings.ts';
 import type { Table } from './table.ts';
 import { finishedOf, infoOf, pageOf, versionOf, type Progress } from './views.ts';
 
-/** The surroundings of a queue: those of its actor, or of a simulation. */
+/** The environment of a queue: its actor, or a simulation. */
 export interface QueueOwnerPort {
   readonly entropy: Entropy;
   /** The jobs of the module that declares the queue. */
   readonly names: Iterable<string>;
-  /** This life gives only greater fences, also if its log was set back. */
+  /** This activation gives only greater fences, also if its log was set back. */
   readonly minFence?: number;
   now(): Now;
   after(ms: number, run: () => void): Timer;
@@ -49,11 +49,11 @@ interface Parked<Answer> {
   readonly resolve: (answer: Answer) => void;
 }
 
-type Poll = Parked<WorkAnswer> & { readonly asking: Asking };
+type Poll = Parked<WorkAnswer> & { readonly request: WorkRequest };
 type Reader = Parked<EventsPage> & { question: EventsQuestion };
 type Watcher = Parked<PackedInfo | undefined> & WatchMessage;
 
-/** How often the queue looks at leases, old jobs and parked messages. */
+/** How often the queue checks leases, old jobs and parked messages. */
 const tickMs = 100;
 /** A watcher then asks again, so that a node that drains need not wait for longer. */
 const watchMs = 5_000;
@@ -61,7 +61,10 @@ const watchMs = 5_000;
 const feedMs = 60_000;
 const nothing: WorkAnswer = { lease: undefined, start: [], begin: [], kill: [] };
 
-/** One life of a queue. It takes messages to the core, its facts to the log, and answers those who wait. */
+/**
+ * Handles the messages of a queue for one activation. It passes them to `Core`, writes the facts to the log, and answers the callers
+ * that wait.
+ */
 export class QueueOwner {
   readonly #port: QueueOwnerPort;
   readonly #core: Core;
@@ -85,7 +88,7 @@ export class QueueOwner {
       if (this.#watchers.has(id)) this.#changed.add(id);
       if (!isProgress) this.#feed?.add(id, port.now().wall);
     };
-    // Lining up a million jobs takes a while, in which no runner could be heard.
+    // Enqueuing a million jobs takes a while, in which no runner could be heard.
     this.#runners = new Runners(this.#core, port.now());
     this.#settle(now);
   }
@@ -108,7 +111,7 @@ export class QueueOwner {
     return this.#core.table.inbox;
   }
 
-  /** Takes rows of the inbox as far as there is room. Returns the ids that may be deleted there once the log has them. */
+  /** Takes as many rows of the inbox as fit. Returns the ids that may be deleted there once the log has them. */
   fromInbox(jobs: readonly InboxJob[]): readonly string[] {
     return this.#change(({ wall }) => {
       const taken = new Set(this.inboxTaken);
@@ -122,13 +125,13 @@ export class QueueOwner {
     });
   }
 
-  /** Takes jobs of a renamed queue as far as there is room. Returns their ids. */
+  /** Takes as many jobs of a renamed queue as fit. Returns their ids. */
   takeOver(jobs: readonly InboxJob[]): readonly string[] {
     const refused = this.#change(({ wall }) => jobs.findIndex((job) => !this.#fromInbox(job, wall)));
     return (refused < 0 ? jobs : jobs.slice(0, refused)).map(({ id }) => id);
   }
 
-  /** Whoever has inserted the row knows only its id, so that always leads to a job. */
+  /** The service that inserted the row knows only its id, so that id must always lead to a job. */
   #fromInbox(job: InboxJob, now: number): boolean {
     const core = this.#core;
     const instead = job.problem === undefined ? core.addOne(job, now) : undefined;
@@ -206,11 +209,11 @@ export class QueueOwner {
 
   /** The names of jobs that are due, and that no node has any more. */
   get orphans(): string[] {
-    return this.#core.lineup.names.filter((name) => this.#core.isOrphan(name));
+    return this.#core.readyQueue.names.filter((name) => this.#core.isOrphan(name));
   }
 
   stats(now: Now = this.#port.now()): QueueStats {
-    const { table, lineup, scheduler } = this.#core;
+    const { table, readyQueue, scheduler } = this.#core;
     const { open, completed, failed, gated, cancelled, isPaused } = table;
     const running = table.running - gated.size;
     const runningAt = (runner: string): number =>
@@ -222,8 +225,8 @@ export class QueueOwner {
       const [latest = runner] = present.findLast(([, next]) => next.node === node && (next.since ?? 0) >= at) ?? [];
       nodes.set(latest, { node, running: (nodes.get(latest)?.running ?? 0) + runningAt(runner) });
     }
-    let { delayed } = lineup;
-    // Those behind another of their unique name are not in the lineup.
+    let { delayed } = readyQueue;
+    // Jobs behind another of their unique name are not in the ready queue.
     for (const jobs of table.uniques.values())
       if (jobs.length > 1) delayed += jobs.slice(1).filter((job) => isDelayed(job, now.wall)).length;
     return {
@@ -236,11 +239,11 @@ export class QueueOwner {
       isPaused,
       oldest: Math.max(
         0,
-        now.wall - [...gated].reduce((since, job) => Math.min(since, waitsSince(job)), lineup.oldest),
+        now.wall - [...gated].reduce((since, job) => Math.min(since, waitsSince(job)), readyQueue.oldest),
       ),
       bytes: open.bytes + completed.bytes + failed.bytes,
       nodes: [...nodes.values()],
-      unserved: lineup.names.filter((name) => !present.some(([, { names }]) => names.has(name))),
+      unserved: readyQueue.names.filter((name) => !present.some(([, { names }]) => names.has(name))),
       schedules: Array.from(scheduler.all, ([name, { job }]) => {
         const at = scheduler.dueAt.get(name);
         return { name, job: job.job, nextAt: at === Infinity ? undefined : at };
@@ -250,21 +253,21 @@ export class QueueOwner {
 
   /** Whether the limits of the queue or of its keys let no job start now, however many nodes ask. */
   get isHeldBack(): boolean {
-    const { table, lineup, settings } = this.#core;
+    const { table, readyQueue, settings } = this.#core;
     const isResting = table.starts.freeAt('') > this.#port.now().wall;
-    return isResting || table.running >= settings.concurrency || lineup.names.length + table.gated.size === 0;
+    return isResting || table.running >= settings.concurrency || readyQueue.names.length + table.gated.size === 0;
   }
 
   /** `signal`: the runner no longer waits. */
   work(message: WorkMessage, signal?: AbortSignal): Promise<WorkAnswer> {
     const now = this.#port.now();
-    const asking = this.#runners.hear(message, now);
-    if (asking === undefined) return Promise.resolve(this.#change(() => nothing));
+    const request = this.#runners.hear(message, now);
+    if (request === undefined) return Promise.resolve(this.#change(() => nothing));
     const { runner } = message;
     const wait = message.wait && message.ended.length === 0;
     this.#leave(runner);
     return parked(signal, (resolve) => {
-      const poll: Poll = { asking, resolve, until: wait ? now.monotonic + this.#runners.parkMs : -Infinity };
+      const poll: Poll = { request, resolve, until: wait ? now.monotonic + this.#runners.parkMs : -Infinity };
       this.#polls.set(runner, poll);
       this.#settle(now);
       return () => this.#polls.get(runner) === poll && this.#leave(runner);
@@ -274,7 +277,7 @@ export class QueueOwner {
   #leave(runner: string): void {
     const poll = this.#polls.get(runner);
     this.#polls.delete(runner);
-    poll?.resolve({ ...this.#runners.answerOf(poll.asking), kill: [] });
+    poll?.resolve({ ...this.#runners.answerOf(poll.request), kill: [] });
   }
 
   watch(message: WatchMessage, signal?: AbortSignal): Promise<PackedInfo | undefined> {
@@ -302,8 +305,8 @@ export class QueueOwner {
     watcher.resolve(this.#infoOf(watcher.id, now));
   }
 
-  #progressOf({ life }: Job): Progress | undefined {
-    return life?.run && this.#runners.progress.get(life.run);
+  #progressOf({ history }: Job): Progress | undefined {
+    return history?.run && this.#runners.progress.get(history.run);
   }
 
   #infoOf(id: string, { wall }: Now): PackedInfo | undefined {
@@ -323,16 +326,16 @@ export class QueueOwner {
     const [core, runners] = [this.#core, this.#runners];
     const polls = [...this.#polls.values()];
     runners.serve(
-      polls.map(({ asking }) => asking),
+      polls.map(({ request }) => request),
       now,
     );
     const { facts } = core;
     core.facts = [];
     if (facts.length > 0) this.#port.record(facts);
-    for (const { asking, until, resolve } of polls) {
-      if (asking.jobs.length === 0 && until > now.monotonic && runners.killsOf(asking).length === 0) continue;
-      this.#polls.delete(asking.runner);
-      resolve(runners.answerOf(asking));
+    for (const { request, until, resolve } of polls) {
+      if (request.jobs.length === 0 && until > now.monotonic && runners.killsOf(request).length === 0) continue;
+      this.#polls.delete(request.runner);
+      resolve(runners.answerOf(request));
     }
     for (const id of this.#changed)
       for (const watcher of this.#watchers.get(id) ?? []) if (this.#isOver(watcher, now)) this.#release(watcher, now);

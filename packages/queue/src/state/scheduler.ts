@@ -6,7 +6,7 @@ import { dueOf } from './schedules.ts';
 import type { Schedule, Settings } from './settings.ts';
 import type { Table } from './table.ts';
 
-/** What schedules need of `Core`. */
+/** The part of `Core` that schedules use. */
 interface Decisions {
   readonly table: Table;
   readonly settings: Settings;
@@ -14,12 +14,15 @@ interface Decisions {
   addOne(job: NewJob, now: number, addedAt: number): string | Refusal | undefined;
 }
 
-/** A schedule that is no longer declared is remembered for so long: in a rollout, old and new code take turns. */
+/** A schedule that is no longer declared is remembered for so long, since old and new code alternate in a rollout. */
 const forgetScheduleMs = 7 * 86_400_000;
-/** For schedules that clients set. `stats` lists them all, and each life computes their times. */
+/** Limits for schedules that clients set. `stats` lists them all, and each activation computes their times. */
 const [maxSpecs, maxArgsBytes] = [20_000, 16_384];
 
-/** The schedules of a queue: those of its declaration, and those that clients have set. If both have a name, the declaration wins. */
+/**
+ * Adds the jobs of a queue's schedules when they are due. Schedules are declared, or set by clients. If both have a name, the
+ * declaration wins.
+ */
 export class Scheduler {
   readonly all: Map<string, Schedule> = new Map();
   /** When each is due. Infinity: never again. */
@@ -71,7 +74,7 @@ export class Scheduler {
 
   #begin(name: string, schedule: Schedule, now: number): void {
     const [{ form, next }, known] = [schedule, this.#core.table.schedules.get(name)];
-    // New times owe nothing for the past.
+    // A changed schedule does not catch up on the past.
     const last = known?.form === form ? known.last : Math.max(now, known?.last ?? 0);
     if (known?.form !== form) this.#core.record(['schedule', name, form, last]);
     const at = next(last) ?? Infinity;
@@ -98,7 +101,7 @@ export class Scheduler {
     const owed = owing.flatMap((one) => one.due.times.map((at, index) => ({ one, at, index })));
     for (const { one, at, index } of owed.toSorted((a, b) => a.at - b.at)) {
       const { name, schedule, due } = one;
-      // What a full queue refuses stays due, with all later times of its schedule.
+      // An occurrence that a full queue refuses stays due, with all later ones of its schedule.
       if (index > one.added || typeof core.addOne({ ...schedule.job, id: `${name}@${at}` }, now, at) === 'object')
         continue;
       one.added += 1;

@@ -2,7 +2,7 @@ import type { Schedule } from './settings.ts';
 
 /** An occurrence is missed if it could not be added within so many milliseconds. */
 const lateMs = 60_000;
-/** Occurrences at a time. The rest follows at the next look. */
+/** The maximum number of occurrences in one call. The rest follows in the next. */
 const maxAtOnce = 1_000;
 
 export interface Due {
@@ -10,11 +10,11 @@ export interface Due {
   readonly times: readonly number[];
   /** Up to this time, all are dealt with. */
   readonly last: number;
-  /** Whether more may be owed behind `last`. */
+  /** Whether more may be due after `last`. */
   readonly hasMore: boolean;
 }
 
-/** What a schedule owes since `last`. Each occurrence follows from the one before, never from the present, so none comes twice. */
+/** The occurrences of a schedule that are due since `last`. Each follows from the one before, never from the present, so none comes twice. */
 export function dueOf(
   { next, missed, window, whilePaused }: Schedule,
   last: number,

@@ -23,7 +23,7 @@ export interface Schedule extends ScheduleSpec {
   readonly next: (after: number) => number | undefined;
 }
 
-/** The declaration of a queue, checked, with all defaults. It is never stored: the next life may have another one. */
+/** The declaration of a queue, checked, with all defaults. It is never stored: the next activation may have another one. */
 export interface Settings extends Limits {
   readonly perNode: number;
   readonly perKey: Limits;

@@ -1,10 +1,11 @@
+// Turns the table of a queue into a snapshot and back, so that an activation need not replay the whole log.
 import type { Carrier } from '@muster/base';
 import type { Retrying } from '../protocol.ts';
 import type { Fact, Value } from './facts.ts';
-import { isStored, kept, valueOf, type Job, type Life } from './job.ts';
+import { isStored, kept, valueOf, type Job, type JobHistory } from './job.ts';
 import { newerLog, type Table } from './table.ts';
 
-type StoredLife = Omit<Life, 'result'> & { readonly result: Value | undefined };
+type StoredHistory = Omit<JobHistory, 'result'> & { readonly result: Value | undefined };
 
 /** `args`: their key, or their length in the bytes of the piece. */
 type Row = readonly [
@@ -18,7 +19,7 @@ type Row = readonly [
   retrying: Retrying | undefined,
   unique: string | undefined,
   serial: number,
-  life: StoredLife | undefined,
+  history: StoredHistory | undefined,
   carrier?: Carrier | undefined,
 ];
 
@@ -32,7 +33,7 @@ export interface Snapshot {
   readonly version: 1;
   readonly serial: number;
   readonly fence: number;
-  /** All that is small, as the facts that would lead to it. */
+  /** Everything but the jobs and the rate windows, as the facts that would lead to it. */
   readonly facts: readonly Fact[];
   readonly starts: readonly (readonly number[])[];
   readonly keyStarts: readonly (readonly [string, readonly number[]])[];
@@ -68,8 +69,8 @@ function* factsOf(table: Table): Generator<Fact> {
 
 function* piecesOf(table: Table): Generator<Piece> {
   let [rows, text]: [Row[], string] = [[], ''];
-  for (const shelf of table.shelves)
-    for (const job of shelf.values()) {
+  for (const list of table.lists)
+    for (const job of list.values()) {
       rows.push(rowOf(job));
       if (!isStored(job.args)) text += job.args;
       if (text.length < pieceBytes) continue;
@@ -79,8 +80,21 @@ function* piecesOf(table: Table): Generator<Piece> {
   yield { rows, bytes: Buffer.from(text, 'latin1') };
 }
 
-function rowOf({ id, name, key, priority, addedAt, runAt, args, retrying, unique, serial, life, carrier }: Job): Row {
-  const stored = life && { ...life, result: life.result === undefined ? undefined : valueOf(life.result) };
+function rowOf({
+  id,
+  name,
+  key,
+  priority,
+  addedAt,
+  runAt,
+  args,
+  retrying,
+  unique,
+  serial,
+  history,
+  carrier,
+}: Job): Row {
+  const stored = history && { ...history, result: history.result === undefined ? undefined : valueOf(history.result) };
   const row = [
     id,
     name,
@@ -110,14 +124,14 @@ export function restoreInto(table: Table, snapshot: Snapshot): void {
 function restorePiece(table: Table, { rows, bytes }: Piece): void {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   let at = 0;
-  for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, life, carrier] of rows) {
+  for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, history, carrier] of rows) {
     const args = typeof size === 'string' ? size : buffer.toString('latin1', at, (at += size));
     const job = table.made(['add', id, name, key, priority, addedAt, runAt, args, retrying, unique, carrier]);
-    job.life = life && { ...life, result: life.result === undefined ? undefined : kept(life.result) };
+    job.history = history && { ...history, result: history.result === undefined ? undefined : kept(history.result) };
     table.put(job, serial);
-    if (life?.run === undefined) continue;
-    table.leases.get(life.run.runner)?.jobs.set(life.run.fence, job);
+    if (history?.run === undefined) continue;
+    table.leases.get(history.run.runner)?.jobs.set(history.run.fence, job);
     table.running += 1;
-    if (life.run.gate === 'closed') table.closeGate(job);
+    if (history.run.gate === 'closed') table.closeGate(job);
   }
 }

@@ -1,7 +1,7 @@
 import type { Rate } from './settings.ts';
 
-/** When jobs have started lately, for a rate limit: a window that slides, so that no burst gets through at its edge. */
-export class Starts {
+/** The sliding window of a rate limit: when jobs have started lately, by key. It slides so that no burst gets through at its edge. */
+export class RateWindow {
   /** By key, oldest first. The key with the oldest last start comes first. */
   readonly times: Map<string, number[]> = new Map();
   readonly #pending: Map<string, number> = new Map();

@@ -1,14 +1,14 @@
 import { ClusterError } from '@muster/base';
 import type { AddAnswer, Attempt, ScheduleSpec } from '../protocol.ts';
 import type { Fact, Finished, Gates } from './facts.ts';
-import { bytesOf, isStored, kept, lifeOf, type Job, type Kept, type Run } from './job.ts';
+import { bytesOf, isStored, kept, historyOf, type Job, type Kept, type Run } from './job.ts';
 import type { Settings } from './settings.ts';
-import { Starts } from './starts.ts';
+import { RateWindow } from './starts.ts';
 
 type Of<Kind> = Extract<Fact, readonly [Kind, ...unknown[]]>;
 
-/** Jobs in the order in which they came here. */
-export class Shelf extends Map<string, Job> {
+/** Jobs by id, in order of arrival, with the bytes of their values. */
+export class JobList extends Map<string, Job> {
   bytes = 0;
 }
 
@@ -25,13 +25,13 @@ const keptSenders = 10_000;
 /** So many bytes of values cost a replay as much as a job does. */
 const bytesPerJob = 256;
 
-/** All that a queue must not lose. Only facts change it. */
+/** The durable state of a queue: its jobs, leases and schedules. Only facts change it, so a replay of the log restores it. */
 export class Table {
   /** Waiting and running. */
-  readonly open: Shelf = new Shelf();
+  readonly open: JobList = new JobList();
   /** With the cancelled ones. */
-  readonly completed: Shelf = new Shelf();
-  readonly failed: Shelf = new Shelf();
+  readonly completed: JobList = new JobList();
+  readonly failed: JobList = new JobList();
   cancelled = 0;
   /** With the `gated` ones. */
   running = 0;
@@ -53,24 +53,24 @@ export class Table {
   inbox: readonly string[] = [];
   /** Keys in the store that no job has. */
   readonly loose: Set<string> = new Set();
-  readonly starts: Starts;
-  readonly keyStarts: Starts;
+  readonly starts: RateWindow;
+  readonly keyStarts: RateWindow;
   /** How much work the facts since the last snapshot are for a replay, in jobs. */
   logged = 0;
   readonly #texts: Map<string, string> = new Map();
 
   constructor({ rate, perKey }: Pick<Settings, 'rate' | 'perKey'>) {
-    this.starts = new Starts(rate);
-    this.keyStarts = new Starts(perKey.rate);
+    this.starts = new RateWindow(rate);
+    this.keyStarts = new RateWindow(perKey.rate);
   }
 
-  get shelves(): readonly Shelf[] {
+  get lists(): readonly JobList[] {
     return [this.open, this.completed, this.failed];
   }
 
   /** Whether a snapshot would save a replay more than it costs. A large queue would otherwise write itself out for each renewed lease. */
   get isWorthSnapshot(): boolean {
-    const size = this.shelves.reduce((sum, { size: jobs, bytes }) => sum + jobs + bytes / bytesPerJob, 0);
+    const size = this.lists.reduce((sum, { size: jobs, bytes }) => sum + jobs + bytes / bytesPerJob, 0);
     return this.logged > Math.max(1_000, size);
   }
 
@@ -97,10 +97,10 @@ export class Table {
       case 'end':
         return this.#end(fact);
       case 'finish':
-        lifeOf(this.#job(fact[1])).error = fact[4];
+        historyOf(this.#job(fact[1])).error = fact[4];
         return this.#finish(this.#job(fact[1]), fact[3], fact[2]);
       case 'cancel':
-        return void Object.assign(this.#job(fact[1]).life?.run ?? {}, { isCancelled: true });
+        return void Object.assign(this.#job(fact[1]).history?.run ?? {}, { isCancelled: true });
       case 'retry':
         return this.#retry(fact);
       case 'remove':
@@ -127,7 +127,7 @@ export class Table {
     }
   }
 
-  /** A job that is on no shelf yet. */
+  /** Creates a job that is in no list yet. */
   made([, id, name, key, priority, addedAt, runAt, value, retrying, unique, carrier]: Of<'add'>): Job {
     const job: Job = {
       id,
@@ -140,7 +140,7 @@ export class Table {
       retrying,
       unique,
       serial: 0,
-      life: undefined,
+      history: undefined,
       before: undefined,
       behind: undefined,
       delayedAt: -1,
@@ -148,31 +148,31 @@ export class Table {
     return carrier === undefined ? job : Object.assign(job, { carrier });
   }
 
-  /** Puts a job at the end of the shelf for its state. */
+  /** Appends a job to the list for its state. */
   put(job: Job, serial: number = (this.serial += 1)): void {
-    const shelf = this.#shelfOf(job);
+    const list = this.#listOf(job);
     job.serial = serial;
-    shelf.set(job.id, job);
-    shelf.bytes += bytesOf(job);
-    if (job.life?.finished === 'cancelled') this.cancelled += 1;
-    if (job.unique === undefined || shelf !== this.open) return;
+    list.set(job.id, job);
+    list.bytes += bytesOf(job);
+    if (job.history?.finished === 'cancelled') this.cancelled += 1;
+    if (job.unique === undefined || list !== this.open) return;
     this.uniques.set(job.unique, [...(this.uniques.get(job.unique) ?? []), job]);
   }
 
   #takeOff(job: Job): void {
-    const shelf = this.#shelfOf(job);
-    shelf.delete(job.id);
-    shelf.bytes -= bytesOf(job);
-    if (job.life?.finished === 'cancelled') this.cancelled -= 1;
-    if (job.unique === undefined || shelf !== this.open) return;
+    const list = this.#listOf(job);
+    list.delete(job.id);
+    list.bytes -= bytesOf(job);
+    if (job.history?.finished === 'cancelled') this.cancelled -= 1;
+    if (job.unique === undefined || list !== this.open) return;
     const others = this.uniques.get(job.unique)?.filter((other) => other !== job) ?? [];
     if (others.length === 0) this.uniques.delete(job.unique);
     else this.uniques.set(job.unique, others);
   }
 
-  #shelfOf({ life }: Job): Shelf {
-    if (life?.finished === undefined) return this.open;
-    return life.finished === 'failed' ? this.failed : this.completed;
+  #listOf({ history }: Job): JobList {
+    if (history?.finished === undefined) return this.open;
+    return history.finished === 'failed' ? this.failed : this.completed;
   }
 
   #job(id: string): Job {
@@ -209,7 +209,7 @@ export class Table {
 
   #lease([, runner, node, holdMs, gates]: Of<'lease'>): void {
     const known = this.leases.get(runner);
-    // An earlier life may have promised more.
+    // An earlier activation may have promised more.
     if (known !== undefined) known.holdMs = Math.max(known.holdMs, holdMs);
     else this.leases.set(runner, { node, holdMs, jobs: new Map() });
     if (known !== undefined && gates !== undefined) this.#gates(known, gates);
@@ -220,20 +220,20 @@ export class Table {
     for (const fence of opened) {
       const job = jobs.get(fence) as Job;
       this.#openGate(job);
-      lifeOf(job).attempts.splice(-1, 1, { node, startedAt: at });
+      historyOf(job).attempts.splice(-1, 1, { node, startedAt: at });
       this.#countStart(job, at);
     }
   }
 
   closeGate(job: Job): void {
-    (lifeOf(job).run as Run).gate = 'closed';
+    (historyOf(job).run as Run).gate = 'closed';
     this.gated.add(job);
     if (job.key !== undefined) this.keyStarts.expect(job.key, 1);
   }
 
   #openGate(job: Job): void {
     if (!this.gated.delete(job)) return;
-    (lifeOf(job).run as Run).gate = 'open';
+    (historyOf(job).run as Run).gate = 'open';
     if (job.key !== undefined) this.keyStarts.expect(job.key, -1);
   }
 
@@ -246,9 +246,9 @@ export class Table {
     const lease = this.leases.get(runner);
     for (const id of ids) {
       const job = this.#job(id);
-      const life = lifeOf(job);
-      life.run = { runner, serial, fence: (this.fence += 1), isCancelled: false };
-      life.attempts = [...life.attempts.slice(1 - keptAttempts), { node: lease?.node ?? '', startedAt: at }];
+      const history = historyOf(job);
+      history.run = { runner, serial, fence: (this.fence += 1), isCancelled: false };
+      history.attempts = [...history.attempts.slice(1 - keptAttempts), { node: lease?.node ?? '', startedAt: at }];
       lease?.jobs.set(this.fence, job);
       this.running += 1;
       if (isGated === true) this.closeGate(job);
@@ -258,27 +258,27 @@ export class Table {
 
   #end([, id, at, outcome, next, result, error]: Of<'end'>): void {
     const job = this.#job(id);
-    const life = lifeOf(job);
-    const { runner = '', fence = 0 } = life.run ?? {};
+    const history = historyOf(job);
+    const { runner = '', fence = 0 } = history.run ?? {};
     this.leases.get(runner)?.jobs.delete(fence);
     this.#openGate(job);
-    life.run = undefined;
+    history.run = undefined;
     this.running -= 1;
-    const { node, startedAt } = life.attempts.pop() as Attempt;
+    const { node, startedAt } = history.attempts.pop() as Attempt;
     if (outcome !== 'refused') {
       const how = outcome === 'interrupted' && next === 'cancelled' ? next : outcome;
-      life.attempts.push({ node, startedAt, endedAt: at, outcome: how, error });
+      history.attempts.push({ node, startedAt, endedAt: at, outcome: how, error });
     }
-    if (outcome === 'failed') life.failures += 1;
-    if (outcome === 'crashed') life.crashes += 1;
+    if (outcome === 'failed') history.failures += 1;
+    if (outcome === 'crashed') history.crashes += 1;
     if (typeof next === 'number') job.runAt = next;
     else this.#finish(job, next, at, result === undefined ? undefined : this.#taken(kept(result)));
   }
 
   #finish(job: Job, finished: Finished, endedAt: number, result?: Kept): void {
     this.#takeOff(job);
-    const life = lifeOf(job);
-    [life.finished, life.endedAt, life.result] = [finished, endedAt, result];
+    const history = historyOf(job);
+    [history.finished, history.endedAt, history.result] = [finished, endedAt, result];
     this.put(job);
   }
 
@@ -286,14 +286,21 @@ export class Table {
     const job = this.#job(id);
     if (isEarly) return void (job.runAt = at);
     this.#takeOff(job);
-    Object.assign(lifeOf(job), { failures: 0, crashes: 0, finished: undefined, endedAt: undefined, error: undefined });
+    Object.assign(historyOf(job), {
+      failures: 0,
+      crashes: 0,
+      finished: undefined,
+      endedAt: undefined,
+      error: undefined,
+    });
     job.runAt = at;
     this.put(job);
   }
 
   #remove(job: Job): void {
     this.#takeOff(job);
-    for (const value of [job.args, job.life?.result]) if (value !== undefined && isStored(value)) this.loose.add(value);
+    for (const value of [job.args, job.history?.result])
+      if (value !== undefined && isStored(value)) this.loose.add(value);
   }
 }
 

@@ -1,4 +1,4 @@
-// What a queue shows of its jobs. Nothing here changes anything.
+// Builds the summaries, details and pages that clients get of a queue's jobs. Nothing here changes the table.
 import { inlineBytes, messageBytes } from '../protocol.ts';
 import type { FinishedAnswer, JobState, JobSummary, ListPage, PackedInfo, Question } from '../protocol.ts';
 import { isDelayed, isStored, type Job, type Kept } from './job.ts';
@@ -10,17 +10,18 @@ export function inline(value: Kept): Uint8Array | true {
 }
 
 export function stateOf(job: Job, now: number): JobState {
-  const { life } = job;
-  if (life?.finished !== undefined) return life.finished;
-  // Whoever cancels a job waits for its end only if it is running.
-  if (life?.run !== undefined) return life.run.gate === 'closed' && !life.run.isCancelled ? 'waiting' : 'running';
+  const { history } = job;
+  if (history?.finished !== undefined) return history.finished;
+  // A caller that cancels a job waits for its end only if it is running.
+  if (history?.run !== undefined)
+    return history.run.gate === 'closed' && !history.run.isCancelled ? 'waiting' : 'running';
   return isDelayed(job, now) ? 'delayed' : 'waiting';
 }
 
 export function summaryOf(job: Job, now: number): JobSummary {
-  const { id, name, key, priority, addedAt, runAt, life } = job;
-  const error = life?.error ?? life?.attempts.at(life.run?.gate === 'closed' ? -2 : -1)?.error;
-  return { id, job: name, state: stateOf(job, now), key, priority, addedAt, runAt, endedAt: life?.endedAt, error };
+  const { id, name, key, priority, addedAt, runAt, history } = job;
+  const error = history?.error ?? history?.attempts.at(history.run?.gate === 'closed' ? -2 : -1)?.error;
+  return { id, job: name, state: stateOf(job, now), key, priority, addedAt, runAt, endedAt: history?.endedAt, error };
 }
 
 export interface Progress {
@@ -29,14 +30,14 @@ export interface Progress {
 }
 
 export function versionOf(job: Job, progress: Progress | undefined, now: number): string {
-  const { run, attempts = [] } = job.life ?? {};
+  const { run, attempts = [] } = job.history ?? {};
   const attempt =
     run?.gate === 'closed' ? attempts.at(-2)?.endedAt : (progress?.version ?? run?.fence ?? attempts.at(-1)?.endedAt);
   return `${stateOf(job, now)} ${job.serial} ${job.runAt} ${attempt}`;
 }
 
 export function infoOf(job: Job, progress: Progress | undefined, now: number): PackedInfo {
-  const { attempts = [], result, run } = job.life ?? {};
+  const { attempts = [], result, run } = job.history ?? {};
   return {
     ...summaryOf(job, now),
     attempts: run?.gate === 'closed' ? attempts.slice(0, -1) : [...attempts],
@@ -47,17 +48,17 @@ export function infoOf(job: Job, progress: Progress | undefined, now: number): P
   };
 }
 
-/** Without arguments and attempts, which nobody needs who waits for a result. */
+/** Finished jobs without arguments and attempts, which a caller that waits for a result does not need. */
 export function finishedOf(table: Table, ids: readonly string[], now: number): FinishedAnswer {
   const found: FinishedAnswer[number][] = [];
   let bytes = 0;
   for (const id of ids) {
     const job = table.find(id);
-    if (job?.life?.finished === undefined) found.push(job === undefined ? 'unknown' : 'open');
+    if (job?.history?.finished === undefined) found.push(job === undefined ? 'unknown' : 'open');
     else {
       const info = infoOf(job, undefined, now);
       found.push({ ...info, args: true, attempts: [] });
-      bytes += Math.min(job.life.result?.length ?? 0, inlineBytes) + (info.error === undefined ? 0 : maxErrorBytes);
+      bytes += Math.min(job.history.result?.length ?? 0, inlineBytes) + (info.error === undefined ? 0 : maxErrorBytes);
       if (bytes > messageBytes) break;
     }
   }
@@ -85,7 +86,7 @@ export function pageOf(table: Table, question: Extract<Question, { op: 'list' }>
 
 /** Lists that have all jobs of a state, each in the order of their serials. */
 function jobsIn(table: Table, state: JobState | undefined): Iterable<Job>[] {
-  if (state === undefined) return table.shelves.map((shelf) => shelf.values());
+  if (state === undefined) return table.lists.map((list) => list.values());
   if (state === 'running')
     return [[...table.leases.values()].flatMap(({ jobs }) => [...jobs.values()]).sort((a, b) => a.serial - b.serial)];
   if (state === 'failed') return [table.failed.values()];

@@ -1,4 +1,4 @@
-// The queue as a durable actor: lives that may overlap, and the log that they share.
+// The queue as a durable actor: activations that may overlap, and the log that they share.
 import { ClusterError } from '@muster/base';
 import { LogCheck } from '@muster/own-actor';
 import { seededEntropy } from '@muster/rexi/testing';
@@ -14,19 +14,19 @@ import { down, Machine, type World } from './world.ts';
 
 export const jobNames: readonly string[] = ['a', 'b'];
 
-export class Lives {
+export class Activations {
   readonly world: World;
   readonly ledger: Ledger;
-  readonly all: QueueLife[] = [];
+  readonly all: SimulatedActivation[] = [];
   /** The log. Only its owner can write. */
-  owner: QueueLife | undefined;
+  owner: SimulatedActivation | undefined;
   snapshot: Snapshot | undefined;
   facts: Fact[] = [];
   /** True time until which the log does not answer. */
   awayUntil = 0;
   readonly #settings: Settings;
-  /** A caller stays with a life until a call fails. */
-  readonly #known: Map<Machine, QueueLife> = new Map();
+  /** A caller stays with an activation until a call fails. */
+  readonly #known: Map<Machine, SimulatedActivation> = new Map();
 
   constructor(world: World, ledger: Ledger, settings: Settings) {
     this.world = world;
@@ -34,30 +34,30 @@ export class Lives {
     this.#settings = settings;
   }
 
-  get living(): QueueLife[] {
+  get living(): SimulatedActivation[] {
     return this.all.filter(({ machine }) => !machine.isDead);
   }
 
-  /** The lives before it are not told. It may come from a deployment with another lease. */
-  begin(): QueueLife {
+  /** The activations before it are not told. It may come from a deployment with another lease. */
+  begin(): SimulatedActivation {
     const lease = this.world.chance(0.8) ? this.#settings.lease : this.world.pick([1_000, 5_000]);
-    const life = new QueueLife(this, { ...this.#settings, lease });
-    this.all.push(life);
-    return life;
+    const activation = new SimulatedActivation(this, { ...this.#settings, lease });
+    this.all.push(activation);
+    return activation;
   }
 
   call(from: Machine, handler: string, message: unknown, timeout: number): Promise<unknown> {
-    const life = this.#lifeFor(from);
+    const activation = this.#activationFor(from);
     return new Promise((resolve, reject) => {
       const left = new AbortController();
       const fail = (error: unknown): void => (this.#known.delete(from), timer.cancel(), reject(error));
       const timer = from.after(timeout, () => {
         fail(new ClusterError('timeout', 'No answer has come.'));
-        this.world.carry(from, life.machine, () => left.abort());
+        this.world.carry(from, activation.machine, () => left.abort());
       });
-      const back = (run: () => void): void => this.world.carry(life.machine, from, run);
-      this.world.carry(from, life.machine, () =>
-        life.handle(handler as keyof Handlers, message as never, left.signal, {
+      const back = (run: () => void): void => this.world.carry(activation.machine, from, run);
+      this.world.carry(from, activation.machine, () =>
+        activation.handle(handler as keyof Handlers, message as never, left.signal, {
           answer: (answer) => back(() => (timer.cancel(), resolve(answer))),
           fail: () => back(() => fail(down())),
         }),
@@ -65,13 +65,13 @@ export class Lives {
     });
   }
 
-  #lifeFor(from: Machine): QueueLife {
+  #activationFor(from: Machine): SimulatedActivation {
     const { world, living } = this;
-    let life = this.#known.get(from);
-    if (life === undefined || life.machine.isDead) life = living.at(-1) ?? this.begin();
-    if (!world.isCalm && living.length > 1 && world.chance(0.1)) life = world.pick(living);
-    this.#known.set(from, life);
-    return life;
+    let activation = this.#known.get(from);
+    if (activation === undefined || activation.machine.isDead) activation = living.at(-1) ?? this.begin();
+    if (!world.isCalm && living.length > 1 && world.chance(0.1)) activation = world.pick(living);
+    this.#known.set(from, activation);
+    return activation;
   }
 }
 
@@ -80,9 +80,9 @@ interface Reply {
   fail(): void;
 }
 
-class QueueLife {
+class SimulatedActivation {
   readonly machine: Machine;
-  readonly #lives: Lives;
+  readonly #activations: Activations;
   readonly #settings: Settings;
   readonly #table: Table;
   readonly #log = new LogCheck(() => this.#saved());
@@ -93,9 +93,9 @@ class QueueLife {
   /** Requests to the log that are under way, in order, each with the answers that wait for it. */
   readonly #requests: { readonly perform: () => boolean; readonly waiting: (() => void)[] }[] = [];
 
-  constructor(lives: Lives, settings: Settings) {
-    this.machine = new Machine(lives.world, `life ${lives.all.length + 1}`);
-    this.#lives = lives;
+  constructor(activations: Activations, settings: Settings) {
+    this.machine = new Machine(activations.world, `activation ${activations.all.length + 1}`);
+    this.#activations = activations;
     this.#settings = settings;
     this.#table = new Table(settings);
     this.#request(() => this.#takeLog());
@@ -103,9 +103,9 @@ class QueueLife {
   }
 
   #takeLog(): boolean {
-    const { world, snapshot, facts } = this.#lives;
+    const { world, snapshot, facts } = this.#activations;
     world.tell(`${this.machine.name} takes the log, with a lease of ${this.#settings.lease}`);
-    this.#lives.owner = this;
+    this.#activations.owner = this;
     const table = this.#table;
     if (snapshot !== undefined) restoreInto(table, copy(snapshot));
     try {
@@ -113,14 +113,14 @@ class QueueLife {
     } catch (error) {
       world.check(false, `The log cannot be replayed: ${String(error)}`);
     }
-    if (world.bug === 'a new life does not wait for old leases')
+    if (world.bug === 'a new activation does not wait for old leases')
       for (const lease of table.leases.values()) lease.holdMs = 0;
-    if (world.bug === 'a new life forgets how far its schedules were') table.schedules.clear();
+    if (world.bug === 'a new activation forgets how far its schedules were') table.schedules.clear();
     return true;
   }
 
   #start(): void {
-    const [{ machine }, { world }] = [this, this.#lives];
+    const [{ machine }, { world }] = [this, this.#activations];
     const isByWall = world.bug === 'the queue counts leases by the time of day';
     this.#queueOwner = new QueueOwner(this.#table, this.#settings, {
       entropy: seededEntropy(machine.name),
@@ -134,7 +134,7 @@ class QueueLife {
 
   /** A write that is under way may still be saved. */
   kill(): void {
-    this.#lives.world.tell(`${this.machine.name} ends`);
+    this.#activations.world.tell(`${this.machine.name} ends`);
     this.machine.isDead = true;
     for (const reply of this.#open) reply.fail();
     this.#open.clear();
@@ -143,19 +143,19 @@ class QueueLife {
   takeSnapshot(): void {
     if (this.#queueOwner === undefined) return;
     const snapshot = copy(snapshotOf(this.#table));
-    this.#write(() => Object.assign(this.#lives, { snapshot, facts: [] }));
+    this.#write(() => Object.assign(this.#activations, { snapshot, facts: [] }));
   }
 
   #record(facts: readonly Fact[]): void {
-    const lives = this.#lives;
+    const activations = this.#activations;
     this.#log.wrote();
-    this.#write(() => facts.forEach((fact) => (lives.facts.push(fact), lives.ledger.saved(fact))));
+    this.#write(() => facts.forEach((fact) => (activations.facts.push(fact), activations.ledger.saved(fact))));
   }
 
   #write(write: () => unknown): void {
-    const lives = this.#lives;
+    const activations = this.#activations;
     this.#request(() => {
-      const mayWrite = lives.owner === this || lives.world.bug === 'a replaced life can write';
+      const mayWrite = activations.owner === this || activations.world.bug === 'a replaced activation can write';
       if (mayWrite) write();
       return mayWrite;
     });
@@ -163,9 +163,10 @@ class QueueLife {
 
   /** Like `saved` of an actor's context. */
   #saved(): Promise<void> {
-    const lives = this.#lives;
-    if (lives.world.bug === 'a replaced life answers as long as it writes nothing') return Promise.resolve();
-    if (this.#requests.length === 0) this.#request(() => lives.owner === this);
+    const activations = this.#activations;
+    if (activations.world.bug === 'a replaced activation answers as long as it writes nothing')
+      return Promise.resolve();
+    if (this.#requests.length === 0) this.#request(() => activations.owner === this);
     return new Promise((resolve) => this.#whenSaved(resolve));
   }
 
@@ -173,9 +174,9 @@ class QueueLife {
     if (this.#requests.push({ perform, waiting: [] }) === 1) this.#flush();
   }
 
-  /** Requests that have gathered travel together. The log has them some time before the life learns of that. */
+  /** Requests that have gathered travel together. The log has them some time before the activation learns of that. */
   #flush(): void {
-    const { world, awayUntil } = this.#lives;
+    const { world, awayUntil } = this.#activations;
     const latency = (): number => (!world.isCalm && world.chance(0.01) ? world.int(1_500) : 1 + world.int(4));
     const batch = [...this.#requests];
     world.clock.after(Math.max(0, awayUntil - world.clock.now()) + latency(), () => {
@@ -196,7 +197,7 @@ class QueueLife {
   }
 
   handle(handler: keyof Handlers, message: never, signal: AbortSignal, reply: Reply): void {
-    const [queueOwner, { world }] = [this.#queueOwner, this.#lives];
+    const [queueOwner, { world }] = [this.#queueOwner, this.#activations];
     this.#open.add(reply);
     if (queueOwner === undefined) return void this.#early.push(() => this.handle(handler, message, signal, reply));
     const send = (answer: unknown): void => void (this.#open.delete(reply) && reply.answer(answer));
@@ -215,19 +216,19 @@ class QueueLife {
 
   #value({ id, of }: Parameters<Handlers['value']>[0]): unknown {
     const job = this.#table.find(id);
-    const value = of === 'args' ? job?.args : job?.life?.result;
+    const value = of === 'args' ? job?.args : job?.history?.result;
     return value === undefined ? { refused: 'not_found', detail: 'it has just been removed' } : valueOf(value);
   }
 
   #added(message: AddMessage): AddMessage {
-    if (this.#lives.world.bug === 'the queue does not recognise a repeated add') this.#table.senders.clear();
+    if (this.#activations.world.bug === 'the queue does not recognise a repeated add') this.#table.senders.clear();
     return message;
   }
 
   #heard(message: WorkMessage): WorkMessage {
     const { serial, ended } = message;
-    const fenceOf = (id: string): number => this.#table.open.get(id)?.life?.run?.fence ?? 0;
-    switch (this.#lives.world.bug) {
+    const fenceOf = (id: string): number => this.#table.open.get(id)?.history?.run?.fence ?? 0;
+    switch (this.#activations.world.bug) {
       case 'the queue leaves no time for a kill':
         return { ...message, dying: 0 };
       case 'the queue waits for a silent runner for ever':

@@ -6,16 +6,20 @@ import { simulate } from './run.ts';
 
 const { programs, timeout, run } = searchOf('queue', rounds(30, 10));
 
-it('A queue keeps its promises while its lives, its runners, its log and the network fail', { timeout }, async () => {
-  const sum = { jobs: 0, attempts: 0, faults: 0 };
-  const failed = await run(async (seed) => {
-    const { broken, story, ...counts } = await simulate(seed);
-    for (const name of ['jobs', 'attempts', 'faults'] as const) sum[name] += counts[name];
-    return broken === undefined ? undefined : story.slice(programs === 1 ? 0 : -10).join('\n');
-  });
-  console.log(`${sum.jobs} jobs, ${sum.attempts} attempts, ${sum.faults} faults`);
-  expect(failed).toEqual([]);
-});
+it(
+  'A queue keeps its promises while its activations, its runners, its log and the network fail',
+  { timeout },
+  async () => {
+    const sum = { jobs: 0, attempts: 0, faults: 0 };
+    const failed = await run(async (seed) => {
+      const { broken, story, ...counts } = await simulate(seed);
+      for (const name of ['jobs', 'attempts', 'faults'] as const) sum[name] += counts[name];
+      return broken === undefined ? undefined : story.slice(programs === 1 ? 0 : -10).join('\n');
+    });
+    console.log(`${sum.jobs} jobs, ${sum.attempts} attempts, ${sum.faults} faults`);
+    expect(failed).toEqual([]);
+  },
+);
 
 it('A seed tells the same story each time', async () => {
   expect(await simulate(3)).toEqual(await simulate(3));

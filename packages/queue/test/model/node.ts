@@ -1,9 +1,9 @@
-// One life of a real runner, and the jobs on its node.
+// One incarnation of a real runner, and the jobs on its node.
 import { inlineBytes, workHandler, type Outcome, type Start, type WorkAnswer } from '../../src/protocol.ts';
 import { Runner, type AttemptEvents, type RunnerPort, type RunningAttempt } from '../../src/runner/runner.ts';
 import { packValue } from '../../src/values.ts';
 import type { Numbered } from './ledger.ts';
-import type { Lives } from './lives.ts';
+import type { Activations } from './lives.ts';
 import { Machine, type World } from './world.ts';
 
 /** How long a runner waits for a kill, on its own clock. */
@@ -22,7 +22,7 @@ export const padding: Uint8Array = new Uint8Array(inlineBytes);
 export class SimulatedNode {
   readonly machine: Machine;
   readonly #world: World;
-  readonly #lives: Lives;
+  readonly #activations: Activations;
   readonly #runner: Runner;
   /** How each attempt that runs is ended. */
   readonly #running: Set<(outcome: Outcome) => void> = new Set();
@@ -32,10 +32,10 @@ export class SimulatedNode {
   #stoppedAt = 0;
 
   /** `before`: the earlier runners of this node. */
-  constructor(lives: Lives, node: string, jobs: readonly string[], before: readonly string[]) {
-    const machine = (this.machine = new Machine(lives.world, `${node}/${before.length + 1}`));
-    this.#world = lives.world;
-    this.#lives = lives;
+  constructor(activations: Activations, node: string, jobs: readonly string[], before: readonly string[]) {
+    const machine = (this.machine = new Machine(activations.world, `${node}/${before.length + 1}`));
+    this.#world = activations.world;
+    this.#activations = activations;
     const port: RunnerPort = {
       clock: machine,
       dying: () => dying,
@@ -47,12 +47,12 @@ export class SimulatedNode {
     const runner = new Runner({ runner: machine.name, node, confirmMs }, port);
     this.#runner = runner;
     runner.serve(jobs);
-    if (before.length > 0 && lives.world.chance(0.7)) machine.after(dying, () => runner.bury(before));
+    if (before.length > 0 && activations.world.chance(0.7)) machine.after(dying, () => runner.bury(before));
   }
 
   async #call(handler: string, message: unknown, timeout: number): Promise<unknown> {
     const sentAt = this.machine.now();
-    const answer = await this.#lives.call(this.machine, handler, message, timeout);
+    const answer = await this.#activations.call(this.machine, handler, message, timeout);
     if (handler !== workHandler || this.#world.bug !== 'the runner counts its lease from the answer') return answer;
     const { lease } = answer as WorkAnswer;
     return { ...(answer as WorkAnswer), lease: lease && lease + this.machine.now() - sentAt };
@@ -102,7 +102,7 @@ export class SimulatedNode {
   }
 
   #run(start: Start, args: Uint8Array, events: AttemptEvents): RunningAttempt {
-    const [world, { machine }, { ledger }] = [this.#world, this, this.#lives];
+    const [world, { machine }, { ledger }] = [this.#world, this, this.#activations];
     const report = (outcome: Outcome): void => void machine.after(0, () => events.ended(outcome));
     if (!world.isCalm && world.chance(0.03)) {
       report({ is: 'refused', ms: 200 });

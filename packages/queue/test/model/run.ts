@@ -1,7 +1,7 @@
 // One seed: a random queue with its nodes and services, a time of faults, and a calm in which everything has to finish.
 import { settingsOf, type QueueOptions } from '../../src/actor/declaration.ts';
 import { Ledger } from './ledger.ts';
-import { jobNames, Lives } from './lives.ts';
+import { jobNames, Activations } from './lives.ts';
 import { SimulatedNode } from './node.ts';
 import type { Bug } from './planted.ts';
 import { Calls, Service } from './service.ts';
@@ -43,7 +43,7 @@ function optionsOf(world: World): QueueOptions {
 
 class Run {
   readonly #world: World;
-  readonly #lives: Lives;
+  readonly #activations: Activations;
   readonly #hasSchedule: boolean;
   readonly #calls: Calls = new Calls();
   readonly #services: readonly Service[];
@@ -57,14 +57,14 @@ class Run {
     world.tell(JSON.stringify(options));
     this.#world = world;
     this.#hasSchedule = settings.schedules.size > 0;
-    this.#lives = new Lives(world, new Ledger(world, settings), settings);
-    this.#services = ['service 1', 'service 2'].map((name) => new Service(this.#lives, this.#calls, name));
+    this.#activations = new Activations(world, new Ledger(world, settings), settings);
+    this.#services = ['service 1', 'service 2'].map((name) => new Service(this.#activations, this.#calls, name));
     this.#nodes = Array.from({ length: 1 + world.int(3) }, () => []);
     for (const index of this.#nodes.keys()) this.#startRunner(index);
   }
 
   async report(): Promise<Report> {
-    const [world, { ledger }] = [this.#world, this.#lives];
+    const [world, { ledger }] = [this.#world, this.#activations];
     this.#repeat(world.pick([500, 2_000]), () => world.pick(this.#services).act());
     this.#repeat(world.pick([1_500, 5_000]), () => this.#fault());
     await this.#until(() => false, stormMs);
@@ -76,7 +76,7 @@ class Run {
   }
 
   async #finish(): Promise<void> {
-    const [world, { ledger }, calls] = [this.#world, this.#lives, this.#calls];
+    const [world, { ledger }, calls] = [this.#world, this.#activations, this.#calls];
     const [service, { occurred }] = [this.#services[0]!, ledger];
     const open = (): string[] =>
       [...ledger.jobs].flatMap(([id, job]) => (job.state === 'open' && !job.isRemoved ? [id] : []));
@@ -116,13 +116,13 @@ class Run {
     const runners = this.#nodes[index]!;
     const before = runners.map(({ machine }) => machine.name);
     const jobs = index > 0 && this.#world.chance(0.2) ? ['a'] : jobNames;
-    runners.push(new SimulatedNode(this.#lives, `node ${index + 1}`, jobs, before));
+    runners.push(new SimulatedNode(this.#activations, `node ${index + 1}`, jobs, before));
   }
 
   #fault(): void {
-    const [world, lives] = [this.#world, this.#lives];
+    const [world, activations] = [this.#world, this.#activations];
     const index = world.int(this.#nodes.length);
-    const [node, life] = [this.#nodes[index]!.at(-1)!, world.pick(lives.living) ?? lives.begin()];
+    const [node, activation] = [this.#nodes[index]!.at(-1)!, world.pick(activations.living) ?? activations.begin()];
     const [service, ms] = [world.pick(this.#services), world.int(world.pick([1_000, 5_000, 15_000]))];
     const until = world.clock.now() + ms;
     const replace = (): void => {
@@ -136,15 +136,16 @@ class Run {
       [`${node.machine.name} is drained`]: () => node.drain(ms, replace),
       [`${node.machine.name} is cut off`]: () => (node.machine.cutUntil = until),
       [`${service.machine.name} is cut off`]: () => (service.machine.cutUntil = until),
-      [`${life.machine.name} is killed`]: () => life.kill(),
-      [`${life.machine.name} is stopped`]: () => (life.machine.stoppedUntil = until),
-      [`${life.machine.name} is cut off`]: () => (life.machine.cutUntil = until),
-      [`${life.machine.name} takes a snapshot`]: () => life.machine.run(() => life.takeSnapshot()),
-      'another life begins': () => lives.begin(),
-      'the log is away': () => (lives.awayUntil = until),
+      [`${activation.machine.name} is killed`]: () => activation.kill(),
+      [`${activation.machine.name} is stopped`]: () => (activation.machine.stoppedUntil = until),
+      [`${activation.machine.name} is cut off`]: () => (activation.machine.cutUntil = until),
+      [`${activation.machine.name} takes a snapshot`]: () => activation.machine.run(() => activation.takeSnapshot()),
+      'another activation begins': () => activations.begin(),
+      'the log is away': () => (activations.awayUntil = until),
     };
     if (!world.isSteady)
-      faults[`the time of ${life.machine.name} jumps`] = () => (life.machine.offset += world.pick([-ms, 2 * ms]));
+      faults[`the time of ${activation.machine.name} jumps`] = () =>
+        (activation.machine.offset += world.pick([-ms, 2 * ms]));
     const [what, happen] = world.pick(Object.entries(faults));
     world.tell(`FAULT: ${what} (${ms} ms)`);
     this.#faults += 1;

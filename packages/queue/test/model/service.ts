@@ -4,7 +4,7 @@ import type { AddOptions, Queue } from '../../src/client/queue.ts';
 import { Queues } from '../../src/client/queues.ts';
 import { QueueError } from '../../src/errors.ts';
 import { unpack, type Entry, type Ledger, type Numbered } from './ledger.ts';
-import { jobNames, type Lives } from './lives.ts';
+import { jobNames, type Activations } from './lives.ts';
 import { padding } from './node.ts';
 import { Machine, type World } from './world.ts';
 
@@ -26,17 +26,17 @@ export class Service {
   readonly #ledger: Ledger;
   readonly #calls: Calls;
 
-  constructor(lives: Lives, calls: Calls, name: string) {
-    const machine = (this.machine = new Machine(lives.world, name));
-    this.#world = lives.world;
-    this.#ledger = lives.ledger;
+  constructor(activations: Activations, calls: Calls, name: string) {
+    const machine = (this.machine = new Machine(activations.world, name));
+    this.#world = activations.world;
+    this.#ledger = activations.ledger;
     this.#calls = calls;
     this.queue = new Queues({
       clock: machine,
       entropy: seededEntropy(name),
-      actor: () => ({ call: (handler, message, { timeout }) => lives.call(machine, handler, message, timeout) }),
+      actor: () => ({ call: (handler, message, { timeout }) => activations.call(machine, handler, message, timeout) }),
       unpack,
-    }).get('uploads', { timeout: lives.world.pick([2_000, 40_000, 40_000]) });
+    }).get('uploads', { timeout: activations.world.pick([2_000, 40_000, 40_000]) });
   }
 
   act(): void {
