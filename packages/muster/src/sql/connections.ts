@@ -26,7 +26,10 @@ export function replicaOf(ctx: JobContext): Replica {
   throw badOptions('A job of muster/sql needs a shard; give the cluster a shard map, and call with shard or key.');
 }
 
-/** The connections of one process. Jobs wait only briefly for each other here: two merges could each hold what the other needs. */
+/**
+ * Pools the database connections of one process, and begins transactions on them. Jobs wait only briefly for each other here: two
+ * merges could each hold what the other needs.
+ */
 export class Connections {
   readonly driver: Driver;
   readonly #idle = new Map<Connection, { readonly key: string; readonly timer: NodeJS.Timeout }>();
@@ -37,22 +40,22 @@ export class Connections {
     this.driver = driver;
   }
 
-  /** `takesTurns`: the job may run again, so it gives up soon. Its merge then frees the connections of its other parts, and asks again. */
-  async begin(ctx: JobContext, access: Access, { takesTurns = false } = {}): Promise<Transaction> {
+  /** `isRestartable`: the job may run again, so it gives up soon. Its merge then frees the connections of its other parts, and retries. */
+  async begin(ctx: JobContext, access: Access, { isRestartable = false } = {}): Promise<Transaction> {
     const [driver, replica, { signal }] = [this.driver, replicaOf(ctx), ctx];
     const key = JSON.stringify([replica.shard, replica.node, ctx.nodeDir ?? ctx.dataDir, access]);
-    // What starts in this scope belongs to the process, and is no leftover of the job.
+    // Work that starts in this scope belongs to the process, and is no leftover of the job.
     const scope = await ctx.local('muster/sql', () => new AsyncResource('muster/sql'));
     await this.#awaitKept(key, this.#count(key, 1) - 1, signal);
     const connection = await retry(() => this.#take(key) ?? scope.runInAsyncScope(() => driver.open(replica, access)), {
       clock: systemClock,
       signal,
       backoff: { first: 10, max: 250 },
-      deadline: systemClock.now() + (takesTurns ? 1_000 : busyTimeout),
+      deadline: systemClock.now() + (isRestartable ? 1_000 : busyTimeout),
       isTemporary: (error) => driver.isBusy(error) && (this.#closeUnwanted(), true),
     }).catch((error: unknown) => {
       this.#count(key, -1);
-      if (!takesTurns || !driver.isBusy(error)) throw error;
+      if (!isRestartable || !driver.isBusy(error)) throw error;
       throw new ClusterError(
         'overloaded',
         'The database has no connection to spare; allow it more, or read fewer streams at once.',
@@ -99,7 +102,7 @@ export class Connections {
 
   /** A burst would fill the server if each job opened a connection. So each waits 100 ms for every job ahead of it, and at most 2 s. */
   async #awaitKept(key: string, ahead: number, signal: AbortSignal): Promise<void> {
-    for (let looks = Math.min(10 * ahead, 200); looks > 0 && !signal.aborted && !this.#hasIdle(key); looks--)
+    for (let polls = Math.min(10 * ahead, 200); polls > 0 && !signal.aborted && !this.#hasIdle(key); polls--)
       await pause(10, { clock: systemClock });
   }
 
@@ -118,7 +121,7 @@ export class Connections {
   }
 
   #keep(key: string, connection: Connection): void {
-    // Another process may be waiting for the place of a spare one.
+    // Another process may be waiting for the server's slot that a spare connection takes.
     const idleTime = this.#hasIdle(key) ? 1_000 : this.driver.idleTime;
     const timer = setTimeout(() => this.#remove(connection).close(), idleTime).unref();
     this.#idle.set(connection, { key, timer });

@@ -60,14 +60,14 @@ export class Database {
 
   /** Makes a job that yields the rows of a query. */
   select<Args = undefined, Found = AnyRow>(options: SelectOptions<Args>): Job<Args, AsyncGenerator<Found, void>> {
-    const manner = this.#manner('select', 'read', options, { order: anything });
+    const settings = this.#jobOptions('select', 'read', options, { order: anything });
     const { query, order, perShard } = options;
     return job({
-      ...manner,
+      ...settings,
       resumable: order !== undefined,
       run: (args: Args, ctx: JobContext) =>
         this.#rows<Found>(ctx, query(args, ctx), typeof order === 'function' ? order(args) : order, {
-          takesTurns: order !== undefined,
+          isRestartable: order !== undefined,
           perShard,
         }),
     });
@@ -78,7 +78,7 @@ export class Database {
     options: QueryOptions<Args> & SqlGrouping<Of>,
   ): Job<Args, Groups<Of>> {
     return job({
-      ...this.#manner('groups', 'read', options, {
+      ...this.#jobOptions('groups', 'read', options, {
         by: { is: 'a list of columns', holds: Array.isArray },
         of: anObject,
       }),
@@ -92,7 +92,7 @@ export class Database {
    */
   write<Args = undefined>(options: WriteOptions<Args>): Job<Args, Promise<Written>> {
     return job({
-      ...this.#manner('write', 'write', options, { writes: oneOf('commutative') }),
+      ...this.#jobOptions('write', 'write', options, { writes: oneOf('commutative') }),
       writes: options.writes ?? true,
       run: async (args: Args, ctx: JobContext) => {
         const statements = [options.query(args, ctx)].flat().map(checked);
@@ -131,11 +131,11 @@ export class Database {
     ctx: JobContext,
     query: Sql,
     order: SqlOrder | undefined,
-    { perShard, ...manner }: { takesTurns?: boolean; perShard: boolean | undefined },
+    { perShard, ...settings }: { isRestartable?: boolean; perShard: boolean | undefined },
   ): AsyncGenerator<Found, void> {
     checked(query);
     if (!perShard) checkRows(ctx, query);
-    await using transaction = await this.#connections.begin(ctx, 'read', manner);
+    await using transaction = await this.#connections.begin(ctx, 'read', settings);
     const batches = order
       ? sorted(transaction, query, order, ctx.startAfter as Row | undefined)
       : transaction.connection.read(query);
@@ -154,7 +154,7 @@ export class Database {
   }
 
   /** The options for `job`. The node checks their values when it loads the module. */
-  #manner(of: string, access: Access, options: QueryOptions<never, unknown>, own: Record<string, Rule>): object {
+  #jobOptions(of: string, access: Access, options: QueryOptions<never, unknown>, own: Record<string, Rule>): object {
     const reads = access === 'read';
     const passed = { args: anything, lane: anything, limits: anything, ...(reads && { isolation: anything }) };
     checkOptions(options, { query: aFunction, perShard: aSwitch, ...own, ...passed }, { of });

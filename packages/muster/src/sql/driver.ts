@@ -27,7 +27,7 @@ export interface Column {
   readonly hidesCollation?: boolean;
 }
 
-/** What statements have done. */
+/** The result of statements that write. */
 export interface Written {
   /** How many rows were inserted, updated or deleted. */
   readonly changes: number;
@@ -62,7 +62,7 @@ interface RestoreOptions {
   readonly allowLostSettings: boolean;
 }
 
-/** What differs between the kinds of databases. */
+/** The interface that each kind of database implements: SQLite, PostgreSQL and DuckDB. */
 export interface Driver {
   readonly dialect: 'duckdb' | 'postgres' | 'sqlite';
   readonly isolation: Readonly<Record<Access, 'shared' | 'exclusive'>>;
@@ -72,7 +72,7 @@ export interface Driver {
   readonly binary: string;
   /** How many values a statement can bind. */
   readonly maxValues: number;
-  /** What the user has set for each DuckDB that opens a shard. */
+  /** The user's settings for each DuckDB that opens a shard. */
   readonly settings?: Readonly<Record<string, string>> | undefined;
   /** A query for the `schema` and `name` of each table. */
   readonly tables: Sql;

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { KeptChecks } from './duckdb-checks.ts';
+import { ColumnCheckCache } from './duckdb-checks.ts';
 import { sql } from './statement.ts';
 
 it('DuckDB is asked about a query again only with other values, after a refusal, or when its columns have changed', async () => {
-  const checks = new KeptChecks();
+  const checks = new ColumnCheckCache();
   let asked = 0;
   async function query(value: unknown, cast?: string): Promise<number> {
     try {

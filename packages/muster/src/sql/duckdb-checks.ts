@@ -12,10 +12,10 @@ interface Answer {
 }
 
 /**
- * Remembers what a connection has answered about columns and collations, since each question costs DuckDB a plan of the whole query.
+ * Caches a connection's answers about columns and collations, since each check costs DuckDB a plan of the whole query.
  * An open file never changes. But a query may read others, such as Parquet files, so an answer stays only if the rows confirm it.
  */
-export class KeptChecks {
+export class ColumnCheckCache {
   readonly #answers = new Map<string, Answer>();
   readonly #unconfirmed: Answer[] = [];
   #length = 0;

@@ -1,4 +1,5 @@
-// DuckDB gives a parameter the type of its value, not that of its place in the statement.
+// Binds JavaScript values to a DuckDB statement with exact types. DuckDB gives a parameter the type of its value, not the type that the
+// statement expects there.
 import type * as Api from '@duckdb/node-api';
 import { badOptions, isObject, shown } from '@muster/base';
 import { Insert } from './inserts.ts';

@@ -1,3 +1,4 @@
+// Converts the values of DuckDB's results to JavaScript, by the type of their column.
 import type * as Api from '@duckdb/node-api';
 import { badOptions } from '@muster/base';
 import { checkNames, isoTime } from './columns.ts';

@@ -1,4 +1,5 @@
-// Many processes can read a file of DuckDB, but none while one writes. So a writer changes a copy, which then replaces the file.
+// The driver for shards in DuckDB files. Many processes can read such a file, but none while one writes. So a writer changes a copy, which
+// then replaces the file.
 import { existsSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,7 +8,7 @@ import type * as Api from '@duckdb/node-api';
 import { aFunction, anObject, checkOptions, ClusterError, messageOf, orUndefined } from '@muster/base';
 import { Database } from './database.ts';
 import type { Connection } from './driver.ts';
-import { KeptChecks } from './duckdb-checks.ts';
+import { ColumnCheckCache } from './duckdb-checks.ts';
 import { bindingOf } from './duckdb-parameters.ts';
 import { batchesOf, columnsOf } from './duckdb-values.ts';
 import { clone, type FileOptions, inFiles, publish, rightsOf, setRights, watchFile } from './files.ts';
@@ -86,7 +87,7 @@ async function copy(path: string, to: string): Promise<void> {
 
 async function openCopy(path: string, settings: Settings, setup?: string): Promise<Connection> {
   await mkdir(dirname(path), { recursive: true });
-  // Writers take turns by opening an empty database. The kernel frees its lock even after a kill.
+  // Writers exclude each other by opening an empty database. The kernel frees its lock even after a kill.
   const lock = await instanceOf(`${path}.lock`).opened;
   try {
     for (const ending of ['.new', '.new.wal']) await rm(path + ending, { force: true });
@@ -144,7 +145,7 @@ function connectionOf(
   onClose: () => void,
 ): Connection {
   let isInterrupted = false;
-  const checks = new KeptChecks();
+  const checks = new ColumnCheckCache();
   const run = async (statement: Sql): Promise<Api.DuckDBResult> =>
     handle.run(...(await bindingOf(api, handle, statement)));
   return {

@@ -1,4 +1,4 @@
-// What databases in files have in common.
+// The code that the SQLite and DuckDB drivers share: where a replica's file is, and how it is replaced and dropped.
 import { constants, existsSync, statSync } from 'node:fs';
 import { chmod, chown, copyFile, mkdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, resolve } from 'node:path';

@@ -1,4 +1,4 @@
-// Finds SQL whose answers from several shards do not add up to that of one database. It goes by words, and cannot see into views.
+// Finds SQL whose answers from several shards do not add up to that of one database. It matches keywords, and cannot see into views.
 import { badOptions } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { codeOf, type Sql } from './statement.ts';

@@ -1,3 +1,4 @@
+// Combines the GROUP BY results of several shards, for `db.groups`.
 import { badOptions, isObject, shown } from '@muster/base';
 import type { Grouping, GroupKey, Measure } from '@muster/rexi/reduction';
 import { max, min, sum } from '@muster/rexi/reduction';

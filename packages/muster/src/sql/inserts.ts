@@ -1,4 +1,4 @@
-// Databases bind only so many values, so a long `INSERT … VALUES (…), (…), …` is taken apart.
+// Splits a long `INSERT … VALUES (…), (…), …` into several statements, since databases bind only so many values.
 import { sql, Sql } from './statement.ts';
 
 /** An insert whose rows all have the same SQL around their values. */

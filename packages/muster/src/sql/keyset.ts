@@ -1,4 +1,4 @@
-// Sorts a query, and continues it after a row.
+// Keyset pagination: sorts a query, and resumes it after a row.
 import { aText, badOptions, checkOptions, oneOf, shown } from '@muster/base';
 import { listComparatorOf } from '@muster/rexi';
 import { checkCollation, columnOf } from './columns.ts';

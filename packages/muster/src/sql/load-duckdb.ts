@@ -1,3 +1,4 @@
+// Loads the optional package `@duckdb/node-api`, and has the settings that keep DuckDB from deadlocking or hoarding memory.
 import { createRequire } from 'node:module';
 import type * as Api from '@duckdb/node-api';
 import { importPeer } from '@muster/backends';

@@ -1,4 +1,5 @@
-// A replica travels as the bytes of a dump, so that the database itself copies its indexes, constraints and sequences.
+// The jobs that move a database shard to another node. A replica travels as the bytes of a dump, so that the database itself copies its
+// indexes, constraints and sequences.
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';

@@ -1,4 +1,5 @@
-// The position of a page may come from a shard whose column has another type. A cast of 5.5 to 6 would lose the rows with 6.
+// Turns the position of a page into values that a shard can compare exactly. It may come from a shard whose column has another type, and a
+// cast of 5.5 to 6 would lose the rows with 6.
 import { badOptions, messageOf, shown } from '@muster/base';
 import { listComparatorOf, type SortField } from '@muster/rexi';
 import type { Column, Connection, Row } from './driver.ts';

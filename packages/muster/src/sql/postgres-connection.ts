@@ -1,3 +1,4 @@
+// One connection to PostgreSQL through `pg`: it runs transactions, reads rows in batches, and converts their values.
 import { importPeer } from '@muster/backends';
 import type { Client, Connection as Wire, FieldDef, QueryArrayResult } from 'pg';
 import { checkNames, isoTime } from './columns.ts';

@@ -20,7 +20,7 @@ interface PostgresOptions {
   readonly timeZone?: string;
 }
 
-/** What a dump lacks, since it belongs to the database as a whole. */
+/** The properties of a whole database, which a dump lacks. */
 interface About {
   readonly options: string;
   readonly settings: readonly Row[];
@@ -95,9 +95,9 @@ const refusals = new Map<string, unknown>();
 
 /** All executors together keep at most three quarters of a server's connections, so that other programs can still connect. */
 async function connectWithinShare(url: URL, open: () => Promise<Connection>): Promise<Connection> {
-  // A burst would fill the server before anybody has counted. The wait is bounded, since the others may hang at another server.
+  // A burst would fill the server before any process has counted. The wait is bounded, since the others may hang at another server.
   const isBurst = (): boolean => opening >= 4;
-  for (let looks = 400; looks > 0 && isBurst(); looks--) await pause(5, { clock: systemClock });
+  for (let polls = 400; polls > 0 && isBurst(); polls--) await pause(5, { clock: systemClock });
   if (refusals.has(url.host)) throw refusals.get(url.host);
   opening += 1;
   let connection: Connection | undefined;
@@ -213,7 +213,7 @@ async function create(url: URL, replica: Replica, about: About): Promise<string[
     });
   await atServer(
     url,
-    // Whoever connected before the rights are set would stay.
+    // A client that connected before the rights are set would stay connected.
     sql`CREATE DATABASE ${database} TEMPLATE template0 ALLOW_CONNECTIONS false ${sql.raw(options)}`,
     marking(url, replica),
     ...(rights ? [sql`REVOKE ALL ON DATABASE ${database} FROM PUBLIC, ${identifier(rights.owner)}`] : []),

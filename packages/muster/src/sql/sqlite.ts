@@ -9,7 +9,7 @@ import type { Access, Connection, Row } from './driver.ts';
 import { type FileOptions, inFiles, rightsOf, watchFile } from './files.ts';
 import { codeOf, jsonOf, sql, type Sql } from './statement.ts';
 
-/** What better-sqlite3 and node:sqlite have in common. */
+/** The API that better-sqlite3 and node:sqlite have in common. */
 interface Handle {
   exec(text: string): unknown;
   prepare(text: string): Prepared;
@@ -92,7 +92,7 @@ async function open(path: string, access: Access, setup = ''): Promise<Connectio
   }
 }
 
-/** What outlasts a transaction. Nothing resets it, so the connection is closed after its job. */
+/** Statements whose effect outlasts a transaction. Nothing resets that, so the connection is closed after its job. */
 const lasting = /\b(?:pragma|attach|detach|create\s+temp(?:orary)?)\b|\btemp"?\s*\./i;
 
 function connectionOf(handle: Handle, access: Access, isUnchanged: () => boolean): Connection {

@@ -1,4 +1,5 @@
-// Finds the clock and chance in a statement by their names. It cannot see into views or a user's functions.
+// Finds calls such as `now()` and `random()`, whose values differ between replicas and pages. It matches names, and cannot see into views or a
+// user's functions.
 import { badOptions } from '@muster/base';
 import { codeOf, type Sql } from './statement.ts';
 
@@ -25,7 +26,7 @@ function withoutConditions(code: string): string {
   });
 }
 
-/** Refuses a query that computes columns from the clock or chance, unless it is sorted by stored columns alone. */
+/** Refuses a query that computes columns from the clock or random numbers, unless it is sorted by stored columns alone. */
 export function checkStableOrder(query: Sql, fields: readonly string[]): void {
   if (!volatile.test(query.texts.join('?'))) return;
   const code = withoutConditions(codeOf(query)).replaceAll('"', '').toLowerCase();

@@ -1,4 +1,4 @@
-// How each aggregate is computed in parts: what the shards send, and the SQL that combines it.
+// Splits each aggregate into the partial aggregates that shards send, and the SQL that combines them.
 import { need } from './declined.ts';
 import type { Typed } from './messages.ts';
 import { isInteger } from './schema.ts';

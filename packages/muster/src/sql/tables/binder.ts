@@ -1,4 +1,5 @@
-// Asks DuckDB what a query would return. A plan needs a dozen such answers, and most hold for other values of the parameters too.
+// Asks DuckDB for the column types of a query, and caches the answers. A plan needs a dozen, and most hold for other values of the parameters
+// too.
 import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import { LruCache } from '@muster/base';

@@ -23,7 +23,7 @@ interface Parsed {
   readonly unorderedCalls: readonly string[];
 }
 
-export interface Asked {
+export interface StatementContext {
   readonly declaration: Declaration;
   readonly request: LastRequest;
   readonly parsed: Parsed;
@@ -56,8 +56,12 @@ export async function parse({ id, settings, tables }: Declaration, text: string,
 }
 
 /** @throws DuckDB's own errors, before any row is read */
-export async function bind(asked: Asked, described: readonly Description[], session: Session): Promise<Binding> {
-  const { declaration, request, parsed, ctx } = asked;
+export async function bind(
+  context: StatementContext,
+  described: readonly Description[],
+  session: Session,
+): Promise<Binding> {
+  const { declaration, request, parsed, ctx } = context;
   const binder = new Binder(session, [declaration.settings, described[0]?.settings], parsed.tree, request.values);
   const tables = new Map<string, Table>();
   for (const [at, name] of parsed.tables.entries()) {
@@ -75,7 +79,7 @@ export async function bind(asked: Asked, described: readonly Description[], sess
   const exact = await withInstants(request, session, binder);
   if (exact)
     return bind(
-      { ...asked, request: exact, parsed: await parse(declaration, numbered(exact), ctx) },
+      { ...context, request: exact, parsed: await parse(declaration, numbered(exact), ctx) },
       described,
       session,
     );

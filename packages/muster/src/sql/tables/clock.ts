@@ -1,4 +1,5 @@
-// A shard has a clock of its own. So conditions get the time of the last stage as a value, and can then run on the shards.
+// Replaces `now()` and its like in conditions by the time of the last stage. Each shard has its own clock, so only then can those conditions
+// run on the shards.
 import type { Session } from './engine.ts';
 import { type Expression, folded, isSelect, literal, nodesIn, type Query, replaced, withParts } from './tree.ts';
 

@@ -1,5 +1,5 @@
 // Follows the restricted columns of databases and files through a statement, and checks each use of them.
-// Where it cannot tell which column a name or a position means, it assumes all that may be meant.
+// If it cannot tell which column a name or a position means, it checks all candidates.
 import { mayMiss } from './file-cells.ts';
 import { commonLanguage, type Sorted, type Sortings } from './language-order.ts';
 import { checkUse, type Origins, type Use } from './restrictions.ts';
@@ -13,7 +13,7 @@ interface Field {
   readonly origins: Origins;
   /** The alias of its table. */
   readonly source?: string;
-  /** Of a result: what its own ORDER BY can write for it. */
+  /** For a column of a result: the expression that its own ORDER BY can write for it. */
   readonly value?: Expression | undefined;
   /** It is known to be no text. */
   readonly isTyped?: boolean | undefined;
@@ -75,7 +75,7 @@ function originsAt(fields: readonly Field[], index: number): Origins {
   return open >= 0 && open <= index ? unsure(originsIn(fields.slice(open))) : originsIn(fields.slice(index, index + 1));
 }
 
-/** What a term of ORDER BY stands for. Undefined: that is not certain. */
+/** The expression that a term of ORDER BY stands for. Undefined: that is not certain. */
 function valueOfTerm(term: Expression, results: readonly Field[]): Expression | undefined {
   if (term.class === 'STAR' || term.class === 'POSITIONAL_REFERENCE') return undefined;
   if (term.literal) return results[Number(term.literal.text) - 1]?.value;

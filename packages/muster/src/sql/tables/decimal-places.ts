@@ -1,5 +1,6 @@
-// A `numeric` of PostgreSQL without a scale has any number of places, and a decimal of DuckDB a fixed one. A scan for the greatest would
-// cost each statement the whole table. So a shard that meets more places says so, and the statement is planned again with them.
+// Widens decimal columns on demand. A `numeric` of PostgreSQL without a scale has any number of places, and a decimal of DuckDB a fixed one. A
+// scan for the greatest would read the whole table for each statement. So a shard that meets more places reports that, and the statement is
+// planned again with them.
 import { ClusterError } from '@muster/base';
 import type { Description } from './messages.ts';
 

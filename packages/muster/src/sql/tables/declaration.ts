@@ -16,7 +16,7 @@ export type Sharding = string | null | undefined;
 
 /** The options of `declareTables`, checked. */
 export interface Declaration {
-  /** Keeps apart what a process remembers for each declaration. */
+  /** Separates the caches that a process keeps for each declaration. */
   readonly id: string;
   readonly tables: ReadonlyMap<string, Sharding>;
   readonly files: ReadonlyMap<string, FileSource>;

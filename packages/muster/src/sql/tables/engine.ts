@@ -1,4 +1,4 @@
-// A DuckDB without data. It parses and prints statements, and runs those whose rows come from files.
+// An in-memory DuckDB without tables. It parses and prints statements, and runs those whose rows come from files.
 import { dirname, join } from 'node:path';
 import type * as Api from '@duckdb/node-api';
 import { badOptions, LruCache, whenAborted } from '@muster/base';

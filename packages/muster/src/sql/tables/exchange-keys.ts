@@ -1,7 +1,7 @@
 // Proposes the columns by which to exchange rows. The planner then checks what each bucket can do alone, so a poor choice costs only time.
 import type { Functions } from './functions.ts';
 import type { Typed } from './messages.ts';
-import { type Column, type Names, resolve, type Scope } from './names.ts';
+import { type Column, type NameResolver, resolve, type Scope } from './names.ts';
 import { isInteger } from './schema.ts';
 import { clausesOf, equated, groupsOf } from './spread.ts';
 import type { Expression, Query, Select } from './tree.ts';
@@ -16,8 +16,8 @@ interface Origin {
 /** The columns to hash, by table. Rows of these tables whose columns are equal get the same bucket. */
 export type Keys = ReadonlyMap<string, readonly Typed[]>;
 
-/** What the joins, groups and windows of a query would need, the joins first. */
-export function keysFor(query: Query, names: Names, functions: Functions): Keys[] {
+/** The keys that the joins, groups and windows of a query would need, the joins first. */
+export function keysFor(query: Query, names: NameResolver, functions: Functions): Keys[] {
   const pairs: (readonly Origin[])[] = [];
   const lists: (readonly Origin[])[] = [];
   const origins = (columns: readonly (Column | undefined)[]): Origin[] =>
@@ -38,7 +38,7 @@ export function keysFor(query: Query, names: Names, functions: Functions): Keys[
 }
 
 /** The columns that it equates. */
-function pairsIn(query: Select, scope: Scope, names: Names): (Column | undefined)[][] {
+function pairsIn(query: Select, scope: Scope, names: NameResolver): (Column | undefined)[][] {
   const ofJoins = tree
     .ownNodesIn(query.from_table)
     .filter(tree.isJoin)
@@ -58,7 +58,7 @@ function pairsIn(query: Select, scope: Scope, names: Names): (Column | undefined
 }
 
 /** The columns of its groups, of its windows and of its DISTINCT. */
-function listsIn(query: Select, scope: Scope, names: Names, functions: Functions): (Column | undefined)[][] {
+function listsIn(query: Select, scope: Scope, names: NameResolver, functions: Functions): (Column | undefined)[][] {
   const columnsOf = (list: readonly Expression[]) => list.map((node) => resolve(scope, node));
   const nodes = tree.ownNodesIn(clausesOf(query));
   const counted = nodes.filter((node) => node.distinct && functions.isAggregate(node));
@@ -79,7 +79,7 @@ function listsIn(query: Select, scope: Scope, names: Names, functions: Functions
 }
 
 /** Follows a column through subqueries. Undefined: it is computed, or DuckDB's hash tells equal values of it apart. */
-function originOf(found: Column | undefined, names: Names): Origin | undefined {
+function originOf(found: Column | undefined, names: NameResolver): Origin | undefined {
   const source = found?.source;
   if (found === undefined || source === undefined) return undefined;
   const at = source.columns.indexOf(found);

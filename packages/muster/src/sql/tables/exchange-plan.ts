@@ -5,7 +5,7 @@ import type { Session, Settings } from './engine.ts';
 import { type Keys, keysFor } from './exchange-keys.ts';
 import { check } from './guard.ts';
 import type { Bound, Rewrite, Typed } from './messages.ts';
-import { Names } from './names.ts';
+import { NameResolver } from './names.ts';
 import { bucketColumn, inputName } from './parts.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { cast, noRows, type Table } from './schema.ts';
@@ -126,7 +126,7 @@ function tablesOf(inputs: readonly Fetch[], keys: Step['keys']): Map<string, Tab
 async function proposalsIn(text: string, inputs: readonly Fetch[], session: Session): Promise<Keys[]> {
   const tables = tablesOf(inputs, []);
   const { tree, ctes } = check(await session.parse(text), [...tables.keys()]);
-  return keysFor(tree, new Names(tables, ctes), await session.functions());
+  return keysFor(tree, new NameResolver(tables, ctes), await session.functions());
 }
 
 async function keysOf(
@@ -196,7 +196,7 @@ const foldings = new Map([
   ['noaccent', 'strip_accents'],
 ]);
 
-/** What DuckDB compares in place of a text, since its hash ignores collations. It folds from the right, and then applies a language. */
+/** The expression that DuckDB compares in place of a text, since its hash ignores collations. It folds from the right, and then applies a language. */
 function comparedAs(text: string, collation = ''): string {
   const names = [...new Set(folded(collation).split('.'))].filter((name) => !/^(binary|c|posix|)$/.test(name));
   const others = names.filter((name) => !foldings.has(name));

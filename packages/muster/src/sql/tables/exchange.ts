@@ -1,4 +1,5 @@
-// Lets several nodes do what is left for the last stage, once the shards have written their rows and their sizes are known.
+// Shuffles rows between nodes, so that several share the work of the last stage. It begins when the shards have written their rows and the
+// sizes are known.
 //
 //   split     each node divides its parts into buckets, by the hash of the columns that the next step needs
 //   combine   each node fetches some buckets of all the others, and runs the fragments of a new plan on each
@@ -10,7 +11,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
 import type { Engine } from './engine.ts';
 import { type Replanning, splitOf, type Step, stepsFor } from './exchange-plan.ts';
-import type { Gathered, Shards } from './gather.ts';
+import type { Gathered, ShardGatherer } from './gather.ts';
 import type { Exchanged, Explanation, Kept, LastRequest, Made, Part, Task } from './messages.ts';
 import { bytesOf, entryOf, inputName, keep } from './parts.ts';
 import { spreadOver } from './placement.ts';
@@ -31,7 +32,7 @@ const maxRounds = 3;
 export interface Stage {
   readonly plan: Plan;
   readonly fetched: readonly Gathered[];
-  /** What has led to it. */
+  /** The queries that have led to it. */
   readonly queries: Explanation['queries'];
   readonly exchanges: readonly Exchanged[];
 }
@@ -40,7 +41,7 @@ interface Situation extends Replanning {
   readonly declaration: Declaration;
   readonly request: LastRequest;
   readonly ctx: JobContext;
-  readonly shards: Shards;
+  readonly shards: ShardGatherer;
   /** It does not change when a node is lost, so that another run gives the rows in the same order. */
   readonly nodeCount: number;
 }
@@ -51,7 +52,7 @@ interface Split {
   readonly columns: readonly string[];
   readonly inputs: readonly Kept[][][];
   /** The bytes for the busiest node. */
-  readonly most: number;
+  readonly peakBytes: number;
 }
 
 interface Outcome {
@@ -93,11 +94,11 @@ function receivedBy(shares: ReadonlyMap<string, number[][]>, inputs: readonly Ke
 class Exchange {
   readonly #situation: Situation;
   readonly #maxBytes: number;
-  /** Those that have kept parts are known to be up, and new enough. They step in if one of the others fails. */
+  /** Nodes that have kept parts are known to be up, and new enough. They step in if one of the others fails. */
   readonly #holders: readonly string[];
   readonly #nodes: readonly string[];
   readonly #first: Stage;
-  /** What the user calls the columns that plans have named. */
+  /** The user's names for the columns that plans have renamed. */
   readonly #labels = new Map<string, string>();
 
   constructor(first: Stage, situation: Situation) {
@@ -143,14 +144,15 @@ class Exchange {
         continue;
       const inputs = await this.#split(stage, step, buckets);
       const shares = receivedBy(this.#share(inputs, this.#nodes), inputs).map(({ bytes }) => bytes);
-      const most = Math.max(...shares);
-      if (best === undefined || most < best.most) best = { step, columns, inputs, most };
+      const peakBytes = Math.max(...shares);
+      if (best === undefined || peakBytes < best.peakBytes) best = { step, columns, inputs, peakBytes };
       // Another column may have more values, as in a join on tenant and id.
-      const isEven = most <= Math.max(smallShare, (1.5 * shares.reduce((sum, share) => sum + share)) / shares.length);
-      if (isEven && most <= this.#maxBytes) break;
+      const isEven =
+        peakBytes <= Math.max(smallShare, (1.5 * shares.reduce((sum, share) => sum + share)) / shares.length);
+      if (isEven && peakBytes <= this.#maxBytes) break;
     }
     if (best === undefined) throw new Error('no step that is left can be done in buckets');
-    if (best.most > this.#maxBytes) throw this.#refusal(best.columns, best.inputs);
+    if (best.peakBytes > this.#maxBytes) throw this.#refusal(best.columns, best.inputs);
     const split = best;
     return this.#runOn(this.#nodes, split, stage).catch((error: unknown) => {
       const shares = receivedBy(this.#share(split.inputs, this.#holders), split.inputs);

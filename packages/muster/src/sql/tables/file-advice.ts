@@ -1,4 +1,5 @@
-// An error about a type or a column often comes from how a file was read. These sentences say that, and what helps.
+// Writes the error messages for tables of files. An error about a type or a column often comes from how a file was read, so they say that, and
+// name the option that helps.
 import { badOptions, ClusterError, messageOf } from '@muster/base';
 import { type FileKind, printed, type ReaderOptions } from './file-options.ts';
 import {
@@ -66,7 +67,7 @@ export function misfitOf({ table, kind, path, complaint, linesBefore }: Misfit):
   return `The file ${path} does not fit the table "${table}" as ${kind.toUpperCase()}: ${line}\n${advice}: ${optionsFor(table, option)}.`;
 }
 
-export const strangerError = (table: string, subject: string, names: readonly string[]): Error =>
+export const unrelatedFileError = (table: string, subject: string, names: readonly string[]): Error =>
   badOptions(
     `${subject} shares no column with the rest of the table "${table}": line 1 gives it ${names.slice(0, 20).join(', ')}. Mend its header, or give skip or names. If it belongs to the table as it is: ${optionsFor(table, 'union_by_name: true')}.`,
   );
@@ -129,7 +130,7 @@ function whyUnclear(table: string, kind: FileKind, cells: Cells): string {
   return `${cell} is no plain number${kind === 'json' ? ' of JSON' : ''}. A statement can convert such cells, ${how}.`;
 }
 
-/** For an error of a statement. */
+/** Adds advice about its files to the error of a statement. */
 export function withAdvice(
   error: unknown,
   names: readonly string[],
@@ -168,7 +169,7 @@ function adviceOn(text: string, table: string, { kind }: Reading): string | unde
     : `Give the types as ${optionsFor(table, "columns: { price: 'DOUBLE' }")}, or a dateformat.`;
 }
 
-/** For an error of DuckDB's first look at the files. */
+/** Adds advice to an error of DuckDB's first read of the files. */
 export function withReaderAdvice(error: unknown, table: string): unknown {
   if (!(error instanceof Error && isFaultOfStatement(error))) return error;
   const advice = /magic bytes|too small/i.test(error.message)

@@ -1,4 +1,4 @@
-// Decides the type of a column from what its cells have shown, in all files of a table.
+// Infers the type of a CSV or JSON column from its cells, in all files of a table.
 import type { ReaderOptions } from './file-options.ts';
 import { codePattern, missingPattern, notations, quantityPattern, type Spelling, spellings } from './file-spellings.ts';
 import type { Cells, Restriction, Variant } from './messages.ts';
@@ -55,13 +55,13 @@ const commonWidth = (a: number | undefined, b: number | undefined): number | und
 export const isEven = (column: readonly Cells[]): boolean =>
   Boolean(column.map(({ width }) => width).reduce(commonWidth, undefined));
 
-function notationOf(values: readonly string[], least = 0): number {
-  const found = notations.findIndex(({ pattern }, at) => at >= least && values.every((each) => matches(pattern, each)));
+function notationOf(values: readonly string[], min = 0): number {
+  const found = notations.findIndex(({ pattern }, at) => at >= min && values.every((each) => matches(pattern, each)));
   return found < 0 ? notations.length : found;
 }
 
 export const commonNotation = (column: readonly Cells[]): Restriction['notation'] =>
-  notations[column.reduce((most, { notation = 0 }) => Math.max(most, notation), 0)]?.name;
+  notations[column.reduce((max, { notation = 0 }) => Math.max(max, notation), 0)]?.name;
 
 /** Whether text of a statement is a number or day that cells of this notation may spell in another way. */
 export function mayMiss(text: string, notation: Restriction['notation']): boolean {
@@ -82,7 +82,7 @@ export function spellingsFor(kind: string, given: ReaderOptions): Spelling[] {
   });
 }
 
-/** What is known of a column once it also has these values. */
+/** Updates the statistics of a column with further values. */
 export function withValues(before: Cells, all: readonly string[], allowed: readonly Spelling[]): Cells {
   if (all.length === 0) return before;
   const written = all.filter((value) => !/^ *$/.test(value));

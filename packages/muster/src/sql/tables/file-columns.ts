@@ -1,7 +1,7 @@
-// Joins what the shards have said about the files of a table, as if they were all in one folder.
-import { doubtAbout, strangerError } from './file-advice.ts';
+// Merges the shards' descriptions of a table's files, as if the files were all in one folder.
+import { doubtAbout, unrelatedFileError } from './file-advice.ts';
 import { byColumn, commonNotation, culpritOf, isText, spelledType } from './file-cells.ts';
-import { strangerAmong } from './file-dialects.ts';
+import { unrelatedAmong } from './file-dialects.ts';
 import type { ReaderOptions } from './file-options.ts';
 import type { Cells, Restriction, ShardId, TableFacts } from './messages.ts';
 import type { Table } from './schema.ts';
@@ -22,8 +22,8 @@ export function withCommonTypes(table: string, shards: Facts, given: ReaderOptio
   const areAllKnown = shards.every(([, { reading, columns }]) => reading?.cells ?? columns.length === 0);
   if (given === undefined || !areAllKnown || shards[0]?.[1].sharedFiles) return shards;
   const headers = filled.map(([shard, { reading }]) => ({ shard, names: [...byColumn(reading?.cells ?? []).keys()] }));
-  const stranger = filled[0]?.[1].reading?.kind === 'csv' && !given['union_by_name'] && strangerAmong(headers);
-  if (stranger) throw strangerError(table, `Shard ${stranger.shard}`, stranger.names);
+  const unrelated = filled[0]?.[1].reading?.kind === 'csv' && !given['union_by_name'] && unrelatedAmong(headers);
+  if (unrelated) throw unrelatedFileError(table, `Shard ${unrelated.shard}`, unrelated.names);
   const cells = cellsOf(shards);
   const typeOf = (name: string): string | undefined => {
     const column = cells.get(folded(name)) ?? [];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ambiguousDates, doubtAbout } from './file-advice.ts';
 import { culpritOf, spelledType, spellingsFor, withValues } from './file-cells.ts';
-import { choose, strangerAmong } from './file-dialects.ts';
+import { choose, unrelatedAmong } from './file-dialects.ts';
 import { finishedLength } from './file-ends.ts';
 import { sortOut } from './file-folders.ts';
 import type { ReaderOptions, Shape } from './file-options.ts';
@@ -123,9 +123,9 @@ it.each([
   ['a,b a,b', undefined],
   ['a,b x,y a,b', 'x,y'],
   ['a,b a,c title', 'title'],
-])('among the headers %s, the stranger is %s', (headers, stranger) => {
+])('among the headers %s, the stranger is %s', (headers, unrelated) => {
   const files = headers.split(' ').map((header) => ({ names: header.split(',') }));
-  expect(strangerAmong(files)?.names.join()).toBe(stranger);
+  expect(unrelatedAmong(files)?.names.join()).toBe(unrelated);
 });
 
 it.each([

@@ -1,4 +1,5 @@
-// Compares what DuckDB's sniffer says about CSV files. To make every line fit, it may skip rows or take whole lines for one column.
+// Chooses the dialect of a CSV file among the guesses of DuckDB's sniffer. To make every line fit, the sniffer may skip rows or take whole
+// lines for one column.
 import type { ReaderOptions, Shape } from './file-options.ts';
 import { folded } from './tree.ts';
 
@@ -18,7 +19,7 @@ export function choose(strict: Shape | undefined, lenient: Shape): Shape {
   return provesHeader(strict) || (skip === 1 && header === true && isUnlikeRows) ? strict : lenient;
 }
 
-/** The dialects to try in turn. The usual quotes come first, since they may appear only after the sample. */
+/** The dialects to try, in order. The default quotes come first, since they may appear only after the sample. */
 export function attemptsFor({ dialect, columns }: Shape): Shape[] {
   if (dialect['quote'] !== '' && dialect['escape'] !== '') return [{ dialect, columns }];
   const quote = dialect['quote'] || '"';
@@ -88,7 +89,7 @@ export function withoutOddQuote(dialect: ReaderOptions): ReaderOptions | undefin
   return dialect['quote'] === '"' && dialect['delim'] === '\t' ? { ...dialect, quote: '', escape: '' } : undefined;
 }
 
-/** The first line, if another file with that line shows how this text is written. Odd quotes and spaces need a look of their own. */
+/** The first line, if another file with that line shows how this text is written. Odd quotes and spaces need a check of their own. */
 export function headerIn(text: string): string | undefined {
   const hasOddQuote = /[\n,;|\t]'/.test(text) || (text.includes('\t') && text.includes('"'));
   const header = /^.+\r?\n/.exec(text)?.[0];
@@ -105,7 +106,7 @@ export function overlap(some: readonly string[], others: readonly string[]): boo
 }
 
 /** The one that shares no column with any other: its header is missing, or it is another table. Undefined: there is none. */
-export function strangerAmong<File extends { readonly names: readonly string[] }>(
+export function unrelatedAmong<File extends { readonly names: readonly string[] }>(
   files: readonly File[],
 ): File | undefined {
   const kinds = new Map<string, File[]>();

@@ -1,4 +1,4 @@
-// How much of a file that is being written can be read.
+// Finds how much of a file can be read while another program still writes it.
 import { closeSync, createReadStream, openSync, readSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';

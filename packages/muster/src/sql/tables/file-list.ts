@@ -1,4 +1,4 @@
-// The range of a list of files that each share takes, and the query that reads it.
+// Divides a list of files among the jobs of a statement, and builds the query that reads each share.
 import { badOptions } from '@muster/base';
 import { ambiguousDates } from './file-advice.ts';
 import { byColumn, isText, spellingOf } from './file-cells.ts';

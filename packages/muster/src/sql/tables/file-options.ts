@@ -1,4 +1,4 @@
-// DuckDB's readers of files, and their options.
+// Checks the user's options for `read_csv`, `read_json` and `read_parquet`, and prints the calls of these readers.
 import { badOptions, isObject } from '@muster/base';
 import { literal } from './tree.ts';
 
@@ -59,7 +59,7 @@ export const without = (options: ReaderOptions, names: RegExp): ReaderOptions =>
 /** They have decided the columns. */
 const ofColumns = /^(names|normalize_names|all_varchar|auto_type_candidates|union_by_name|types)$/;
 
-/** The options with which DuckDB reads a file of this shape without another look. With no columns, it finds them itself. */
+/** The options with which DuckDB reads a file of this shape without sniffing it again. With no columns, it finds them itself. */
 export function optionsOf({ dialect, columns }: Shape, given: ReaderOptions): ReaderOptions {
   return {
     ...dialect,

@@ -25,7 +25,7 @@ import type { Spelling } from './file-spellings.ts';
 import { type Cells, isFaultOfStatement, type Typed } from './messages.ts';
 import { folded, literal } from './tree.ts';
 
-/** What all files of a table are read with. */
+/** The session and the options with which all files of a table are read. */
 export interface Scanner {
   readonly session: Session;
   readonly kind: FileKind;
@@ -47,7 +47,7 @@ const ofTable = /^(hive_.*|file.*|union_by_name|auto_detect|types)$/;
 /** So many values are looked at here. DuckDB then searches all rows for one that is unlike them. */
 const sampleRows = 512;
 
-/** The shapes that a file may have, to be tried in turn. */
+/** The shapes that a file may have, to be tried in order. */
 export async function shapesOf({ session, kind, given }: Scanner, path: string): Promise<Shape[]> {
   if (kind === 'json') return [{ dialect: { format: 'auto' }, columns: [] }];
   const options = without(given, ofTable);

@@ -278,7 +278,7 @@ const degree = '°';
 const sign = '-−+';
 const apostrophes = "'’";
 
-/** What people write for a missing number. */
+/** The usual spellings of a missing number. */
 export const missingPattern: string = String.raw` *(?:[-${dashes}?.]*|[Nn]/?[Aa]|[Nn]\.[Aa]\.|NULL|[Nn]ull|[Nn]one|\\N|#[A-Z/0]+[!?]?) *`;
 
 const money = String.raw`[A-Z]{0,3}\p{Sc}|USD|EUR|GBP|CHF|JPY|CAD|AUD|CNY|INR|SEK|NOK|DKK|PLN|BRL`;

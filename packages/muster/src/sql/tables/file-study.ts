@@ -1,5 +1,5 @@
-// Studies one file of CSV or JSON. DuckDB reads a file only to its end, so one that may grow is given to it in small pieces, and later
-// only the pieces that are new.
+// Analyses one CSV or JSON file: its dialect, columns and rows. DuckDB reads a file only to its end, so one that may grow is given to it in
+// small pieces, and later only the pieces that are new.
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,32 +13,32 @@ import type { Shape } from './file-options.ts';
 import { scan, type Scanned, type Scanner, shapesOf } from './file-scan.ts';
 import { isFaultOfStatement, Stale } from './messages.ts';
 
-export interface Student extends Scanner {
+export interface Analyser extends Scanner {
   readonly table: string;
   /** Whether the user has stated its format. */
   readonly hasFormat: boolean;
   readonly tmpDir: string;
-  /** By their header: the shapes of the small files that were studied. To sniff such a file costs more than to read it. */
+  /** By their header: the shapes of the small files that were analysed. To sniff such a file costs more than to read it. */
   readonly shapes: Map<string, Shape>;
 }
 
-/** What the first `length` bytes of a file have shown. */
-export interface Studied extends Scanned {
+/** The result of scanning the first `length` bytes of a file. */
+export interface Analysed extends Scanned {
   readonly shape: Shape;
   readonly length: number;
 }
 
-/** What is remembered of a file. */
-export interface Knowledge {
+/** The cached result of analysing a file. */
+export interface Analysis {
   /** Changes with the file. */
   readonly stamp: string;
   readonly size: number;
   /** Up to the last line break. */
-  readonly body: Studied;
+  readonly body: Analysed;
   /** Tells a file that has grown from one that was written anew. Undefined: it is small, or has no lines. */
   readonly mark: string | undefined;
   /** With a last line that has no line break. */
-  readonly whole: Studied;
+  readonly whole: Analysed;
   /** That line, if it is left out. */
   readonly rest?: string | undefined;
 }
@@ -48,7 +48,7 @@ const restingTime = 2000;
 
 const pieceBytes = 2 ** 23;
 
-/** A smaller file is studied anew when it grows, since its first few lines may have misled the sniffer. */
+/** A smaller file is analysed again when it grows, since its first few lines may have misled the sniffer. */
 const sniffedBytes = 2 ** 16;
 
 const smallBytes = 2 ** 20;
@@ -81,37 +81,37 @@ async function digestOf({ path, ino }: LocalFile, length: number, before?: Diges
 
 const markOf = (digest: Digest | undefined): string | undefined => digest?.hash.copy().digest('base64');
 
-const nothing = (shape: Shape): Studied => ({ shape, length: 0, rows: 0, lastFilled: 0, cells: [] });
+const nothing = (shape: Shape): Analysed => ({ shape, length: 0, rows: 0, lastFilled: 0, cells: [] });
 
 /** Undefined: it is empty or unfinished. @throws ClusterError `bad_options` with the line that does not fit */
-export async function study(student: Student, file: LocalFile, known?: Knowledge): Promise<Knowledge | undefined> {
+export async function analyse(analyser: Analyser, file: LocalFile, known?: Analysis): Promise<Analysis | undefined> {
   if (known?.stamp === stampOf(file) && !known.rest?.includes('\n')) return known;
   if (file.size === 0) return undefined;
   const digest = known?.mark && known.size < file.size ? await digestOf(file, known.body.length) : undefined;
   if (digest && known?.mark && known.mark === markOf(digest)) {
     // After a misfit, another dialect may fit the whole file.
-    const grown = await inPieces(student, file, known.body, digest).catch(() => undefined);
+    const grown = await inPieces(analyser, file, known.body, digest).catch(() => undefined);
     if (grown) return grown;
   }
   const isLined = hasLines(file);
   if (!isLined && (await isUnfinished(file))) return undefined;
   const isAtRest = !isLined || (!isBeingWritten(file) && /[\r\n]/.test(textAt(file.path, file.size - 1, file.size)));
-  const studyAs = (shape: Shape): Promise<Knowledge> =>
-    isAtRest ? inPlace(student, file, shape, isLined) : inPieces(student, file, nothing(shape));
-  const header = isLined ? headerOf(student, file) : undefined;
-  const usual = header === undefined ? undefined : student.shapes.get(header);
-  const alike = usual && (await studyAs(usual).catch(() => undefined));
+  const analyseAs = (shape: Shape): Promise<Analysis> =>
+    isAtRest ? inPlace(analyser, file, shape, isLined) : inPieces(analyser, file, nothing(shape));
+  const header = isLined ? headerOf(analyser, file) : undefined;
+  const usual = header === undefined ? undefined : analyser.shapes.get(header);
+  const alike = usual && (await analyseAs(usual).catch(() => undefined));
   if (alike) return alike;
   let failure: unknown;
-  for (const shape of await shapesFor(student, file, isAtRest)) {
+  for (const shape of await shapesFor(analyser, file, isAtRest)) {
     try {
-      const knowledge = await studyAs(shape);
+      const analysis = await analyseAs(shape);
       const { header: hasHeader, skip, quote, escape } = shape.dialect;
       // A backslash that escapes in one file may be a character in the next.
       const hasUsualQuotes = quote === '"' && escape === '"';
       const isUsual = hasHeader === true && skip === 0 && hasUsualQuotes && shape.columns.length > 1;
-      if (header !== undefined && isUsual) student.shapes.set(header, shape);
-      return knowledge;
+      if (header !== undefined && isUsual) analyser.shapes.set(header, shape);
+      return analysis;
     } catch (error) {
       failure ??= error;
     }
@@ -119,20 +119,20 @@ export async function study(student: Student, file: LocalFile, known?: Knowledge
   throw failure;
 }
 
-function headerOf({ kind, given }: Student, { path, size }: LocalFile): string | undefined {
+function headerOf({ kind, given }: Analyser, { path, size }: LocalFile): string | undefined {
   const mayShare = kind === 'csv' && size <= smallBytes && !sniffedOptions.some((option) => option in given);
   return mayShare ? headerIn(textAt(path, 0, size)) : undefined;
 }
 
-function shapesFor(student: Student, file: LocalFile, isAtRest: boolean): Promise<Shape[]> {
-  if (isAtRest) return naming(student, file, file.path, 0, () => shapesOf(student, file.path));
+function shapesFor(analyser: Analyser, file: LocalFile, isAtRest: boolean): Promise<Shape[]> {
+  if (isAtRest) return naming(analyser, file, file.path, 0, () => shapesOf(analyser, file.path));
   const head = textAt(file.path, 0, Math.min(file.size, pieceBytes));
-  const text = head.slice(0, finishedLength(head, { quote: '"', ...student.given }) || undefined);
-  return withPiece(student, file, text, 0, (piece) => shapesOf(student, piece));
+  const text = head.slice(0, finishedLength(head, { quote: '"', ...analyser.given }) || undefined);
+  return withPiece(analyser, file, text, 0, (piece) => shapesOf(analyser, piece));
 }
 
-async function inPlace(student: Student, file: LocalFile, shape: Shape, isLined: boolean): Promise<Knowledge> {
-  const scanned = await naming(student, file, file.path, 0, () => scan(student, file.path, shape, true));
+async function inPlace(analyser: Analyser, file: LocalFile, shape: Shape, isLined: boolean): Promise<Analysis> {
+  const scanned = await naming(analyser, file, file.path, 0, () => scan(analyser, file.path, shape, true));
   const body = { ...scanned, shape, length: file.size };
   const stamp = stampOf(file);
   const mark = isLined ? markOf(await digestOf(file, file.size)) : undefined;
@@ -140,60 +140,60 @@ async function inPlace(student: Student, file: LocalFile, shape: Shape, isLined:
   return { stamp, size: file.size, body, whole: body, mark };
 }
 
-async function inPieces(student: Student, file: LocalFile, start: Studied, digest?: Digest): Promise<Knowledge> {
-  const stamped = async (body: Studied): Promise<Knowledge> => ({
+async function inPieces(analyser: Analyser, file: LocalFile, start: Analysed, digest?: Digest): Promise<Analysis> {
+  const stamped = async (body: Analysed): Promise<Analysis> => ({
     stamp: stampOf(file),
     size: file.size,
     body,
     mark: markOf(await digestOf(file, body.length, digest)),
     whole: body,
   });
-  const body = await withFinishedRows(student, file, start);
+  const body = await withFinishedRows(analyser, file, start);
   const rest = textAt(file.path, body.length, file.size);
-  const whole = await withLastLine(student, file, body, rest);
+  const whole = await withLastLine(analyser, file, body, rest);
   if (whole === undefined) return { ...(await stamped(body)), rest: rest.slice(0, 200) };
   // Only time tells 12 from the beginning of 123.
-  const isOutdated = rest !== '' && student.kind === 'csv' && (await changesSoon(file));
+  const isOutdated = rest !== '' && analyser.kind === 'csv' && (await changesSoon(file));
   if (!isOutdated) return { ...(await stamped(body)), whole };
-  return stamped(await withFinishedRows(student, { ...file, size: statSync(file.path).size }, body));
+  return stamped(await withFinishedRows(analyser, { ...file, size: statSync(file.path).size }, body));
 }
 
-async function withFinishedRows(student: Student, file: LocalFile, start: Studied): Promise<Studied> {
-  const dialect = { ...start.shape.dialect, ...student.given };
-  let studied = start;
+async function withFinishedRows(analyser: Analyser, file: LocalFile, start: Analysed): Promise<Analysed> {
+  const dialect = { ...start.shape.dialect, ...analyser.given };
+  let analysed = start;
   for (let bytes = pieceBytes; ;) {
-    const end = Math.min(file.size, studied.length + bytes);
-    const text = textAt(file.path, studied.length, end);
-    if (studied.length + text.length < end) throw new Stale();
+    const end = Math.min(file.size, analysed.length + bytes);
+    const text = textAt(file.path, analysed.length, end);
+    if (analysed.length + text.length < end) throw new Stale();
     const length = finishedLength(text, dialect);
-    if (length > 0) studied = await withText(student, file, studied, text.slice(0, length));
-    if (end === file.size) return studied;
+    if (length > 0) analysed = await withText(analyser, file, analysed, text.slice(0, length));
+    if (end === file.size) return analysed;
     if (length > 0) continue;
     // No row is that long, so DuckDB will name the fault.
-    if (bytes > 4 * pieceBytes) studied = await withText(student, file, studied, text);
+    if (bytes > 4 * pieceBytes) analysed = await withText(analyser, file, analysed, text);
     else bytes *= 2;
   }
 }
 
 /** Undefined: that line does not fit. */
 async function withLastLine(
-  student: Student,
+  analyser: Analyser,
   file: LocalFile,
-  body: Studied,
+  body: Analysed,
   line: string,
-): Promise<Studied | undefined> {
+): Promise<Analysed | undefined> {
   if (line === '') return body;
   const breaks = line.split('\n').length - 1;
-  if (breaks > (isBeingWritten(file) ? maxOpenLines : 0)) return withText(student, file, body, line);
-  const whole = await withText(student, file, body, line).catch((error: unknown) => {
+  if (breaks > (isBeingWritten(file) ? maxOpenLines : 0)) return withText(analyser, file, body, line);
+  const whole = await withText(analyser, file, body, line).catch((error: unknown) => {
     const { cause, message } = error as Error;
     const [, expected, found] = /Columns: (\d+) Found: (\d+)/.exec(message) ?? [];
     // A line with too many cells is not the beginning of a row.
     if (!isFaultOfStatement(cause) || Number(found) > Number(expected)) throw error;
   });
-  const lastType = ({ cells }: Studied): string => spelledType(cells.slice(-1)) ?? '';
+  const lastType = ({ cells }: Analysed): string => spelledType(cells.slice(-1)) ?? '';
   const isCutInTime = whole && /^(DATE|TIME)/.test(lastType(body)) && lastType(whole) === 'VARCHAR';
-  return whole && !(isCutInTime && student.kind === 'csv') ? whole : undefined;
+  return whole && !(isCutInTime && analyser.kind === 'csv') ? whole : undefined;
 }
 
 async function changesSoon({ path, size, mtimeMs }: LocalFile): Promise<boolean> {
@@ -205,9 +205,9 @@ async function changesSoon({ path, size, mtimeMs }: LocalFile): Promise<boolean>
   return true;
 }
 
-async function withText(student: Student, file: LocalFile, before: Studied, text: string): Promise<Studied> {
+async function withText(analyser: Analyser, file: LocalFile, before: Analysed, text: string): Promise<Analysed> {
   const { shape, length, rows } = before;
-  const added = await withPiece(student, file, text, length, (piece) => scan(student, piece, shape, length === 0));
+  const added = await withPiece(analyser, file, text, length, (piece) => scan(analyser, piece, shape, length === 0));
   return {
     shape,
     length: length + text.length,
@@ -219,20 +219,20 @@ async function withText(student: Student, file: LocalFile, before: Studied, text
 }
 
 async function withPiece<Result>(
-  student: Student,
+  analyser: Analyser,
   file: LocalFile,
   text: string,
   offset: number,
   use: (piece: string) => Promise<Result>,
 ): Promise<Result> {
-  const piece = join(student.tmpDir, `piece-${crypto.randomUUID()}`);
+  const piece = join(analyser.tmpDir, `piece-${crypto.randomUUID()}`);
   writeFileSync(piece, text, 'latin1');
-  return naming(student, file, piece, offset, () => use(piece)).finally(() => rmSync(piece));
+  return naming(analyser, file, piece, offset, () => use(piece)).finally(() => rmSync(piece));
 }
 
 /** Gives DuckDB's complaint about `source` the name and the line of the file, in which `source` begins at `offset`. */
 async function naming<Result>(
-  { table, kind }: Student,
+  { table, kind }: Analyser,
   { path }: LocalFile,
   source: string,
   offset: number,

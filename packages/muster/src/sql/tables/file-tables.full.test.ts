@@ -362,7 +362,7 @@ describe('a large file that grows', () => {
     expect(Math.round(bytes / text.length)).toBe(2);
   });
 
-  it('is studied again if a cell in its middle has changed too', async () => {
+  it('is analysed again if a cell in its middle has changed too', async () => {
     const half = 'a,100\n'.repeat(10_000);
     write({ 'a.csv': `k,n\n${half}a,100\n${half}` });
     await queriesOf();

@@ -19,7 +19,7 @@ import {
   writingTime,
 } from './file-ends.ts';
 import { type Piece, queryOf, rangeOf } from './file-list.ts';
-import { placeOf } from './file-memory.ts';
+import { cachePathOf } from './file-memory.ts';
 import { printed } from './file-options.ts';
 import { findFiles } from './file-paths.ts';
 import { parquetList, textList } from './file-types.ts';
@@ -59,7 +59,7 @@ export function withProofs(
   });
 }
 
-/** What the shards have not read of their files. Undefined: nothing. */
+/** The files and lines that the shards have not read. Undefined: none. */
 export function leftOutBy(shards: readonly Description[]): string[] | undefined {
   const all = shards.flatMap(({ tables }) => tables.flatMap(({ reading }) => reading?.leftOut ?? []));
   return all.length > 0 ? [...new Set(all)] : undefined;
@@ -180,7 +180,7 @@ export class FileTables implements Tables {
     return [...this.#inPlace].some((file) => isOutdated(file) && !(this.#bounded.has(file) && hasGrown(file)));
   }
 
-  /** Whether such a file has other content, and has not just grown. DuckDB itself notices one that is gone before its turn. */
+  /** Whether such a file has other content, and has not just grown. DuckDB itself notices one that is gone before it opens it. */
   isReplaced(): boolean {
     return [...this.#inPlace].some((file) => hasOtherContent(file, this.#opened.has(file)));
   }
@@ -190,7 +190,7 @@ export class FileTables implements Tables {
     return [...this.#inPlace].some((file) => !this.#bounded.has(file) && hasGrown(file));
   }
 
-  /** Whether DuckDB will open a file that others can replace before its turn. */
+  /** Whether others can replace a file before DuckDB opens it. */
   isExposed(): boolean {
     return [...this.#inPlace].some((file) => !this.#opened.has(file));
   }
@@ -222,11 +222,11 @@ export class FileTables implements Tables {
       const { path, format, options: given } = this.#sourceOf(table);
       const { tmpDir, dataDir, shard } = this.#ctx;
       const hasFormat = format !== undefined;
-      const student = { session: this.#session, kind, given, table, hasFormat, tmpDir, shapes: new Map() };
+      const analyser = { session: this.#session, kind, given, table, hasFormat, tmpDir, shapes: new Map() };
       const identity = [table, typeof path === 'function' ? shard?.id : path, kind, printed(given)];
       list = await (kind === 'parquet'
-        ? parquetList(student, all, open)
-        : textList(student, all, placeOf(dataDir, identity)));
+        ? parquetList(analyser, all, open)
+        : textList(analyser, all, cachePathOf(dataDir, identity)));
       lists.set(version, list, version.length + JSON.stringify(list).length);
     }
     this.#seen.set(table, { list, version });

@@ -1,9 +1,9 @@
 // Makes the list of a table's files, with the columns and types that hold for all their rows.
 import { badOptions } from '@muster/base';
 import type { Session } from './engine.ts';
-import { headerError, strangerError, titleError } from './file-advice.ts';
+import { headerError, unrelatedFileError, titleError } from './file-advice.ts';
 import { byColumn, isCaption, isLikeCell, merged, spelledType, withMark } from './file-cells.ts';
-import { areSuccessiveYears, blankLinesIn, isUnnamed, overlap, strangerAmong } from './file-dialects.ts';
+import { areSuccessiveYears, blankLinesIn, isUnnamed, overlap, unrelatedAmong } from './file-dialects.ts';
 import { type LocalFile, textAt } from './file-ends.ts';
 import { mixOf } from './file-folders.ts';
 import { addedBy, checkType, markedLayouts, partitioning, shareBytes, sum } from './file-list.ts';
@@ -11,17 +11,17 @@ import { recall, remember } from './file-memory.ts';
 import { escaped, type FileKind, kindOf, readerOf, type ReaderOptions } from './file-options.ts';
 import { kindIn } from './file-paths.ts';
 import { namesColumns, shapesOf, thoroughly } from './file-scan.ts';
-import { type Knowledge, type Student, study } from './file-study.ts';
+import { type Analysis, type Analyser, analyse } from './file-study.ts';
 import { type Cells, type FileList, isFaultOfStatement, type Layout, type ListedFile, type Typed } from './messages.ts';
 import { noRows } from './schema.ts';
 import { folded } from './tree.ts';
 
 export async function parquetList(
-  student: Student,
+  analyser: Analyser,
   all: readonly LocalFile[],
   unfinished: ReadonlySet<LocalFile>,
 ): Promise<FileList> {
-  const { session, given } = student;
+  const { session, given } = analyser;
   const others = all.filter(({ isCandidate, path }) => isCandidate && kindIn(path) !== 'parquet');
   const unread = new Set([...unfinished, ...others]);
   const read = all.filter((file) => !unread.has(file));
@@ -30,7 +30,7 @@ export async function parquetList(
   const reader = readerOf('parquet', paths, { union_by_name: true, ...given, ...partitioning(partitions) });
   const columns = read.length === 0 ? [] : await session.describe(`FROM ${reader}`);
   await admit(
-    student,
+    analyser,
     others,
     columns.map(({ name }) => name),
   );
@@ -47,21 +47,21 @@ export async function parquetList(
   return { kind: 'parquet', files, layouts: [], columns, partitions, leftOut };
 }
 
-/** Of CSV and JSON. `place`: where the knowledge of its files is kept. */
-export async function textList(student: Student, all: readonly LocalFile[], place: string): Promise<FileList> {
-  const before = await recall(place);
-  const known = new Map<string, Knowledge>();
+/** Lists CSV or JSON files. `cachePath`: where their analysis is kept. */
+export async function textList(analyser: Analyser, all: readonly LocalFile[], cachePath: string): Promise<FileList> {
+  const before = await recall(cachePath);
+  const known = new Map<string, Analysis>();
   const studyAll = async (files: readonly LocalFile[]): Promise<void> => {
     for (const file of files) {
-      const knowledge = await study(student, file, before.get(file.path));
-      if (knowledge) known.set(file.path, knowledge);
+      const analysis = await analyse(analyser, file, before.get(file.path));
+      if (analysis) known.set(file.path, analysis);
     }
   };
   const members = new Set(all.filter(({ isCandidate }) => !isCandidate));
   const admitFurther = async (): Promise<void> => {
     const names = new Set([...known.values()].flatMap(({ whole }) => whole.cells.map(({ name }) => name)));
     const others = all.filter((file) => !members.has(file));
-    const admitted = await admit(student, others, [...names], before);
+    const admitted = await admit(analyser, others, [...names], before);
     for (const file of admitted) members.add(file);
     await studyAll(admitted);
   };
@@ -72,23 +72,23 @@ export async function textList(student: Student, all: readonly LocalFile[], plac
     await admitFurther();
   } catch (error) {
     // Once the faulty file is mended, the others are not read again.
-    await remember(place, before, new Map([...before, ...known]));
+    await remember(cachePath, before, new Map([...before, ...known]));
     throw error;
   }
-  await remember(place, before, known);
+  await remember(cachePath, before, known);
   const unread = all.filter(({ path, size }) => size > 0 && !known.has(path));
   if (members.size === 0 && unread[0])
     throw badOptions(
-      `The table "${student.table}" has only files such as ${unread[0].path}, in which no table was found. Say what they are: { path, format: 'csv' }.`,
+      `The table "${analyser.table}" has only files such as ${unread[0].path}, in which no table was found. Say what they are: { path, format: 'csv' }.`,
     );
   const why = unread.map((file) => `${file.path}, which ${members.has(file) ? 'is unfinished' : 'has other columns'}`);
-  const list = await listOf(student, all, known);
+  const list = await listOf(analyser, all, known);
   return { ...list, leftOut: [...why, ...list.leftOut] };
 }
 
 /** The candidates that have the table's columns. @throws if one of them is in another format */
 async function admit(
-  student: Student,
+  analyser: Analyser,
   all: readonly LocalFile[],
   names: readonly string[],
   known: ReadonlyMap<string, unknown> = new Map(),
@@ -96,23 +96,29 @@ async function admit(
   const admitted = [];
   for (const file of all.filter(({ size }) => size > 0)) {
     const kind = kindOf(file.path) === 'json' ? 'json' : kindIn(file.path);
-    const isOfTable = known.has(file.path) || (await hasColumns({ ...student, kind }, file.path, names, student.kind));
-    if (isOfTable && kind === student.kind) admitted.push(file);
-    else if (isOfTable && !student.hasFormat)
-      throw badOptions(`The table "${student.table}" ${mixOf(file.path, student.kind)}.`);
+    const isOfTable =
+      known.has(file.path) || (await hasColumns({ ...analyser, kind }, file.path, names, analyser.kind));
+    if (isOfTable && kind === analyser.kind) admitted.push(file);
+    else if (isOfTable && !analyser.hasFormat)
+      throw badOptions(`The table "${analyser.table}" ${mixOf(file.path, analyser.kind)}.`);
   }
   return admitted;
 }
 
 /** Without `names`, any table counts. So does one without a header, if it has as many columns. */
-async function hasColumns(student: Student, path: string, names: readonly string[], usual: FileKind): Promise<boolean> {
-  const { session, kind } = student;
-  const given = kind === usual ? student.given : {};
+async function hasColumns(
+  analyser: Analyser,
+  path: string,
+  names: readonly string[],
+  usual: FileKind,
+): Promise<boolean> {
+  const { session, kind } = analyser;
+  const given = kind === usual ? analyser.given : {};
   try {
     const [shape] = kind === 'csv' ? await shapesOf({ session, kind, given }, path) : [];
     const reader = readerOf(kind, [path], kind === 'json' ? { ignore_errors: true } : {});
     const own = (shape?.columns ?? (await session.describe(`FROM ${reader}`))).map(({ name }) => name);
-    if (names.length === 0) return kind === usual && (own.length > 1 || student.hasFormat);
+    if (names.length === 0) return kind === usual && (own.length > 1 || analyser.hasFormat);
     // One object describes the other files, and may well have a key such as id.
     if (kind === 'json' && usual !== 'json' && (await session.value<boolean>(`SELECT count(*) < 2 FROM ${reader}`)))
       return false;
@@ -133,44 +139,44 @@ async function hasColumns(student: Student, path: string, names: readonly string
 }
 
 async function listOf(
-  student: Student,
+  analyser: Analyser,
   all: readonly LocalFile[],
-  known: ReadonlyMap<string, Knowledge>,
+  known: ReadonlyMap<string, Analysis>,
 ): Promise<FileList & { readonly leftOut: readonly string[] }> {
-  const { session, kind, given, table } = student;
+  const { session, kind, given, table } = analyser;
   const files: ListedFile[] = [];
   const layouts = new Map<string, { at: number; layout: Layout }>();
   const read: { path: string; names: string[]; cells: Cells[] }[] = [];
   const leftOut: string[] = [];
   for (const { name, path, size } of all) {
-    const knowledge = known.get(path);
-    if (knowledge?.rest) leftOut.push(`the last line of ${path}: ${Buffer.from(knowledge.rest, 'latin1').toString()}`);
-    if (knowledge === undefined || knowledge.whole.rows === 0) {
+    const analysis = known.get(path);
+    if (analysis?.rest) leftOut.push(`the last line of ${path}: ${Buffer.from(analysis.rest, 'latin1').toString()}`);
+    if (analysis === undefined || analysis.whole.rows === 0) {
       files.push({ name, length: 0 });
       continue;
     }
-    const { shape, length, rows, lastFilled } = knowledge.whole;
+    const { shape, length, rows, lastFilled } = analysis.whole;
     // A spreadsheet saves the rows below its data that were once used.
     const used = kind === 'csv' && shape.columns.length > 1 && lastFilled > 0 ? lastFilled : rows;
     const skipped = 'skip' in given ? 0 : Number(shape.dialect['skip'] ?? 0);
     if (used < rows) leftOut.push(`${rows - used} rows without values at the end of ${path}`);
     if (skipped > 0) leftOut.push(`${skipped} lines above the header of ${path}`);
-    const cells = cellsOf(student, path, knowledge);
-    const layout = layoutOf(kind, knowledge, cells);
+    const cells = cellsOf(analyser, path, analysis);
+    const layout = layoutOf(kind, analysis, cells);
     const key = JSON.stringify(layout);
     if (!layouts.has(key)) layouts.set(key, { at: layouts.size, layout });
-    const isCut = used < rows || knowledge.rest !== undefined;
+    const isCut = used < rows || analysis.rest !== undefined;
     files.push({ name, length, layout: layouts.get(key)?.at, rows: used, cutFrom: isCut ? size : undefined });
     read.push({ path, names: cells.map((each) => each.name), cells });
   }
-  const stranger = kind === 'csv' && !given['union_by_name'] ? strangerAmong(read) : undefined;
-  if (stranger) throw strangerError(table, `The file ${stranger.path}`, stranger.names);
+  const unrelated = kind === 'csv' && !given['union_by_name'] ? unrelatedAmong(read) : undefined;
+  if (unrelated) throw unrelatedFileError(table, `The file ${unrelated.path}`, unrelated.names);
   const cells = merged(
     read.flatMap((file) => file.cells),
     ({ fits, favoursComma: comma }) => [fits, comma],
   );
   const partitions = await partitionsOf(session, all, given);
-  const own = read.length > 0 ? await columnsOf(student, cells) : await emptyColumnsOf(student, [...known.values()]);
+  const own = read.length > 0 ? await columnsOf(analyser, cells) : await emptyColumnsOf(analyser, [...known.values()]);
   const byName = new Map([...own, ...addedBy(given, partitions)].map((column) => [folded(column.name), column]));
   const distinct = [...layouts.values()].map(({ layout }) => layout);
   const list = { kind, files, layouts: distinct, columns: [...byName.values()], partitions, cells, leftOut };
@@ -178,7 +184,7 @@ async function listOf(
 }
 
 /** @throws if a title or a row stands where the header is expected */
-function cellsOf({ kind, table, given }: Student, path: string, { whole }: Knowledge): Cells[] {
+function cellsOf({ kind, table, given }: Analyser, path: string, { whole }: Analysis): Cells[] {
   const { shape, cells } = whole;
   const all = withMark(shape.dialect['delim'], cells).map((each) => ({ ...each, file: path }));
   if (kind !== 'csv') return all;
@@ -204,7 +210,7 @@ function cellsOf({ kind, table, given }: Student, path: string, { whole }: Knowl
   return all.filter((each) => each.fits || each.type || !unnamed.includes(each));
 }
 
-function layoutOf(kind: FileKind, { whole }: Knowledge, cells: readonly Cells[]): Layout {
+function layoutOf(kind: FileKind, { whole }: Analysis, cells: readonly Cells[]): Layout {
   if (whole.isOpaque) return { dialect: { union_by_name: true, ...thoroughly }, columns: [], formats: {} };
   const columns = [...byColumn(whole.cells).values()].map((all) => ({
     name: (all[0] as Cells).name,
@@ -219,7 +225,7 @@ function layoutOf(kind: FileKind, { whole }: Knowledge, cells: readonly Cells[])
   };
 }
 
-async function columnsOf({ session, kind, table, given }: Student, cells: readonly Cells[]): Promise<Typed[]> {
+async function columnsOf({ session, kind, table, given }: Analyser, cells: readonly Cells[]): Promise<Typed[]> {
   const all = byColumn(cells);
   const types = given['types'] ?? [];
   const unknown = Array.isArray(types) ? undefined : Object.keys(types).find((name) => !all.has(folded(name)));
@@ -247,7 +253,7 @@ async function commonType(session: Session, kind: FileKind, types: readonly stri
 }
 
 /** Files without rows show no types. */
-async function emptyColumnsOf({ session, given }: Student, known: readonly Knowledge[]): Promise<Typed[]> {
+async function emptyColumnsOf({ session, given }: Analyser, known: readonly Analysis[]): Promise<Typed[]> {
   const stated = Object.entries((given['columns'] ?? {}) as Record<string, string>);
   if (stated.length > 0) return session.describe(noRows(stated.map(([name, type]) => ({ name, type }))));
   const names = known.flatMap(({ whole }) => whole.cells.map(({ name }) => name));

@@ -1,4 +1,4 @@
-// The types of SQLite and PostgreSQL as DuckDB's, and which comparisons mean the same in both.
+// Maps the types of SQLite and PostgreSQL to those of DuckDB, and says which comparisons mean the same in both.
 import { badOptions, shown } from '@muster/base';
 import { likenessOf } from '../columns.ts';
 import type { Connection } from '../driver.ts';
@@ -258,7 +258,7 @@ function postgresRestrictions({
   return [{ kind: base === 'inet' ? 'address' : 'printed', has }, ...ordered];
 }
 
-/** What PostgreSQL does with a column as DuckDB would. */
+/** The operations on a column that PostgreSQL does as DuckDB would. */
 function postgresOperations({ name, base, list, labels, utf8 }: PostgresColumn): Partial<ForeignColumn> {
   // It would refuse a text that is no label.
   if (labels && !list)

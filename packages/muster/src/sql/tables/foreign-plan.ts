@@ -3,7 +3,7 @@
 import { need } from './declined.ts';
 import type { Session } from './engine.ts';
 import type { Delegation, Description, Typed } from './messages.ts';
-import { Names, resolve } from './names.ts';
+import { NameResolver, resolve } from './names.ts';
 import { hasOnlyConditions, usesIn } from './reads.ts';
 import type { Table } from './schema.ts';
 import { type Split, splitGroups, splitTop } from './splits.ts';
@@ -16,7 +16,7 @@ export function asOneShard(query: Select, knowledge: Knowledge): Knowledge & { r
   need(table && usesIn(query).length === 1, 'it reads more than one plain table');
   need(hasOnlyConditions(query, knowledge), 'a filter is no comparison of a column with values');
   const tables = new Map([[table.name, { ...table, isSharded: true, key: undefined }]]);
-  return { ...knowledge, table, names: new Names(tables, new Map()), spreads: new Map() };
+  return { ...knowledge, table, names: new NameResolver(tables, new Map()), spreads: new Map() };
 }
 
 /** Undefined: it has no groups. @throws Declined */

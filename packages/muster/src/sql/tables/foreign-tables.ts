@@ -15,7 +15,7 @@ import { folded, quoted } from './tree.ts';
 /** A column of a copy. */
 interface Cell {
   readonly name: string;
-  /** What the database is asked for. */
+  /** The expression that is selected from the database. */
   readonly selected: Sql;
   /** Turns what the database gives into text. It gets no null. */
   readonly textOf?: (value: unknown) => string;

@@ -1,4 +1,4 @@
-// What the rewrites must know about DuckDB's own functions.
+// Classifies DuckDB's functions for the planner: which are aggregates, and which give the same value on every shard.
 import { type Expression, folded, nodesIn, type Query } from './tree.ts';
 
 /** `error` is volatile only so that DuckDB does not call it early. */

@@ -53,7 +53,8 @@ const byKeyFrom = 2 ** 17;
 const unreachable = new Map<string, number>();
 const unreachableMs = 60_000;
 
-export class Shards {
+/** Sends one statement's requests to the shards, and collects their descriptions and the files of their rows. */
+export class ShardGatherer {
   readonly maxBytes: number;
   /** How often parts were lost. After two, no shard keeps any. */
   losses = 0;
@@ -73,7 +74,7 @@ export class Shards {
     this.#map = (declaration.needsShards && request.placement?.shards) || [];
   }
 
-  /** Lists the files that all nodes see. `kept`: what the shards have said before, which they will check. */
+  /** Describes the tables on each shard, and lists the files that all nodes see. `kept`: earlier descriptions, which the shards will check. */
   async describe(tables: readonly string[], kept?: readonly Description[]): Promise<readonly Description[]> {
     await this.#listFiles(tables);
     const files = this.#files;

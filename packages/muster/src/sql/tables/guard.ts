@@ -10,7 +10,7 @@ const tableFunctions = /^(range|generate_series|unnest|repeat|repeat_row|json_ea
 const forbidden =
   /^(current_setting|getenv|getvariable|(next|curr|set)val|write_log|json_serialize_plan|index_key|pg_get_(view|constraint)def|get_block_size)$/;
 
-/** What the statement's own names in WITH have become. */
+/** The new names of the statement's own entries of WITH. */
 type Visible = ReadonlyMap<string, string>;
 
 export interface Checked {

@@ -1,14 +1,14 @@
-// Runs the statement's own text in this executor, over views of all the data. Whatever fails before the first row is left to the shards.
+// Runs the statement's own text in this executor, over views of all the data. If it fails before the first row, the shards run the statement.
 import { statSync } from 'node:fs';
 import { LruCache, messageOf } from '@muster/base';
-import { type Asked, bind } from './binding.ts';
+import { type StatementContext, bind } from './binding.ts';
 import type { Declaration } from './declaration.ts';
 import { Engine, type Session } from './engine.ts';
 import { isShared, leftOutBy, withProofs } from './file-tables.ts';
 import { type Description, type KnownFiles, type Rows, type Shard, Stale } from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
 import { compareIds, hasAll } from './placement.ts';
-import { Reader, versionOf } from './reader.ts';
+import { SandboxedDuckDb, versionOf } from './reader.ts';
 import { batchesOf } from './results.ts';
 import { asUnified, projection, type Table } from './schema.ts';
 import { ShardData, type Stored } from './shard-data.ts';
@@ -28,7 +28,7 @@ interface Source {
   readonly stored: Stored | undefined;
 }
 
-/** What the replicas of this node have said about some tables. */
+/** The descriptions of some tables by the replicas of this node. */
 interface Survey {
   readonly replicas: readonly ShardData[];
   readonly described: readonly Description[];
@@ -38,7 +38,7 @@ interface Survey {
   readonly isCurrent: () => boolean;
 }
 
-interface Attempt extends Asked {
+interface Attempt extends StatementContext {
   /** The replicas of an earlier run, whose lists of files this one keeps. */
   readonly earlier: readonly ShardData[];
   /** Whether it reads copies of the files. */
@@ -49,9 +49,9 @@ interface Attempt extends Asked {
 const surveys = new LruCache<string, Survey>(2 ** 12);
 
 /** Returns why it has not run the statement. Undefined: it has. */
-export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | undefined> {
+export async function* runInPlace(context: StatementContext): AsyncGenerator<Rows, string | undefined> {
   let last: Rows | undefined;
-  let attempt: Attempt = { ...asked, earlier: [], takesSnapshot: false };
+  let attempt: Attempt = { ...context, earlier: [], takesSnapshot: false };
   for (let tries = 1; ; tries += 1) {
     const opened: ShardData[] = [];
     try {
@@ -61,8 +61,9 @@ export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | u
       }
       return undefined;
     } catch (error) {
-      asked.ctx.signal.throwIfAborted();
-      if (error instanceof Stale && tries < 4) attempt = { ...asked, earlier: last ? opened : [], takesSnapshot: true };
+      context.ctx.signal.throwIfAborted();
+      if (error instanceof Stale && tries < 4)
+        attempt = { ...context, earlier: last ? opened : [], takesSnapshot: true };
       else if (last === undefined) return messageOf(error).split('\n')[0];
       else throw error;
     }
@@ -70,14 +71,14 @@ export async function* runInPlace(asked: Asked): AsyncGenerator<Rows, string | u
 }
 
 /** `sent`: the last batch of a run whose files have changed. */
-async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined): AsyncGenerator<Rows, void> {
-  const { request, ctx } = asked;
-  const { reader, statement, replicas, described } = await prepare(asked, opened).finally(async () => {
+async function* run(context: Attempt, opened: ShardData[], sent: Rows | undefined): AsyncGenerator<Rows, void> {
+  const { request, ctx } = context;
+  const { sandbox, statement, replicas, described } = await prepare(context, opened).finally(async () => {
     for (const data of opened) await data[Symbol.asyncDispose]();
   });
   const report = (done: number): unknown =>
     request.reportsProgress && ctx.progress({ done, total: replicas.length, bytes: 0 });
-  using session = await reader.engine.connect(ctx.signal);
+  using session = await sandbox.engine.connect(ctx.signal);
   const threads = request.explain ? await session.value<number>("current_setting('threads')::INTEGER") : 0;
   const last = { node: ctx.node, sql: statement.text, threads };
   const explanation = request.explain
@@ -88,7 +89,7 @@ async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined)
   report(replicas.length);
   const hasChanged = (): boolean => opened.some(({ files }) => files.hasChanged());
   // DuckDB opens each file by its name when it gets there. To sort or group, it has read them all before the first row.
-  const { tree } = asked.parsed;
+  const { tree } = context.parsed;
   const isReading =
     !tree.modifiers.some(({ type }) => type === 'ORDER_MODIFIER') && !(isSelect(tree) && tree.group_sets.length > 0);
   const isExposed = isReading && opened.some(({ files }) => files.isExposed());
@@ -99,7 +100,7 @@ async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined)
   try {
     for await (const rows of batches) {
       // A caller may take any time over a long result, so that is read from copies.
-      if (isExposed && !rows.isLast && !asked.takesSnapshot) throw new Stale();
+      if (isExposed && !rows.isLast && !context.takesSnapshot) throw new Stale();
       held.push(rows);
       if (isExposed && !rows.isLast && performance.now() < checkAt) continue;
       const began = performance.now();
@@ -114,8 +115,8 @@ async function* run(asked: Attempt, opened: ShardData[], sent: Rows | undefined)
 }
 
 /** Makes the views. It adds the replicas that it opens to `opened`. @throws the reason why the shards must run the statement */
-async function prepare(asked: Attempt, opened: ShardData[]) {
-  const { declaration, request, parsed, ctx } = asked;
+async function prepare(context: Attempt, opened: ShardData[]) {
+  const { declaration, request, parsed, ctx } = context;
   const { needsShards, connections } = declaration;
   const { dialect = 'duckdb', settings: ofDatabase = {} } = connections?.driver ?? {};
   const shards = (needsShards ? (request.placement?.shards ?? []) : []).toSorted((a, b) => compareIds(a.id, b.id));
@@ -129,7 +130,7 @@ async function prepare(asked: Attempt, opened: ShardData[]) {
 
   const key = JSON.stringify([declaration.id, parsed.tables, shards.map(({ id }) => id), isAlone]);
   const kept = surveys.get(key);
-  const survey = kept?.isCurrent() ? kept : await surveyOf(asked, shards, isAlone, opened);
+  const survey = kept?.isCurrent() ? kept : await surveyOf(context, shards, isAlone, opened);
   const { replicas, described, sources, paths } = survey;
   if (connections && sources.every(({ stored }) => stored)) surveys.set(key, survey, replicas.length);
 
@@ -137,22 +138,22 @@ async function prepare(asked: Attempt, opened: ShardData[]) {
   const bounds = Object.entries(ofDatabase).filter(([name]) => resources.test(name));
   const settings = { ...Object.fromEntries(bounds), ...meaning };
   const isParallel = isAlone && parsed.unorderedCalls.length === 0;
-  const reader = await Reader.of(ctx, declaration.id, { settings, paths, isParallel });
+  const sandbox = await SandboxedDuckDb.of(ctx, declaration.id, { settings, paths, isParallel });
   // A database has more than its declared tables, such as macros. So the statement must bind where none is attached.
-  const empty = connections ? await Engine.of(ctx, meaning, { isSealed: true }) : reader.engine;
+  const empty = connections ? await Engine.of(ctx, meaning, { isSealed: true }) : sandbox.engine;
   using binding = await empty.connect();
-  const statement = await bind(asked, described, binding);
-  using session = await reader.engine.connect(ctx.signal);
+  const statement = await bind(context, described, binding);
+  using session = await sandbox.engine.connect(ctx.signal);
   for (const table of statement.tables.values()) {
     const queries = [];
     for (const source of sources)
-      if (source.table === table.name) queries.push(await queryOf(source, table, reader, session));
+      if (source.table === table.name) queries.push(await queryOf(source, table, sandbox, session));
     const rows = `${projection(table.columns, ({ name }) => quoted(name))} FROM (${queries.join(' UNION ALL ')})`;
-    await reader.define(session, table.name, rows);
+    await sandbox.define(session, table.name, rows);
   }
   if (!survey.isCurrent()) throw new Error('a shard was written meanwhile');
   checkHeld(ctx, shards);
-  return { reader, statement, replicas, described };
+  return { sandbox, statement, replicas, described };
 }
 
 async function surveyOf(
@@ -202,10 +203,15 @@ const withoutKeys = (declaration: Declaration): Declaration => ({
   tables: new Map(Array.from(declaration.tables, ([name, key]) => [name, key && null])),
 });
 
-async function queryOf({ data, stored }: Source, table: Table, reader: Reader, session: Session): Promise<string> {
+async function queryOf(
+  { data, stored }: Source,
+  table: Table,
+  sandbox: SandboxedDuckDb,
+  session: Session,
+): Promise<string> {
   const { name, columns, isUniform } = table;
   const own = stored
-    ? `FROM ${await reader.attach(session, stored.path)}.${quoted(stored.schema)}.${quoted(name)}`
+    ? `FROM ${await sandbox.attach(session, stored.path)}.${quoted(stored.schema)}.${quoted(name)}`
     : await data.files.provide(name, [{ table: name, columns, conditions: [] }], [0, 1]);
   return isUniform ? `(${own})` : `(WITH ${quoted(name)} AS NOT MATERIALIZED (${own}) ${asUnified(table)})`;
 }

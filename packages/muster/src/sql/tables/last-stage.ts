@@ -5,7 +5,7 @@ import { ClusterError, LruCache, messageOf } from '@muster/base';
 import { warningFields } from '@muster/rexi';
 import type { JobContext } from '@muster/worker/jobs';
 import { numbered } from '../statement.ts';
-import { type Asked, bind, parse } from './binding.ts';
+import { type StatementContext, bind, parse } from './binding.ts';
 import { withTime } from './clock.ts';
 import { withPlaces } from './decimal-places.ts';
 import type { Declaration } from './declaration.ts';
@@ -13,7 +13,7 @@ import { reasonOf } from './declined.ts';
 import { Engine, type Session } from './engine.ts';
 import { exchange, sizesOf, type Stage, stageOf } from './exchange.ts';
 import { mayExchange } from './exchange-plan.ts';
-import { Shards } from './gather.ts';
+import { ShardGatherer } from './gather.ts';
 import { withAdvice } from './file-advice.ts';
 import { leftOutBy } from './file-tables.ts';
 import { check } from './guard.ts';
@@ -44,7 +44,7 @@ interface Planned extends Plan {
   readonly hasManyTables: boolean;
 }
 
-// What this process has found out. Each shard checks that its description still holds before it runs a fragment.
+// The caches of this process. Each shard checks that its description still holds before it runs a fragment.
 const descriptions = new LruCache<string, readonly Description[]>(2 ** 22, 2 ** 22);
 const plans = new LruCache<string, Planned>(2 ** 22);
 
@@ -53,20 +53,20 @@ export async function* lastStage(
   request: LastRequest,
   ctx: JobContext,
 ): AsyncGenerator<Reply, void> {
-  const asked = { declaration, request, parsed: await parse(declaration, numbered(request), ctx), ctx };
-  const reason = yield* runInPlace(asked);
-  if (reason !== undefined) yield* runOnShards(asked, reason);
+  const context = { declaration, request, parsed: await parse(declaration, numbered(request), ctx), ctx };
+  const reason = yield* runInPlace(context);
+  if (reason !== undefined) yield* runOnShards(context, reason);
 }
 
 /** Tries the statement on the shards until it succeeds, or until `next` gives up. */
-async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply, void> {
-  const { declaration, parsed, ctx } = asked;
-  const shards = new Shards(declaration, asked.request, ctx);
+async function* runOnShards(context: StatementContext, reason: string): AsyncGenerator<Reply, void> {
+  const { declaration, parsed, ctx } = context;
+  const shards = new ShardGatherer(declaration, context.request, ctx);
   const key = JSON.stringify([declaration.id, parsed.tables]);
-  let state = firstTry(asked.request.without);
+  let state = firstTry(context.request.without);
   let decision: Decision;
   for (;;) {
-    const request = { ...asked.request, without: state.without };
+    const request = { ...context.request, without: state.without };
     shards.losses = state.losses;
     const kept = state.tries === 1 && declaration.needsShards ? descriptions.get(key) : undefined;
     let described: readonly Description[];
@@ -98,7 +98,15 @@ async function* runOnShards(asked: Asked, reason: string): AsyncGenerator<Reply,
         : undefined;
     try {
       const small = request.small ?? smallAmong(parsed.tables, described, declaration, shards.maxBytes);
-      const situation = { ...asked, request, small, described, engine, session, isPlain: state.fault !== undefined };
+      const situation = {
+        ...context,
+        request,
+        small,
+        described,
+        engine,
+        session,
+        isPlain: state.fault !== undefined,
+      };
       plan = await planOf({ ...situation, described: withPlaces(described, parsed.tables, state.places) });
       ready = await bringRows(plan, situation, shards, kept === undefined);
     } catch (error) {
@@ -155,7 +163,7 @@ function warnOfVersion({ api }: Session, ctx: JobContext): void {
   );
 }
 
-interface Situation extends Asked {
+interface Situation extends StatementContext {
   readonly small: readonly string[];
   readonly described: readonly Description[];
   readonly engine: Engine;
@@ -171,8 +179,8 @@ interface Ready {
   readonly notExchanged: string | undefined;
 }
 
-/** Lets the shards write their rows, and the nodes exchange them if that pays. What is left comes here. */
-async function bringRows(plan: Planned, situation: Situation, shards: Shards, isFresh: boolean): Promise<Ready> {
+/** Lets the shards write their rows, and the nodes exchange them if that pays. The rest comes to this node. */
+async function bringRows(plan: Planned, situation: Situation, shards: ShardGatherer, isFresh: boolean): Promise<Ready> {
   const { declaration, request, parsed, described, engine } = situation;
   const nodeCount = request.placement?.nodeCount ?? described.length;
   const { sent = [] } = plan;

@@ -1,6 +1,6 @@
-// What the three sides of a statement tell each other. All requests go to the one job that `declareTables` makes.
+// The messages between the service, the last stage and the shards of a statement. All requests go to the one job that `declareTables` makes.
 //
-// A last stage that can read all the data itself asks nobody.
+// A last stage that can read all the data itself sends no request.
 //
 //   service ── last ──> last stage ── describe ──> shards      once, and again after `stale`
 //                                  ── fragments ─> shards
@@ -62,7 +62,7 @@ export interface ListedFile {
   readonly name: string;
   /** How many of its first bytes are read. 0: it is unfinished, or has no rows. */
   readonly length: number;
-  /** Of CSV and JSON: its place in `layouts`. */
+  /** Of CSV and JSON: its index in `layouts`. */
   readonly layout?: number | undefined;
   /** Of CSV and JSON: how many rows those bytes have. Version 0.6 does not count them. */
   readonly rows?: number | undefined;
@@ -96,7 +96,7 @@ export interface Variant {
   readonly hasBlank?: boolean | undefined;
 }
 
-/** What the cells of a column have shown, in files that spell them alike. */
+/** Statistics of the cells of a column, in files that spell them alike. */
 export interface Cells extends Variant {
   /** The type that an option or the syntax of JSON gives them. */
   readonly type?: string | undefined;
@@ -124,7 +124,7 @@ export interface Layout {
   readonly variants?: readonly Variant[];
 }
 
-/** What the last stage knows about a table of files. */
+/** The last stage's knowledge of a table of files. */
 export interface KnownFiles {
   readonly table: string;
   /** Of files that all nodes see. */
@@ -188,7 +188,7 @@ export interface Kept {
 /** Some rows of a fragment. With `path`, they have come to the last stage as bytes. */
 export type Part = Kept | { readonly path: string; readonly bytes: number };
 
-/** What a task has written. */
+/** The parts that a task has written. */
 export interface Made {
   readonly is: 'made';
   readonly task: number;
@@ -212,7 +212,7 @@ export interface Fragment extends Bound {
   readonly delegation?: Delegation;
 }
 
-/** What SQLite or PostgreSQL can do with the only table of a fragment. The text reads the result as its input. */
+/** The part of a fragment that SQLite or PostgreSQL can run on its only table. The text reads the result as its input. */
 export interface Delegation extends Bound {
   /** The columns of that result. Without `first`, it is grouped by those without an aggregate. */
   readonly items: readonly { readonly aggregate?: string | undefined; readonly column?: string }[];
@@ -225,7 +225,7 @@ export interface Order {
   readonly hasNullsFirst: boolean;
 }
 
-/** What one use of a table needs of it. A shard may provide more, since the fragment applies its conditions itself. */
+/** The columns and conditions that one use of a table needs. A shard may provide more, since the fragment applies its conditions itself. */
 export interface Read {
   readonly table: string;
   readonly columns: readonly Typed[];
@@ -311,7 +311,7 @@ export interface Description {
   readonly sizes?: readonly number[];
 }
 
-/** What one shard has sent for one query. */
+/** The rows that one shard has sent for one query. */
 export interface Sent {
   readonly shard: number | string;
   readonly node: string;
@@ -363,7 +363,7 @@ export interface Exchanged {
   readonly received: readonly { readonly node: string; readonly bytes: number }[];
 }
 
-/** What a statement has done. */
+/** How a statement was run, for `explain`. */
 export interface Explanation {
   /** Whether one executor has read all the data and run the statement's own text, or the shards have sent rows to it. */
   readonly way: 'one executor' | 'shards';

@@ -1,4 +1,4 @@
-// Finds the column that a name means. Where DuckDB might decide otherwise, it finds none.
+// Resolves the names in a query to the columns of its tables. If DuckDB might decide otherwise, it finds none.
 import type { Table } from './schema.ts';
 import type { Cte, Expression, From, Join, Query, Select } from './tree.ts';
 import { folded, isColumn, isJoin, isSelect, ownNodesIn } from './tree.ts';
@@ -37,7 +37,7 @@ export interface Result {
   readonly column: Column | undefined;
 }
 
-export class Names {
+export class NameResolver {
   readonly tables: ReadonlyMap<string, Table>;
   readonly ctes: ReadonlyMap<string, Cte>;
   readonly #scopes = new WeakMap<From, Scope>();

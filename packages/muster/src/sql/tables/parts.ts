@@ -1,4 +1,5 @@
-// Files of rows that stay on the node that wrote them, and travel from node to node by key. They go when the last stage ends.
+// Stores and fetches parts: Parquet files of rows that stay on the node that wrote them, and travel between nodes by key. They are removed
+// when the last stage ends.
 import { statSync } from 'node:fs';
 import { Semaphore } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
@@ -45,7 +46,7 @@ export const withRows = (text: string, fetch: View, from: string | undefined, is
 export const entryOf = (fetch: View, from: string | undefined, isReadFirst: boolean): string =>
   `${quoted(fetch.view)} AS ${isReadFirst ? '' : 'NOT '}MATERIALIZED (${rowsOf(fetch, from)})`;
 
-/** Hands a temporary file to the node. @throws if the node has no room for it, or the service is too old to remove it */
+/** Hands a temporary file to the node. @throws if the node has no disk space for it, or the service is too old to remove it */
 export async function keep(ctx: JobContext, path: string, budget: number): Promise<Kept> {
   const { size: bytes } = statSync(path);
   return { node: ctx.node, bytes, key: await (ctx as Context).orderFile({ path, budget }) };

@@ -18,7 +18,7 @@ import type {
   ShardId,
   Typed,
 } from './messages.ts';
-import { Names, type Scope, type Source } from './names.ts';
+import { NameResolver, type Scope, type Source } from './names.ts';
 import { inputName, type View, withRows } from './parts.ts';
 import { conditionsOf, filteredBy, type Placed, readsOf, usesIn } from './reads.ts';
 import { asUnified, cast, type Table, travelling } from './schema.ts';
@@ -55,7 +55,7 @@ export const tentative: readonly Rewrite[] = ['small', 'aggregates', 'database']
 
 export const isTrusted = ({ api }: Session): boolean => api.version().startsWith('v2.0.');
 
-/** How many queries DuckDB binds for one plan. What is left by then is fetched table by table. */
+/** How many queries DuckDB binds for one plan. After that, the rest is fetched table by table. */
 const maxSteps = 1_000;
 const outOfSteps = `planning has taken ${maxSteps} steps`;
 
@@ -86,16 +86,17 @@ interface Scan {
   readonly filters: readonly Expression[];
 }
 
-/** What a subquery can know of the queries around it. */
+/** The context that a subquery gets from the queries around it. */
 interface Outer {
   readonly scope?: Scope | undefined;
   readonly filters: ReadonlyMap<Source, readonly Expression[]>;
 }
 
+/** Splits one statement into the fragments that shards run, and the text that the last stage runs on their rows. */
 export class Planner {
   readonly #planning: Planning;
   readonly #session: Session;
-  readonly #names: Names;
+  readonly #names: NameResolver;
   readonly #knowledge: Knowledge;
   readonly #fetches: Fetch[] = [];
   readonly #scans: Scan[] = [];
@@ -108,7 +109,7 @@ export class Planner {
     const { session, functions, statement, tables, without } = planning;
     this.#planning = planning;
     this.#session = session;
-    this.#names = new Names(tables, statement.ctes);
+    this.#names = new NameResolver(tables, statement.ctes);
     this.#knowledge = {
       names: this.#names,
       functions,

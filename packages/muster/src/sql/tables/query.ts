@@ -14,7 +14,7 @@ import { checked, type Sql } from '../statement.ts';
 import { holderOf, placementOf, type Member } from './placement.ts';
 import { errorOf, type Explanation, type Failed, type LastRequest, type Rows, type Shard } from './messages.ts';
 
-/** What a statement has done. `String(plan)` prints it. */
+/** How a statement was run. `String(plan)` prints it. */
 export interface QueryPlan extends Explanation {
   toString(): string;
 }
@@ -95,11 +95,12 @@ export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
 }
 
 /** A last stage holds a process while it waits for the shards. So a burst of statements waits here, where that costs nothing. */
-const turns = new WeakMap<Streams, Semaphore>();
+const semaphores = new WeakMap<Streams, Semaphore>();
 
-/** A slow statement passes its turn on after so many ms. The nodes then decide whether they have room for the next one. */
-const turnMs = 400;
+/** A slow statement frees its permit after so many ms. The nodes then decide whether they have capacity for the next one. */
+const permitMs = 400;
 
+/** The service's side of a statement: it starts the last stage on a node, and reads its batches of rows. */
 class Statement<Row> implements RowSource<Row> {
   readonly job: string;
   columns: QueryRows['columns'] = [];
@@ -163,23 +164,23 @@ class Statement<Row> implements RowSource<Row> {
       this.plan = planOf(reply.explanation) ?? this.plan;
       if (!mayWait) throw errorOf(reply);
       void this.#replies?.return?.();
-      await pause(turnMs, { clock: systemClock });
+      await pause(permitMs, { clock: systemClock });
     }
   }
 
   async #begin(): Promise<IteratorResult<unknown>> {
     const { tables: _, maxBytes, explain, timeout = Infinity, ...passed } = this.#options;
     const nodes = this.#cluster.nodes?.() as readonly Member[] | undefined;
-    const slots = turns.get(this.#cluster) ?? new Semaphore(Math.max(4, 2 * (nodes?.length ?? 0)));
-    turns.set(this.#cluster, slots);
+    const semaphore = semaphores.get(this.#cluster) ?? new Semaphore(Math.max(4, 2 * (nodes?.length ?? 0)));
+    semaphores.set(this.#cluster, semaphore);
     const deadline = (this.#began ??= performance.now()) + timeout;
-    if (!slots.tryTake()) await this.#awaitTurn(slots, deadline - performance.now());
-    let hasTurn = true;
+    if (!semaphore.tryTake()) await this.#awaitPermit(semaphore, deadline - performance.now());
+    let hasPermit = true;
     const passOn = (): void => {
-      if (hasTurn) slots.give();
-      hasTurn = false;
+      if (hasPermit) semaphore.give();
+      hasPermit = false;
     };
-    const timer = setTimeout(passOn, turnMs);
+    const timer = setTimeout(passOn, permitMs);
     try {
       const { texts, values } = this.#statement;
       const placement = nodes && placementOf(nodes, (this.#cluster.shards ?? []) as readonly Shard[]);
@@ -206,7 +207,7 @@ class Statement<Row> implements RowSource<Row> {
     }
   }
 
-  async #awaitTurn(slots: Semaphore, ms: number): Promise<void> {
+  async #awaitPermit(semaphore: Semaphore, ms: number): Promise<void> {
     const { signal, timeout } = this.#options;
     const waiting = new AbortController();
     const cancel = (): void =>
@@ -215,7 +216,7 @@ class Statement<Row> implements RowSource<Row> {
       waiting.abort(new ClusterError('deadline', `The statement has waited ${timeout} ms behind others.`));
     const timer = ms < 2 ** 31 ? setTimeout(late, ms) : undefined;
     const listeners = [whenAborted(signal, cancel), whenAborted(this.#ended.signal, cancel)];
-    await slots.take(waiting.signal).finally(() => {
+    await semaphore.take(waiting.signal).finally(() => {
       clearTimeout(timer);
       for (const forget of listeners) forget();
     });

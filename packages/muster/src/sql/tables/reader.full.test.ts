@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { JobContext } from '@muster/worker/jobs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { Reader } from './reader.ts';
+import { SandboxedDuckDb } from './reader.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'reader-'));
 const tmpDir = join(root, 'executor', 'job');
@@ -13,7 +13,7 @@ mkdirSync(tmpDir, { recursive: true });
 for (const path of [declared, other]) writeFileSync(path, 'n\n1\n');
 
 const ctx = { tmpDir, local: (_: string, load: () => unknown) => load() } as unknown as JobContext;
-const { engine } = await Reader.of(ctx, 'tables', { settings: {}, paths: [declared], isParallel: true });
+const { engine } = await SandboxedDuckDb.of(ctx, 'tables', { settings: {}, paths: [declared], isParallel: true });
 
 afterAll(() => {
   engine.close();

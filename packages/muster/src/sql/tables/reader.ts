@@ -16,38 +16,42 @@ export function versionOf(path: string): string {
   return `${ino} ${mtimeMs}`;
 }
 
-export class Reader {
+export class SandboxedDuckDb {
   readonly engine: Engine;
-  readonly #manner: string;
+  readonly #signature: string;
   readonly #paths: ReadonlySet<string>;
-  /** What each view and each attached database was made from. */
+  /** The source of each view and each attached database. */
   readonly #made = new Map<string, string>();
   /** A process may stay for good, but must not keep files open. */
   readonly #expiry = setTimeout(() => this.#close(), warmMs).unref();
   #isClosed = false;
 
-  private constructor(engine: Engine, manner: string, paths: readonly string[]) {
+  private constructor(engine: Engine, signature: string, paths: readonly string[]) {
     this.engine = engine;
-    this.#manner = manner;
+    this.#signature = signature;
     this.#paths = new Set(paths);
   }
 
   /** A seal cannot be widened. So a further file needs a new reader, which may open the earlier ones too. */
-  static async of(ctx: JobContext, declaration: string, { settings, paths, isParallel }: Needs): Promise<Reader> {
-    const manner = JSON.stringify([settings, isParallel]);
+  static async of(
+    ctx: JobContext,
+    declaration: string,
+    { settings, paths, isParallel }: Needs,
+  ): Promise<SandboxedDuckDb> {
+    const signature = JSON.stringify([settings, isParallel]);
     let earlier: Iterable<string> = [];
-    const open = async (): Promise<Reader> => {
+    const open = async (): Promise<SandboxedDuckDb> => {
       const all = [...new Set([...paths, ...[...earlier].filter(existsSync)])];
       const allowedPaths = all.flatMap((path) => [path, escaped(path), `${path}.wal`]);
-      return new Reader(await Engine.open(ctx, settings, { allowedPaths, isParallel }), manner, all);
+      return new SandboxedDuckDb(await Engine.open(ctx, settings, { allowedPaths, isParallel }), signature, all);
     };
-    const valid = (kept: Reader): boolean => {
+    const valid = (kept: SandboxedDuckDb): boolean => {
       earlier = kept.#paths;
-      return !kept.#isClosed && kept.#manner === manner && paths.every((path) => kept.#paths.has(path));
+      return !kept.#isClosed && kept.#signature === signature && paths.every((path) => kept.#paths.has(path));
     };
-    const reader = await ctx.local(`muster/sql ${declaration}`, open, { valid, close: (kept) => kept.#close() });
-    reader.#expiry.refresh();
-    return reader;
+    const sandbox = await ctx.local(`muster/sql ${declaration}`, open, { valid, close: (kept) => kept.#close() });
+    sandbox.#expiry.refresh();
+    return sandbox;
   }
 
   /** Returns the name of the database in this file. A write replaces the file, which is then attached again. */

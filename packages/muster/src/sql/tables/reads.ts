@@ -1,6 +1,6 @@
-// What a statement needs of each table: which columns, and which conditions concern that table alone.
+// Finds the columns that a statement needs of each table, and the conditions that concern that table alone.
 import type { Condition, Read, Typed } from './messages.ts';
-import { type Names, resolve, rootOf, type Scope, type Source } from './names.ts';
+import { type NameResolver, resolve, rootOf, type Scope, type Source } from './names.ts';
 import { type Knowledge, optionsOf } from './spread.ts';
 import type { Expression, From, Query, Select } from './tree.ts';
 import {
@@ -90,7 +90,7 @@ export interface Placed {
   readonly sources: readonly Source[];
 }
 
-export function conditionsOf(query: Select, names: Names, outer?: Scope): Placed[] {
+export function conditionsOf(query: Select, names: NameResolver, outer?: Scope): Placed[] {
   const isPlain = ({ ref_type: kind }: { ref_type: string }): boolean => kind === 'REGULAR' || kind === 'CROSS';
   /** The sources whose rows are never replaced by nulls. */
   const kept = (from: From): readonly Source[] => {
@@ -131,8 +131,8 @@ export function filteredBy({ condition, scope, sources }: Placed): Source | unde
   return source?.table && isAlone && sources.includes(source) ? source : undefined;
 }
 
-/** What SQLite, PostgreSQL and CSV files must provide for a query. */
-export function readsOf(tree: Query, names: Names, values: readonly unknown[]): Read[] {
+/** The columns and conditions that SQLite, PostgreSQL and CSV files must provide for a query. */
+export function readsOf(tree: Query, names: NameResolver, values: readonly unknown[]): Read[] {
   return usesIn(tree).flatMap(({ from, query, reads }) => {
     const table = names.tables.get(from.table_name);
     if (table === undefined) return [];

@@ -1,6 +1,6 @@
-// What a statement may do with a column that DuckDB would misread: one of SQLite or PostgreSQL whose type or collation it lacks, or one of
-// files whose cells are unclear. Each kind lists the uses that are known to give the right answer. Any column can be selected, counted and
-// tested for null, and COLLATE in the statement lifts all limits.
+// Refuses unsafe uses of a column that DuckDB would misread: one of SQLite or PostgreSQL whose type or collation it lacks, or one of files
+// whose cells are unclear. Each kind lists the uses that are known to give the right answer. Any column can be selected, counted and tested
+// for null, and COLLATE in the statement lifts all limits.
 import { badOptions } from '@muster/base';
 import type { Restriction } from './messages.ts';
 

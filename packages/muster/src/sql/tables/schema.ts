@@ -1,4 +1,4 @@
-// Makes one table of what the shards have said about theirs, and says how its values travel.
+// Merges the shards' descriptions of a table into one schema, and chooses the types in which its values travel.
 import { createHash } from 'node:crypto';
 import { badOptions } from '@muster/base';
 import type { Sharding } from './declaration.ts';

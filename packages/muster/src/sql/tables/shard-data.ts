@@ -1,4 +1,4 @@
-// The tables of one replica, as DuckDB reads them.
+// Opens the tables of one replica for DuckDB, whether they are in a database or in files.
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type * as Api from '@duckdb/node-api';
@@ -29,7 +29,7 @@ export const meaningful = [
   'scalar_subquery_error_on_multiple_rows',
 ];
 
-/** What an open DuckDB file has said about itself. It never changes, unlike the files that a view may read. */
+/** Cached answers of an open DuckDB file about itself. It never changes, unlike the files that a view may read. */
 const remembered = new WeakMap<object, Map<string, Promise<unknown>>>();
 
 function remember<T>(owner: object, key: string, ask: () => Promise<T>): Promise<T> {
@@ -193,8 +193,8 @@ function ownTables(session: Session): Tables {
       const stored = await remember(session.handle, 'tables', () =>
         session.rows<{ name: string }>('SELECT table_name AS name FROM duckdb_tables()'),
       );
-      const ask = async (most?: number): Promise<Found> => {
-        const found = await inspect(session, quoted(table), key, most);
+      const ask = async (max?: number): Promise<Found> => {
+        const found = await inspect(session, quoted(table), key, max);
         return { ...found, columns: await withCollations(session, table, found.columns) };
       };
       return stored.some(({ name }) => folded(name) === folded(table))

@@ -85,7 +85,7 @@ async function* sendFragments(
   const keys: (string | undefined)[] = [];
   for (const [at, { bytes = 0 } = {}] of written.files.entries()) {
     const stays = bytes >= (byKeyOf(request, ctx)?.from ?? Infinity);
-    // Without room on the node, the bytes are sent.
+    // If the node has no disk space for the file, its bytes are sent.
     const kept = stays ? await keep(ctx, fileOf(ctx, at), declaration.maxDiskBytes).catch(() => undefined) : undefined;
     keys.push(kept?.key);
   }
@@ -124,10 +124,10 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
     const began = performance.now();
     await checkQuery(declaration, fragment.text, fragment.inputs?.length ?? 0, ctx);
     if (fragment.delegation) await checkQuery(declaration, fragment.delegation.text, 1, ctx);
-    const most = Math.min(budget, fragment.paysUpTo ?? Infinity);
+    const max = Math.min(budget, fragment.paysUpTo ?? Infinity);
     const write = async () => {
       const { text, values, ...remarks } = await queryOf(data, fragment, [index, known.length], ctx);
-      const size = await copy(data, { text, values }, fileOf(ctx, at), most);
+      const size = await copy(data, { text, values }, fileOf(ctx, at), max);
       return size && { ...size, ...remarks };
     };
     let size = await write();
@@ -135,7 +135,7 @@ async function writeAll(declaration: Declaration, request: FragmentsRequest, ctx
       data.files.takeSnapshot();
       size = await write();
     }
-    if (size === undefined && most < budget)
+    if (size === undefined && max < budget)
       throw new ClusterError('limit', 'The join with a small table gives more rows than the large table has.');
     if (size === undefined) throw overBudget(fragment, maxBytes);
     budget -= size.bytes;

@@ -1,5 +1,5 @@
-// A small table is planned as if it were whole, so that the shards of a large one can join it. Each shard reads all of it if it is
-// files that all nodes see. Otherwise the last stage gathers it first, and sends it with the fragments.
+// Broadcast joins: a small table is planned as if it were whole, so that the shards of a large one can join it. Each shard reads all of it if
+// it is files that all nodes see. Otherwise the last stage gathers it first, and sends it with the fragments.
 // Sizes are estimates, and may be outdated. They decide only what travels, never the result.
 import { readFileSync } from 'node:fs';
 import type { Declaration } from './declaration.ts';
@@ -58,9 +58,9 @@ export function smallAmong(
 
 const reads = ({ fragment }: Fetch, name: string): boolean => fragment.reads.some(({ table }) => table === name);
 
-/** @throws Declined if the `usual` plan is as good */
+/** @throws Declined if the `original` plan is as good */
 export async function planWithSmall(
-  usual: Plan,
+  original: Plan,
   small: readonly string[],
   planning: Planning,
   results: readonly Typed[],
@@ -72,7 +72,7 @@ export async function planWithSmall(
   const apart: string[] = [];
   for (const [name, table] of planning.tables) {
     // One that meets a large table on the shard column stays where it is.
-    const travels = usual.fetches.some((fetch) => reads(fetch, name) && !readsLarge(fetch));
+    const travels = original.fetches.some((fetch) => reads(fetch, name) && !readsLarge(fetch));
     if (!table.isSharded || !small.includes(name) || !travels) continue;
     tables.set(name, { ...table, isSharded: false, key: undefined });
     apart.push(name);

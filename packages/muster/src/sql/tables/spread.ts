@@ -1,7 +1,7 @@
 // Decides whether each shard can run a query on its own rows.
 import { need, reasonOf } from './declined.ts';
 import type { Functions } from './functions.ts';
-import { type Column, type Names, resolve, rootOf, type Scope } from './names.ts';
+import { type Column, type NameResolver, resolve, rootOf, type Scope } from './names.ts';
 import type { Expression, From, Join, Query, Select } from './tree.ts';
 import { column, conjunctsOf, folded, isColumn, isJoin, isSelect, modifierOf, ownNodesIn, valueOf } from './tree.ts';
 
@@ -32,7 +32,7 @@ const orderless = /^(count|count_star|count_if|sum|avg|min|max|bool_and|bool_or|
 const apart = 'it joins sharded tables that do not meet on their shard columns';
 
 export interface Knowledge {
-  readonly names: Names;
+  readonly names: NameResolver;
   readonly functions: Functions;
   readonly values: readonly unknown[];
   /** Whether two sharded tables may meet on a shard. */
@@ -98,7 +98,7 @@ export const isGrouped = (query: Select, functions: Functions): boolean =>
   query.aggregate_handling !== 'STANDARD_HANDLING' ||
   ownNodesIn(clausesOf(query)).some((node) => functions.isAggregate(node));
 
-/** What a query groups by, without positions and aliases. Undefined: that is not certain. */
+/** The expressions that a query groups by, without positions and aliases. Undefined: they are not certain. */
 export function groupsOf(query: Select, scope: Scope, functions: Functions): readonly Expression[] | undefined {
   const list = query.select_list;
   const hasStar = ownNodesIn(list).some((node) => node.class === 'STAR');

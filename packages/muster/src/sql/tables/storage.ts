@@ -2,7 +2,7 @@ import type { Session } from './engine.ts';
 import type { Delegation, Read, TableFacts } from './messages.ts';
 import { folded, quoted } from './tree.ts';
 
-/** What a shard finds out about a table. `sample`: some distinct values of the shard column, as texts. */
+/** A shard's description of a table. `sample`: some distinct values of the shard column, as texts. */
 export type Found = Omit<TableFacts, 'followsRing' | 'hashes'> & { readonly sample?: readonly string[] };
 
 /** No larger table is sent to the shards. */
@@ -11,7 +11,7 @@ export const maxSentBytes = 2 ** 22;
 /** The rows of a table in a database are counted only up to this size. */
 export const maxCountedBytes: number = 2 * maxSentBytes;
 
-/** One kind of storage. */
+/** The interface through which a shard reads one kind of storage: a database or files. */
 export interface Tables {
   describe(table: string, key: string | undefined): Promise<Found>;
   /** A query for the table, with at least what `reads` need. Undefined: DuckDB knows it by its name. */
@@ -24,15 +24,15 @@ export interface Tables {
   delegate?(read: Read, delegation: Delegation): Promise<string>;
 }
 
-/** Describes what DuckDB itself can read. The sample has the `most` lowest values in a hundred times as many rows. */
-export async function inspect(session: Session, from: string, key: string | undefined, most = 10_000): Promise<Found> {
+/** Describes a table that DuckDB itself can read. The sample has the `max` lowest values in a hundred times as many rows. */
+export async function inspect(session: Session, from: string, key: string | undefined, max = 10_000): Promise<Found> {
   const columns = await session.describe(`FROM ${from}`);
   if (key === undefined || !columns.some(({ name }) => folded(name) === folded(key)))
     return { columns, hasNullKey: true };
   const hasNullKey = await session.value<boolean>(`EXISTS (FROM ${from} WHERE ${quoted(key)} IS NULL)`);
   const rows = await session.rows<{ key: string }>(
-    `SELECT CAST(own AS VARCHAR) AS key FROM (SELECT DISTINCT own FROM (SELECT ${quoted(key)} FROM ${from} LIMIT ${100 * most}) AS t(own))
-      WHERE own IS NOT NULL ORDER BY own LIMIT ${most}`,
+    `SELECT CAST(own AS VARCHAR) AS key FROM (SELECT DISTINCT own FROM (SELECT ${quoted(key)} FROM ${from} LIMIT ${100 * max}) AS t(own))
+      WHERE own IS NOT NULL ORDER BY own LIMIT ${max}`,
   );
   return { columns, hasNullKey, sample: rows.map((row) => row.key) };
 }

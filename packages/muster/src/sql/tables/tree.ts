@@ -49,7 +49,7 @@ export interface Modifier extends Node {
   readonly limit_type?: string;
 }
 
-/** What follows FROM, or a part of that. */
+/** A FROM clause, or a part of one. */
 export interface From extends Node {
   readonly table_name?: string;
   readonly qualified_name?: { readonly path: readonly string[] };
