@@ -61,7 +61,7 @@ export interface EngineErrorContext {
   readonly result?: RunResult | undefined;
   readonly detail?: string | undefined;
   readonly conflicts?: readonly Conflict[] | undefined;
-  /** Advice in the place of the usual one. */
+  /** Advice that replaces the default one. */
   readonly todo?: string | undefined;
   readonly cause?: unknown;
 }

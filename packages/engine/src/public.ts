@@ -1,4 +1,4 @@
-// What users import as `muster/engine`. The workspace imports `index.ts`, which has more.
+// The exports of `muster/engine`. The workspace imports `index.ts`, which has more.
 export { EngineError } from './errors.ts';
 export type { Conflict, EngineErrorCode } from './errors.ts';
 

@@ -1,6 +1,6 @@
 import { onAbort } from '@muster/base';
 
-/** Wakes all who wait for the next change. */
+/** A condition variable: wakes all callers that wait for the next change. */
 export class WakeUp {
   readonly #waiting: Set<() => void> = new Set();
 

@@ -11,7 +11,7 @@ export interface Origin {
   readonly value: Syntax | Reference;
   /** The member of the value that is taken. */
   readonly takes: readonly string[];
-  /** What else decides on the value: defaults, and the conditions and loops around it. */
+  /** Other code that decides the value: defaults, and the conditions and loops around it. */
   readonly heads: readonly Syntax[];
 }
 
@@ -97,7 +97,7 @@ export function isPlainAssignment({ operator, left }: Syntax, loaders: Loaders):
   return operator === '=' && referenceOf(left, loaders) !== undefined;
 }
 
-/** What changes when this is assigned to or changed. A copy, such as `[...list]` or `list.slice()`, changes alone. */
+/** The expressions that change when this is assigned to or changed. A copy, such as `[...list]` or `list.slice()`, changes alone. */
 function changedWith(node: Syntax): Syntax[] {
   const { type, object, callee, left, argument, value } = node;
   const method = calledBy(node);

@@ -1,4 +1,4 @@
-/** A hash of all code that an export of the jobs module uses, and of nothing else. */
+/** Hashes all code that an export of the jobs module uses, and nothing else, so that a workflow notices when a step has changed. */
 import { createHash } from 'node:crypto';
 import type { Origin } from './assignments.ts';
 import { isPlainAssignment } from './assignments.ts';
@@ -76,7 +76,7 @@ class Walk {
   readonly #open: Set<string> = new Set();
   /** The variables and modules whose members are being followed, from the outside in. */
   readonly #holders: Member[] = [];
-  /** What methods take from their `this`. */
+  /** The members that methods read from their `this`. */
   readonly #ofThis: Set<string> = new Set();
   /** Those of them that are still to be followed. */
   readonly #waiting: Member[] = [];
@@ -181,7 +181,7 @@ class Walk {
       .originsOf(name)
       .filter(({ at }) => at.every((part, depth) => (path[depth] ?? part) === part));
     // Not the whole path, which grows without end in `node = node.next`.
-    const deepest = origins.reduce((most, { at }) => Math.max(most, at.length), 1);
+    const deepest = origins.reduce((max, { at }) => Math.max(max, at.length), 1);
     const key = JSON.stringify([module.path, name, path.slice(0, deepest)]);
     if (this.#open.has(key)) return;
     this.#open.add(key);
@@ -200,7 +200,7 @@ class Walk {
     this.#open.delete(key);
   }
 
-  /** Nobody knows which names `export *` takes from a package, so that counts only for a name that no file has. */
+  /** The names that `export *` takes from a package are unknown, so it counts only for a name that no file has. */
   #star(from: Module, reference: Reference, path: Path): void {
     const module = this.#loaded(from, reference);
     if (module === undefined) this.#packageStars++;

@@ -1,4 +1,4 @@
-/** Where the variables and exports of a module get their values from. */
+/** Indexes one parsed module: where its variables and exports get their values from. */
 import type { Origin } from './assignments.ts';
 import { assignmentsIn } from './assignments.ts';
 import type { Loaders, Reference } from './references.ts';

@@ -10,7 +10,7 @@ export type Reference =
 /** The variables that load CommonJS modules. */
 export type Loaders = ReadonlySet<string>;
 
-/** What compilers put around `require()` for an `import`. */
+/** The helpers that compilers put around `require()` for an `import`. */
 const interop = /^(?:__import(?:Star|Default)|__toESM|_interop\w+)$/;
 
 /** Undefined: the expression is more than a reference. */
@@ -30,7 +30,7 @@ export function referenceOf(node: Syntax | undefined, loaders: Loaders): Referen
   return { is: isRequired ? 'require' : 'import', name, path: [] };
 }
 
-/** What `import()` or `require()` loads. Undefined: it is computed, or this is something else. */
+/** The file that `import()` or `require()` loads. Undefined: it is computed, or this is something else. */
 function fileOf(node: Syntax, loaders: Loaders): string | undefined {
   if (!isLoad(node, loaders)) return undefined;
   const source = node.source ?? node.arguments?.[0];
@@ -102,7 +102,7 @@ export function usesOf(node: Syntax): Syntax[] {
   return childrenOf(node).filter((child) => child !== node.property || node.computed === true);
 }
 
-/** What a pattern takes from a value. */
+/** A member that a destructuring pattern takes from a value. */
 export interface Part {
   /** A variable. For a rest or a computed key, the pattern that has it. */
   readonly target: Syntax;
@@ -124,7 +124,7 @@ export function partsOf(target: Syntax | undefined, path: Part['path'] = [], bes
   });
 }
 
-/** What the functions that are this value, or that it wraps, take from their `this`. */
+/** The members of `this` that are read by the functions that are this value, or that it wraps. */
 export function membersOfThis(node: Syntax, loaders: Loaders): (readonly string[])[] {
   if (/^(?:Arrow|Class|Object)/.test(node.type)) return [];
   if (!isFunction(node)) return childrenOf(node).flatMap((child) => membersOfThis(child, loaders));

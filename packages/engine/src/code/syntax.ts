@@ -1,4 +1,4 @@
-/** Parses a source file into a tree without what does not change how it runs: comments, layout, quotes and types. */
+/** Parses a source file into a normalized tree, without comments, layout, quotes and types, which do not change how it runs. */
 import { tsPlugin } from '@sveltejs/acorn-typescript';
 import { Parser } from 'acorn';
 
@@ -54,7 +54,7 @@ export function parse(path: string, source: string): readonly Syntax[] | undefin
   for (const read of /\.[cm]?tsx?$/.test(path) ? [typed] : [...plainly, typed]) {
     try {
       const program = read() as Syntax;
-      return childrenOf(essence(program, aliasesIn(program)) as Syntax);
+      return childrenOf(normalized(program, aliasesIn(program)) as Syntax);
     } catch {
       // The next way may fit.
     }
@@ -68,17 +68,17 @@ const ignored: ReadonlySet<string> = new Set([
   ...['accessibility', 'readonly', 'override', 'abstract', 'definite', 'importKind', 'exportKind'],
 ]);
 
-/** What only says something about the type of its expression. */
+/** Nodes that only state the type of their expression. */
 const wrappers = /^(?:TS(?:As|Satisfies|NonNull|Instantiation)Expression|TSTypeAssertion|ChainExpression)$/;
 const nothing = /^(?:EmptyStatement|TS(?:InterfaceDeclaration|TypeAliasDeclaration|Declare\w+|IndexSignature))$/;
 
 /** Stored hashes depend on this form. So it has no property that is false or empty, which a later parser may add. */
-function essence(value: unknown, aliases: readonly string[]): unknown {
-  if (Array.isArray(value)) return value.map((item) => essence(item, aliases)).filter((item) => item !== undefined);
+function normalized(value: unknown, aliases: readonly string[]): unknown {
+  if (Array.isArray(value)) return value.map((item) => normalized(item, aliases)).filter((item) => item !== undefined);
   if (typeof value !== 'object' || value === null) return value;
   const node = value as Readonly<Record<string, unknown>>;
   const type = String(node['type']);
-  if (wrappers.test(type)) return essence(node['expression'], aliases);
+  if (wrappers.test(type)) return normalized(node['expression'], aliases);
   if (nothing.test(type) || node['declare'] === true || [node['importKind'], node['exportKind']].includes('type'))
     return undefined;
   if (isSignature(node as unknown as Syntax)) return undefined;
@@ -88,7 +88,7 @@ function essence(value: unknown, aliases: readonly string[]): unknown {
   const entries = Object.keys(node)
     .filter((key) => !ignored.has(key) && (key !== 'optional' || type.endsWith('Expression')))
     .toSorted()
-    .map((key) => [key, essence(node[key], aliases)] as const)
+    .map((key) => [key, normalized(node[key], aliases)] as const)
     .filter(([, part]) => (Array.isArray(part) ? part.length > 0 : Boolean(part)));
   return withoutSettings(fromLeft(Object.fromEntries(entries) as unknown as Syntax), aliases);
 }

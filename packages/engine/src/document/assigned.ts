@@ -1,6 +1,6 @@
 /**
- * The record of a node after a `set`. A copy of all fields for each one would make a loop that fills one node quadratic. So the record of a
- * node with many fields only notes the change, and makes its fields when somebody looks at them.
+ * Applies a `set` to the record of a node. A copy of all fields for each one would make a loop that fills one node quadratic. So the record of
+ * a node with many fields only notes the change, and builds its fields when they are read.
  */
 import type { Fields, NodeRecord } from './tree.ts';
 import { put } from './values.ts';
@@ -20,7 +20,7 @@ interface Noted extends Change {
 interface Layer {
   content: Values | Noted;
   /** So many more changes may wait above it. Then a copy costs no more than they have. */
-  readonly room: number;
+  readonly capacity: number;
 }
 
 /** Fewer are copied at once. */
@@ -32,9 +32,12 @@ export function assigned(record: NodeRecord, change: Change, revision: number): 
   const { id, type, parent, order, born } = record;
   const name = change.name ?? record.name;
   const known = layers.get(record);
-  const below = known !== undefined && known.room > 0 ? known : bottom(record);
-  const layer: Layer = { content: { name: change.name, fields: change.fields, below, revision }, room: below.room - 1 };
-  if (below !== known && below.room < manyFields) {
+  const below = known !== undefined && known.capacity > 0 ? known : bottom(record);
+  const layer: Layer = {
+    content: { name: change.name, fields: change.fields, below, revision },
+    capacity: below.capacity - 1,
+  };
+  if (below !== known && below.capacity < manyFields) {
     const { fields, changed } = valuesOf(layer);
     return { id, type, name, parent, order, fields, born, changed };
   }
@@ -52,7 +55,7 @@ export function assigned(record: NodeRecord, change: Change, revision: number): 
 }
 
 function bottom({ fields, changed }: NodeRecord): Layer {
-  return { content: { fields, changed }, room: Object.keys(fields).length };
+  return { content: { fields, changed }, capacity: Object.keys(fields).length };
 }
 
 function valuesOf(layer: Layer): Values {

@@ -1,6 +1,7 @@
 /**
- * Only a proxy can tell a transaction that a missing field or the list of fields was read, and `structuredClone` refuses proxies.
- * Without one, transactions that add different fields to a node would conflict. So a clone that has failed is repeated with plain copies.
+ * Lets users clone the nodes that a transaction has read. Only a proxy can tell a transaction that a missing field or the list of fields was
+ * read, and `structuredClone` refuses proxies. Without one, transactions that add different fields to a node would conflict. So a clone that
+ * has failed is repeated with plain copies.
  */
 import { inspect, types } from 'node:util';
 import type { DocumentNode } from './queries.ts';
@@ -33,7 +34,7 @@ export function cloneableProxy<T extends object>(target: T, handler: ProxyHandle
 
 /**
  * A node that `postMessage` and `v8.serialize` accept, which cannot be told to try again. They read all its properties in their order.
- * Whoever does that gets a plain copy of the watched `fields`, and so has read all of them.
+ * A caller that does so gets a plain copy of the watched `fields`, and so has read all of them.
  */
 export function cloneableNode(given: DocumentNode, fields: DocumentNode['fields']): DocumentNode {
   const { fields: _, ...others } = given;

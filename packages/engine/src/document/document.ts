@@ -77,7 +77,7 @@ export class Document extends Reader {
   }
 
   /**
-   * Tells what changes. If much changes at once, it comes as one step.
+   * Yields the changes of the document. If much changes at once, it comes as one step.
    * @example
    * for await (const { revision, changes } of document.watch()) console.log(revision, changes);
    * @throws EngineError `gone` if `after` is too old
@@ -97,10 +97,10 @@ export class Document extends Reader {
       if (top === undefined) throw new EngineError('not_found', { detail: `there is no node ${idOf(ref)}` });
       const isMarked = top.id === rootId && Object.keys(top.fields).length > 0;
       const made = new Map([[top.id, plain(isMarked ? { ...top, type: rootType } : top)]]);
-      let most = page;
+      let max = page;
       for (let after: string | undefined; ;) {
-        const { items: nodes, count } = await readPage(most, (count) => transaction.descendants(top, { count, after }));
-        most = count;
+        const { items: nodes, count } = await readPage(max, (count) => transaction.descendants(top, { count, after }));
+        max = count;
         for (const node of nodes) {
           const parent = made.get(node.parent);
           if (node.id === volatileId || parent === undefined) continue;

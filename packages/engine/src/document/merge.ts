@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Conflict } from '../errors.ts';
 import type { Placed } from './operations.ts';
 import { applied } from './operations.ts';
-import type { Reading } from './readings.ts';
+import type { ReadEntry } from './readings.ts';
 import { outdated } from './readings.ts';
 import type { NodeRecord, Tree } from './tree.ts';
 import { isWithin, pathIn, recordIn, revisionOf, subtreeIn } from './tree.ts';
@@ -24,8 +24,8 @@ export interface Merging {
   /** The transaction's own view: the document at its beginning, with its own changes. */
   readonly mine: Tree;
   readonly operations: readonly Placed[];
-  /** What it has read, by the number of operations before. */
-  readonly readings: ReadonlyMap<number, readonly Reading[]>;
+  /** Its reads, by the number of operations before each. */
+  readonly readSet: ReadonlyMap<number, readonly ReadEntry[]>;
   /** The revision at which the transaction began. */
   readonly base: number;
   /** The number of the revision that the merge makes. */
@@ -36,13 +36,13 @@ export interface Merging {
  * Each field is merged alone. It conflicts if somebody else has changed it since the transaction began, unless both have
  * written the same without looking. If there are conflicts, or something is stale, nothing of the result may be used.
  */
-export function merge({ head, mine, operations, readings, base, revision }: Merging): Merged {
+export function merge({ head, mine, operations, readSet, base, revision }: Merging): Merged {
   const conflicts: Conflict[] = [];
   const done: Placed[] = [];
   let tree = head;
   let stale: Conflict | undefined;
   const reread = (at: number): void => {
-    for (const reading of readings.get(at) ?? []) stale ??= outdated(tree, reading);
+    for (const entry of readSet.get(at) ?? []) stale ??= outdated(tree, entry);
   };
   for (const [at, operation] of operations.entries()) {
     reread(at);

@@ -1,4 +1,4 @@
-/** What `insert` takes: a tree of nodes, or ordinary JSON. */
+/** Checks the argument of `insert`, a tree of nodes or ordinary JSON, and splits it into levels. */
 import { isObject, shown } from '@muster/base';
 import { isDeepStrictEqual } from 'node:util';
 import { EngineError } from '../errors.ts';
@@ -48,7 +48,7 @@ export function wrongValue(rule: string, value: unknown): EngineError {
   return new EngineError('bad_options', { detail: `${rule}; got ${got}` });
 }
 
-/** What built-in objects such as a `Map`, a `Date` or `Headers` hold is not in their keys, so it would be lost. */
+/** The content of built-in objects such as a `Map`, a `Date` or `Headers` is not in their keys, so it would be lost. */
 function hidesContent(value: object): boolean {
   if (isPlain(value) || Array.isArray(value)) return false;
   if ([Promise, Map, Set, Error].some((kind) => value instanceof kind) || ArrayBuffer.isView(value)) return true;
@@ -82,7 +82,7 @@ export function levelOf(node: unknown, isAnyName: boolean = false): Level {
     typeof rest['parent'] === 'string' &&
     'revision' in rest;
   const others = Object.entries(rest).filter(([key]) => !(isRead && ['id', 'parent', 'revision'].includes(key)));
-  // In ordinary JSON, what can be no name or type is a field.
+  // In ordinary JSON, a value that cannot be a name or type is a field.
   const isNode = others.length === 0;
   const hasName = typeof name === 'string' && (isNode || isName(name));
   const hasType = typeof type === 'string' && (isNode || typeForm.test(type));

@@ -39,15 +39,18 @@ export interface Remove {
 
 export type Operation = Insert | Assign | Move | Remove;
 
-/** A place that needs no neighbours any more, so it means the same in every tree. */
-interface Spot {
+/** A position that needs no neighbours any more, so it means the same in every tree. */
+interface ResolvedPosition {
   readonly parent: string;
   readonly order: string;
 }
 
-/** The same operations with their places decided. These go into the log. */
+/** The same operations with their positions resolved. These go into the log. */
 export type Placed =
-  (Omit<Insert, 'place'> & { readonly at: Spot }) | Assign | (Omit<Move, 'place'> & { readonly at: Spot }) | Remove;
+  | (Omit<Insert, 'place'> & { readonly at: ResolvedPosition })
+  | Assign
+  | (Omit<Move, 'place'> & { readonly at: ResolvedPosition })
+  | Remove;
 
 /** @throws EngineError `not_found`, `bad_options` for an operation that is impossible in this tree */
 export function placed(tree: Tree, operation: Operation): Placed {

@@ -61,11 +61,11 @@ function between(before: string, after: string): string {
 
 /** Keys get long where insertions halve one gap again and again, so it compares by halves. */
 function sameDigits(one: string, other: string): number {
-  let [same, most] = [0, Math.min(one.length, other.length)];
-  while (same < most) {
-    const half = Math.ceil((same + most) / 2);
+  let [same, max] = [0, Math.min(one.length, other.length)];
+  while (same < max) {
+    const half = Math.ceil((same + max) / 2);
     if (one.slice(same, half) === other.slice(same, half)) same = half;
-    else most = half - 1;
+    else max = half - 1;
   }
   return same;
 }

@@ -1,6 +1,6 @@
 /**
- * The owner of a document: it answers questions, merges transactions, and keeps recent revisions. It decides purely;
- * what changes the document are events, which a durable actor records, or the in-process document applies at once.
+ * The owner of a document: it answers queries, merges transactions, and keeps recent revisions. It does no I/O. Only events change the
+ * document; a durable actor records them, and the in-process document applies them at once.
  */
 import { inspect } from 'node:util';
 import { EngineError } from '../errors.ts';
@@ -11,14 +11,14 @@ import type { Operation, Placed } from './operations.ts';
 import { applied, placed } from './operations.ts';
 import type { DocumentNode, Question } from './queries.ts';
 import { answer, nodeOf } from './queries.ts';
-import type { PackedReadings } from './readings.ts';
+import type { PackedReadSet } from './readings.ts';
 import { unpacked } from './readings.ts';
 import type { Scope } from './scope.ts';
 import { checkRead, checkWrite } from './scope.ts';
 import type { Tree } from './tree.ts';
 import { differences, emptyTree, insertRecord, pathIn, recordIn, removeRecord, subtreeIn, volatileId } from './tree.ts';
 
-/** A transaction as its client tells it: what it has done since the owner heard of it last. */
+/** A transaction as its client sends it: the operations since its last message. */
 export interface Draft {
   readonly id: string;
   /** The revision that it sees. `undefined`: it begins now. */
@@ -28,7 +28,7 @@ export interface Draft {
   readonly operations: readonly Operation[];
   readonly scope?: Scope | undefined;
   /** All that it has read. It comes with a commit, and with a question if the owner has lost the revision. */
-  readonly read?: PackedReadings | undefined;
+  readonly read?: PackedReadSet | undefined;
 }
 
 /** A change of a document. Each event makes the next revision. */
@@ -61,8 +61,8 @@ interface OpenDraft {
 
 /** Limits of the owner's memory: revisions, open transactions, and committed ones. */
 const recentRevisions = 256;
-const mostDrafts = 1_000;
-const mostCommits = 1_000;
+const maxDrafts = 1_000;
+const maxCommits = 1_000;
 
 export class DocumentOwner {
   #tree: Tree;
@@ -116,7 +116,7 @@ export class DocumentOwner {
     this.#drafts.delete(draft.id);
     if (open.base < this.#floor)
       throw new EngineError('conflict', { detail: `the document was restored after revision ${open.base}` });
-    // One that only reads has seen one revision, and takes its turn there.
+    // A transaction that only reads has seen one revision, and is serialized there.
     if (open.operations.length === 0 && draft.read === undefined) return undefined;
     const merged = this.#merged(open, draft);
     return merged.operations.length === 0 ? undefined : { is: 'commit', by: draft.id, operations: merged.operations };
@@ -127,8 +127,8 @@ export class DocumentOwner {
     const read = base === this.#revision && draft.base === base ? undefined : draft.read;
     if (read === 'all')
       throw new EngineError('conflict', { detail: 'this transaction has read so much that any change counts' });
-    const readings = read === undefined ? new Map() : unpacked(read);
-    const merged = merge({ head: this.#tree, mine, operations, readings, base, revision: this.#revision + 1 });
+    const readSet = read === undefined ? new Map() : unpacked(read);
+    const merged = merge({ head: this.#tree, mine, operations, readSet, base, revision: this.#revision + 1 });
     const { conflicts, stale } = merged;
     const [first] = conflicts;
     if (first !== undefined) {
@@ -161,7 +161,7 @@ export class DocumentOwner {
     const revision = this.#revision + 1;
     if (event.is === 'commit') {
       for (const operation of event.operations) this.#tree = applied(this.#tree, operation, revision);
-      remember(this.#commits, event.by, revision, mostCommits);
+      remember(this.#commits, event.by, revision, maxCommits);
     } else if (event.is === 'restore') {
       this.#tree = withScratch(kept ?? this.at(event.to), this.#tree);
       this.#floor = revision;
@@ -198,7 +198,7 @@ export class DocumentOwner {
       ? extended(known, operations.slice(known.operations.length - from), scope)
       : this.#begun(draft, isCommit);
     this.#drafts.delete(id);
-    remember(this.#drafts, id, open, mostDrafts);
+    remember(this.#drafts, id, open, maxDrafts);
     return open;
   }
 
@@ -246,9 +246,9 @@ export function withScratch(tree: Tree, other: Tree): Tree {
 }
 
 /** Adds an entry, and forgets the oldest if there are too many. */
-function remember<K, V>(map: Map<K, V>, key: K, value: V, most: number): void {
+function remember<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
   map.set(key, value);
-  if (map.size <= most) return;
+  if (map.size <= max) return;
   const [oldest] = map.keys();
   if (oldest !== undefined) map.delete(oldest);
 }

@@ -5,7 +5,7 @@ import type { Question } from './queries.ts';
 /** An answer of the owner; `again`: it does not know the transaction, and needs all of its operations. */
 export type OwnerReply = { readonly revision: number; readonly value: unknown } | { readonly again: true };
 
-/** The way to the owner of a document. */
+/** The connection to the owner of a document, in this process or on a cluster. */
 export interface DocumentPort {
   /** No message lies between, so no limit of messages applies. */
   readonly isLocal?: boolean;

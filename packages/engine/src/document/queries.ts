@@ -1,4 +1,4 @@
-/** Questions about a tree, which its owner answers. */
+/** Answers queries on a document's tree: nodes by id, children, descendants and paths. */
 import { createHash } from 'node:crypto';
 import { isInteger, isObject } from '@muster/base';
 import { EngineError } from '../errors.ts';
@@ -61,8 +61,8 @@ export type Question =
   /** Fixes the revision of a transaction. */
   | { readonly is: 'revision' };
 
-/** The most nodes in an answer. */
-export const mostNodes = 10_000;
+/** The maximum number of nodes in an answer. */
+export const maxNodes = 10_000;
 export const page = 1_000;
 
 export function hasNodes({ is }: Question): boolean {
@@ -107,14 +107,14 @@ export function answer(tree: Tree, question: Question, mayRead: MayRead): unknow
 }
 
 /** The id of a node that `ensure` makes, which is the same in all transactions. */
-export function ensuredId(parent: string, name: string, turn: number = 0): string {
-  const text = `${parent}/${name}${turn === 0 ? '' : `\n${turn}`}`;
+export function ensuredId(parent: string, name: string, attempt: number = 0): string {
+  const text = `${parent}/${name}${attempt === 0 ? '' : `\n${attempt}`}`;
   return createHash('sha256').update(text).digest('base64url').slice(0, 20);
 }
 
 /** Nodes that were renamed or moved keep their ids. There may be many, so it searches by halves. */
 function freeId(tree: Tree, parent: string, name: string): string {
-  const isTaken = (turn: number): boolean => recordIn(tree, ensuredId(parent, name, turn)) !== undefined;
+  const isTaken = (attempt: number): boolean => recordIn(tree, ensuredId(parent, name, attempt)) !== undefined;
   let [taken, free] = [-1, 0];
   while (isTaken(free)) [taken, free] = [free, free * 2 + 1];
   while (free - taken > 1) {
@@ -192,27 +192,27 @@ function* bounded(records: Iterable<NodeRecord>, path: string): Generator<NodeRe
   let count = 0;
   for (const record of records) {
     count += 1;
-    if (count > mostNodes)
+    if (count > maxNodes)
       throw new EngineError('bad_options', {
-        detail: `more than ${mostNodes} nodes have the path ${JSON.stringify(path)}; say how many you want, as in [#100], or read pages with \`descendants\``,
+        detail: `more than ${maxNodes} nodes have the path ${JSON.stringify(path)}; say how many you want, as in [#100], or read pages with \`descendants\``,
       });
     yield record;
   }
 }
 
-function* below(tree: Tree, id: string, levels: number, filter: Filter, most: number): Generator<NodeRecord> {
+function* below(tree: Tree, id: string, levels: number, filter: Filter, max: number): Generator<NodeRecord> {
   const top = recordIn(tree, id);
   if (top === undefined) throw missing(id);
   const { name, type, count, depth = levels, after } = filter;
-  if (count !== undefined && !isInteger(count, 1, mostNodes))
-    throw new EngineError('bad_options', { detail: `count must be 1 to ${mostNodes}; got ${String(count)}` });
+  if (count !== undefined && !isInteger(count, 1, maxNodes))
+    throw new EngineError('bad_options', { detail: `count must be 1 to ${maxNodes}; got ${String(count)}` });
   if (!(depth >= 1)) throw new EngineError('bad_options', { detail: `depth must be 1 or more; got ${String(depth)}` });
   // Most questions for a name are about children, where an index knows it.
   const all =
     depth === 1 && name !== undefined && name !== '' && after === undefined
       ? childrenNamed(tree, id, name)
       : walk(tree, top, depth, after);
-  let left = count ?? most;
+  let left = count ?? max;
   for (const record of all) {
     if (name !== undefined && name !== record.name) continue;
     if (type !== undefined && !isType(record.type, type)) continue;

@@ -1,6 +1,7 @@
 /**
- * What a transaction has read. Its client notes each question with a digest of the answer, and the owner asks them again when it merges.
- * If all answers are the same, the transaction would have done the same after all others. That needs no memory of the owner.
+ * The read set of a transaction, for optimistic concurrency. Its client notes each query with a digest of the answer, and the owner repeats
+ * the queries when it merges. If all answers are the same, the transaction would have done the same after all others. The owner needs no
+ * memory for that.
  */
 import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
@@ -14,22 +15,22 @@ import { pathIn, recordIn } from './tree.ts';
 import { givenFields, givenName, own, storedName, tagged } from './values.ts';
 
 /** One field of a node, or without `field` the names of all. */
-interface Look {
+interface FieldRead {
   readonly is: 'field';
   readonly id: string;
   readonly field?: string | undefined;
 }
 
 /** `at`: the number of operations that the transaction had made by then. */
-export type Reading = readonly [at: number, asked: Question | Look, digest: string];
+export type ReadEntry = readonly [at: number, asked: Question | FieldRead, digest: string];
 
-/** Readings as they travel: JSON, deflated if it is long. `all`: they are too many, so any change counts. */
-export type PackedReadings = Uint8Array | `[${string}]` | 'all';
+/** A read set as it travels: JSON, deflated if it is long. `all`: the reads are too many, so any change counts. */
+export type PackedReadSet = Uint8Array | `[${string}]` | 'all';
 
 const notFound = 'not found';
 
-export class Readings {
-  /** Digests by the JSON of the rest of their reading. */
+export class ReadSet {
+  /** Digests by the JSON of the rest of their entry. */
   readonly #digests: Map<string, string> = new Map();
 
   constructor() {
@@ -46,12 +47,12 @@ export class Readings {
 
   /** Fields that note which of them are looked at, also those that are not there. So others may change the rest. */
   watched(at: number, { id, fields }: DocumentNode): Fields {
-    const look = (field?: string): void =>
+    const noteRead = (field?: string): void =>
       this.#note(at, { is: 'field', id, field }, () => digestOf(lookAt(fields, field)));
     const looking =
       <T>(then: (target: Fields, key: string | symbol) => T) =>
       (target: Fields, key: string | symbol): T => {
-        if (typeof key === 'string') look(storedName(key));
+        if (typeof key === 'string') noteRead(storedName(key));
         return then(target, key);
       };
     return cloneableProxy<Fields>(
@@ -60,40 +61,40 @@ export class Readings {
         get: looking<unknown>(Reflect.get),
         has: looking(Reflect.has),
         getOwnPropertyDescriptor: looking(Reflect.getOwnPropertyDescriptor),
-        ownKeys: (target) => (look(), Reflect.ownKeys(target)),
+        ownKeys: (target) => (noteRead(), Reflect.ownKeys(target)),
       },
     );
   }
 
-  /** `room`: the bytes that they may take. */
-  pack(room: number): PackedReadings | undefined {
+  /** `maxBytes` limits the packed size. */
+  pack(maxBytes: number): PackedReadSet | undefined {
     if (this.#digests.size === 0) return undefined;
     const json = `[${Array.from(this.#digests, ([key, digest]) => `[${key},"${digest}"]`).join(',')}]` as const;
     if (json.length < 1_000) return json;
     const packed = deflateRawSync(json, { level: 1 });
-    return packed.length > room ? 'all' : packed;
+    return packed.length > maxBytes ? 'all' : packed;
   }
 
-  #note(at: number, asked: Question | Look, digest: () => string): void {
+  #note(at: number, asked: Question | FieldRead, digest: () => string): void {
     const key = `${at},${JSON.stringify(asked)}`;
     if (!this.#digests.has(key)) this.#digests.set(key, digest());
   }
 }
 
-/** The readings by the number of operations before them. */
-export function unpacked(packed: Exclude<PackedReadings, 'all'>): Map<number, Reading[]> {
-  const readings = new Map<number, Reading[]>();
+/** The reads by the number of operations before them. */
+export function unpacked(packed: Exclude<PackedReadSet, 'all'>): Map<number, ReadEntry[]> {
+  const readSet = new Map<number, ReadEntry[]>();
   const json = typeof packed === 'string' ? packed : inflateRawSync(packed).toString();
-  for (const reading of JSON.parse(json) as Reading[]) {
-    const others = readings.get(reading[0]);
-    if (others === undefined) readings.set(reading[0], [reading]);
+  for (const reading of JSON.parse(json) as ReadEntry[]) {
+    const others = readSet.get(reading[0]);
+    if (others === undefined) readSet.set(reading[0], [reading]);
     else others.push(reading);
   }
-  return readings;
+  return readSet;
 }
 
 /** The conflict, if this tree gives another answer. */
-export function outdated(tree: Tree, [, asked, digest]: Reading): Conflict | undefined {
+export function outdated(tree: Tree, [, asked, digest]: ReadEntry): Conflict | undefined {
   const id = 'id' in asked ? asked.id : asked.is === 'get' && asked.ids.length === 1 ? (asked.ids[0] ?? '') : '';
   const conflict = (field: string, theirs?: unknown): Conflict => {
     const where = recordIn(tree, id) === undefined ? id || 'a node' : pathIn(tree, id);
@@ -106,12 +107,12 @@ export function outdated(tree: Tree, [, asked, digest]: Reading): Conflict | und
 }
 
 /** Whether two trees differ in anything that was read. */
-export function differIn(read: PackedReadings, one: Tree, other: Tree): boolean {
+export function differIn(read: PackedReadSet, one: Tree, other: Tree): boolean {
   if (read === 'all') return one !== other;
   return [...unpacked(read).values()].flat().some(([, asked]) => digestIn(one, asked) !== digestIn(other, asked));
 }
 
-function digestIn(tree: Tree, asked: Question | Look): string {
+function digestIn(tree: Tree, asked: Question | FieldRead): string {
   if (asked.is === 'field') return digestOf(lookAt(recordIn(tree, asked.id)?.fields ?? {}, asked.field));
   try {
     const now = answer(tree, asked, () => undefined);

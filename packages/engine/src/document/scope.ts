@@ -1,4 +1,4 @@
-/** The parts of the document that a checkpoint has declared: `/machines/a`, `/machines/*`, each with all below it. */
+/** Keeps a step to the paths that it has declared in `reads` and `writes`, such as `/machines/a` or `/machines/*`, each with all below it. */
 import { EngineError } from '../errors.ts';
 import { nameIn } from './paths.ts';
 import type { Tree } from './tree.ts';

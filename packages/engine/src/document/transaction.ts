@@ -12,11 +12,11 @@ import type { DocumentNode, Question } from './queries.ts';
 import { ensuredId, hasNodes } from './queries.ts';
 import type { NodeRef } from './reader.ts';
 import { idOf, Reader } from './reader.ts';
-import { Readings } from './readings.ts';
+import { ReadSet } from './readings.ts';
 import type { Scope } from './scope.ts';
 import type { ChildPosition, Fields } from './tree.ts';
 import { rootId } from './tree.ts';
-import { Turns } from './turns.ts';
+import { OrderedSender } from './turns.ts';
 import type { Size } from './values.ts';
 import { copiedError, givenFields, storedFields } from './values.ts';
 
@@ -28,7 +28,7 @@ export interface Position {
   readonly after?: NodeRef | undefined;
 }
 
-export interface TransactionSeams {
+export interface TransactionOptions {
   readonly port: DocumentPort;
   /** Makes an id that no other node has. */
   readonly newId: () => string;
@@ -37,8 +37,8 @@ export interface TransactionSeams {
   readonly isReadOnly?: boolean | undefined;
   /** Its draft is committed together with a checkpoint, so `commit()` only ends it. Going back would miss an earlier commit. */
   readonly isOfCheckpoint?: boolean | undefined;
-  /** Where it notes what it reads. */
-  readonly readings?: Readings | undefined;
+  /** Records what it reads. */
+  readonly readSet?: ReadSet | undefined;
   /** Is told of each question and each change. */
   readonly onUse?: (() => void) | undefined;
   /** Gets the reply to each question while that is on its way. */
@@ -54,7 +54,7 @@ interface Answer {
 /** Levels of the value of a field: the event around it needs the others. */
 const fieldLevels = shallowLimits.depth - 6;
 
-/** The least that an operation needs in a message, without its id, name, type and fields. */
+/** The minimum bytes of an operation in a message, without its id, name, type and fields. */
 const sizes = {
   insert: { bytes: 26, items: 9 },
   set: { bytes: 6, items: 4 },
@@ -68,18 +68,18 @@ const sizes = {
  */
 export class Transaction extends Reader {
   readonly id: string;
-  readonly #seams: TransactionSeams;
+  readonly #options: TransactionOptions;
   readonly #operations: Operation[] = [];
   /** Number of operations that the owner has received. */
   #told: number = 0;
-  readonly #turns: Turns = new Turns();
+  readonly #sender: OrderedSender = new OrderedSender();
   /** By node, the `set` that can take more fields: it has not left this object, and no path has changed since. */
   readonly #sets: Map<string, Assign> = new Map();
   #size: Size = { bytes: 0, items: 0, levels: 0 };
-  readonly #readings: Readings;
+  readonly #readSet: ReadSet;
   /** Ids that `ensure` has found, by parent and name. */
   readonly #ensured: Map<string, string> = new Map();
-  /** Calls of `ensure` take turns, or two would make the same node. */
+  /** Calls of `ensure` run one at a time, or two would make the same node. */
   #ensuring: Promise<unknown> = Promise.resolve();
   /** Number of those calls that have not ended. */
   #unfinished: number = 0;
@@ -88,16 +88,16 @@ export class Transaction extends Reader {
   #hasMoved: boolean = false;
   /** A question has failed with it. Its caller may start again, so this transaction must not commit. */
   #conflict: EngineError | undefined;
-  /** What its commit has resolved with. The owner forgets commits after a while. */
+  /** The result of its commit. The owner forgets commits after a while. */
   #revision: number | undefined;
   #state: 'open' | 'committed' | 'aborted' = 'open';
 
   /** `before`: changes that it sees as its own. */
-  constructor(seams: TransactionSeams) {
+  constructor(options: TransactionOptions) {
     super();
-    this.#seams = seams;
-    this.#readings = seams.readings ?? new Readings();
-    this.id = seams.newId();
+    this.#options = options;
+    this.#readSet = options.readSet ?? new ReadSet();
+    this.id = options.newId();
   }
 
   /**
@@ -118,7 +118,7 @@ export class Transaction extends Reader {
       (place.before ?? place.after) === undefined &&
       top.name === '' &&
       (isBare || top.type === rootType);
-    const topId = isDocument ? rootId : this.#seams.newId();
+    const topId = isDocument ? rootId : this.#options.newId();
     const size = { ...this.#size };
     const operations: Operation[] = [];
     const open: { readonly id: string; readonly rest: Iterator<() => Level, undefined> }[] = [];
@@ -131,7 +131,7 @@ export class Transaction extends Reader {
     for (let level = open.at(-1); level !== undefined; level = open.at(-1)) {
       const { value: next } = level.rest.next();
       if (next === undefined) open.pop();
-      else add(next(), this.#seams.newId(), { parent: level.id });
+      else add(next(), this.#options.newId(), { parent: level.id });
     }
     this.#add(operations, size);
     return topId;
@@ -192,15 +192,15 @@ export class Transaction extends Reader {
     const { value, at } = await this.#answer(question, false);
     const nodes = typeof value === 'string' ? [] : (value as DocumentNode[]);
     const [node] = nodes;
-    if (node !== undefined) this.#readings.answered(at, question, nodes);
+    if (node !== undefined) this.#readSet.answered(at, question, nodes);
     if (nodes.length > 1) throw new EngineError('ambiguous', { detail: path });
     const id = node?.id ?? (typeof value === 'string' ? value : ensuredId(parent, name));
     const isCurrent = at === this.#operations.length;
     if (node === undefined) {
       levelOf({ name, type });
       this.#do({ do: 'insert', id, type, name, fields: {}, place: { parent } });
-      // Who has made the node does not matter, as long as it is the only one.
-      this.#readings.answered(this.#operations.length, question, [{ id }]);
+      // It does not matter which transaction has made the node, as long as it is the only one.
+      this.#readSet.answered(this.#operations.length, question, [{ id }]);
     }
     if (isCurrent) this.#ensured.set(`${parent}/${name}`, id);
     return id;
@@ -215,8 +215,8 @@ export class Transaction extends Reader {
     if (this.#state === 'aborted') throw new EngineError('bad_options', { detail: 'the transaction was aborted' });
     this.#checkEnsured();
     this.#state = 'committed';
-    // What earlier questions read counts too.
-    return await this.#turns.take(
+    // The reads of earlier questions count too.
+    return await this.#sender.take(
       async () => (this.#revision ??= await this.#commit()),
       () => true,
     );
@@ -224,11 +224,11 @@ export class Transaction extends Reader {
 
   async #commit(): Promise<number> {
     if (this.#conflict !== undefined) throw this.#conflict;
-    if (this.#seams.isOfCheckpoint) return this.#base ?? 0;
-    const first = await this.#seams.port.commit(this.draft());
+    if (this.#options.isOfCheckpoint) return this.#base ?? 0;
+    const first = await this.#options.port.commit(this.draft());
     if (typeof first === 'number') return first;
     this.#told = 0;
-    const second = await this.#seams.port.commit(this.draft());
+    const second = await this.#options.port.commit(this.draft());
     if (typeof second === 'number') return second;
     throw new EngineError('unavailable', { detail: 'the owner has forgotten the transaction twice' });
   }
@@ -237,10 +237,10 @@ export class Transaction extends Reader {
   async abort(): Promise<void> {
     if (this.#state === 'aborted' || (this.#state === 'committed' && this.#conflict === undefined)) return;
     this.#state = 'aborted';
-    if (this.#base !== undefined) await this.#seams.port.abort(this.id);
+    if (this.#base !== undefined) await this.#options.port.abort(this.id);
   }
 
-  /** What a commit needs: the operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
+  /** The draft for a commit: the operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
   draft(whole: boolean = false): Draft {
     // Under its own id, the owner may still have the operations that questions have carried.
     if (this.#state === 'aborted') return { id: `${this.id}-aborted`, from: 0, operations: [] };
@@ -255,19 +255,19 @@ export class Transaction extends Reader {
       });
   }
 
-  #draft(whole: boolean, hasReadings: boolean, to?: number): Draft {
+  #draft(whole: boolean, hasReadSet: boolean, to?: number): Draft {
     const from = whole ? 0 : this.#told;
-    const { scope, port } = this.#seams;
-    // The size is a lower bound, so much of the room stays free.
-    const room = port.isLocal ? Infinity : Math.max(1_024, (valueLimits.bytes - this.#size.bytes) / 3);
-    const read = hasReadings ? this.#readings.pack(room) : undefined;
+    const { scope, port } = this.#options;
+    // The size is a lower bound, so a wide margin stays free.
+    const maxReadBytes = port.isLocal ? Infinity : Math.max(1_024, (valueLimits.bytes - this.#size.bytes) / 3);
+    const read = hasReadSet ? this.#readSet.pack(maxReadBytes) : undefined;
     this.#sets.clear();
     const operations = this.#operations.slice(from, to);
     return { id: this.id, base: this.#base, from, operations, ...(scope && { scope }), ...(read && { read }) };
   }
 
   protected override async ask(question: Question): Promise<unknown> {
-    const { isReadOnly } = this.#seams;
+    const { isReadOnly } = this.#options;
     const { value, at } = await this.#answer(question, !isReadOnly);
     if (!hasNodes(question)) return value;
     return (value as (DocumentNode | undefined)[]).map(
@@ -275,26 +275,26 @@ export class Transaction extends Reader {
         node &&
         (isReadOnly
           ? { ...node, fields: givenFields(node.fields) }
-          : cloneableNode(node, this.#readings.watched(at, node))),
+          : cloneableNode(node, this.#readSet.watched(at, node))),
     );
   }
 
-  /** `isNoted`: whether the answer is among the readings before the next turn, which may be the commit. */
+  /** `isNoted`: whether the answer is in the read set before the next message, which may be the commit. */
   async #answer(question: Question, isNoted: boolean): Promise<Answer> {
     this.#check();
     const at = this.#operations.length;
     this.#sets.clear();
     // The first question travels alone, and so does one that carries operations: an earlier one that is repeated must not see those,
     // and later ones would carry them again.
-    const reply = this.#turns.take(
+    const reply = this.#sender.take(
       async () => {
         const answer = await (this.#base === undefined ? this.#sendFirst(question, at) : this.#send(question, at));
-        if (isNoted) this.#readings.answered(at, question, answer.value);
+        if (isNoted) this.#readSet.answered(at, question, answer.value);
         return answer;
       },
       () => at > this.#told || this.#base === undefined,
     );
-    this.#seams.onAsk?.(reply);
+    this.#options.onAsk?.(reply);
     return await reply;
   }
 
@@ -312,18 +312,18 @@ export class Transaction extends Reader {
   /** `at`: the number of its operations when it was asked. */
   async #send(question: Question, at: number): Promise<Answer> {
     const hasBase = this.#base !== undefined;
-    const send = async (whole: boolean, hasReadings: boolean): Promise<OwnerReply> => {
-      this.#hasMoved ||= hasReadings;
-      const draft = this.#draft(whole, hasReadings, at);
+    const send = async (whole: boolean, hasReadSet: boolean): Promise<OwnerReply> => {
+      this.#hasMoved ||= hasReadSet;
+      const draft = this.#draft(whole, hasReadSet, at);
       try {
-        // Only readings let the owner go on with a newer revision, even if there are none.
-        return await this.#seams.port.ask(question, hasReadings ? { read: '[]', ...draft } : draft);
+        // Only a read set lets the owner go on with a newer revision, even if it is empty.
+        return await this.#options.port.ask(question, hasReadSet ? { read: '[]', ...draft } : draft);
       } catch (error) {
         const code = error instanceof EngineError ? error.code : undefined;
-        if (code === 'gone' && !hasReadings && !this.#seams.isReadOnly) return send(true, true);
+        if (code === 'gone' && !hasReadSet && !this.#options.isReadOnly) return send(true, true);
         if (code === 'conflict') this.#conflict = error as EngineError;
         // That something is not there is an answer as well.
-        if (code === 'not_found' && hasBase) this.#readings.missed(at, question);
+        if (code === 'not_found' && hasBase) this.#readSet.missed(at, question);
         throw error;
       }
     };
@@ -367,7 +367,7 @@ export class Transaction extends Reader {
 
   /** The operation with values of its own; adds it to `size`. @throws EngineError `bad_options` if no message can carry that */
   #copied(operation: Operation, size: Size): Operation {
-    const { isLocal } = this.#seams.port;
+    const { isLocal } = this.#options.port;
     const other = (value: object): unknown =>
       isLocal ? structuredClone(value) : value instanceof Error ? copiedError(value) : value;
     const limits = isLocal ? undefined : valueLimits;
@@ -394,7 +394,7 @@ export class Transaction extends Reader {
   }
 
   #check(): void {
-    this.#seams.onUse?.();
+    this.#options.onUse?.();
     if (this.#state !== 'open') throw new EngineError('bad_options', { detail: `the transaction was ${this.#state}` });
   }
 }

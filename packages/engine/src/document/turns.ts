@@ -1,16 +1,16 @@
-/** The most questions of one transaction that are on their way. The owner's mailbox also has to take the messages of its run. */
-const mostAtOnce = 64;
+/** The maximum number of one transaction's questions in flight. The owner's mailbox also has to take the messages of its run. */
+const maxInFlight = 64;
 
-interface Turn {
+interface Pending {
   readonly leave: () => Promise<unknown>;
   readonly isAlone: () => boolean;
 }
 
-/** Lets the messages of a transaction leave in their order, a few at a time. */
-export class Turns {
-  /** Those that wait: the newest in their order, and the older ones in reverse. */
-  readonly #newer: Turn[] = [];
-  #older: Turn[] = [];
+/** Sends the messages of a transaction in order, with a bounded number in flight. */
+export class OrderedSender {
+  /** The messages that wait: the newest in their order, and the older ones in reverse. */
+  readonly #newer: Pending[] = [];
+  #older: Pending[] = [];
   #underWay: number = 0;
   #isHeld: boolean = false;
 
@@ -23,16 +23,16 @@ export class Turns {
   }
 
   #next(): void {
-    while (!this.#isHeld && this.#underWay < mostAtOnce) {
+    while (!this.#isHeld && this.#underWay < maxInFlight) {
       if (this.#older.length === 0) this.#older = this.#newer.splice(0).toReversed();
-      const turn = this.#older.at(-1);
-      if (turn === undefined) return;
-      const isAlone = turn.isAlone();
+      const pending = this.#older.at(-1);
+      if (pending === undefined) return;
+      const isAlone = pending.isAlone();
       if (isAlone && this.#underWay > 0) return;
       this.#older.pop();
       this.#isHeld = isAlone;
       this.#underWay += 1;
-      void turn.leave().then(() => {
+      void pending.leave().then(() => {
         this.#isHeld = false;
         this.#underWay -= 1;
         return this.#next();

@@ -1,4 +1,4 @@
-/** The values of fields: their copies, their sizes, and a form of them that JSON can hold. */
+/** Copies and measures the values of fields, and converts them to a form that JSON can hold. */
 // oxlint-disable no-restricted-globals -- dates are values here, and no time is read
 import { isObject } from '@muster/base';
 import { largeLimits, shallowLimits, unfitField, type ValueLimits } from '@muster/rexi';
@@ -13,7 +13,7 @@ export function isPlain(value: unknown): value is Fields {
   return prototype === null || (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, 'isPrototypeOf'));
 }
 
-/** What an object inherits, such as `constructor`, is no field. */
+/** Inherited properties, such as `constructor`, are no fields. */
 export function own<T>(record: Readonly<Record<string, T>> | undefined, key: string): T | undefined {
   return record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined;
 }
@@ -40,7 +40,7 @@ export function canBeKey(key: string): boolean {
   return unfitField(key, shallowLimits.keyBytes) === undefined;
 }
 
-/** The least that values need in a message. */
+/** The minimum size of values in a message. */
 export interface Size {
   bytes: number;
   items: number;
@@ -203,7 +203,7 @@ export function tagged(value: unknown, other: (value: unknown) => unknown): unkn
   return tag(value);
 }
 
-/** The way back. @throws for what `tagged` has not made */
+/** The inverse of `tagged`. @throws for a value that `tagged` has not made */
 export function untagged(value: unknown): unknown {
   if (!Array.isArray(value)) return value;
   const [kind, content] = value as [string, never];

@@ -1,4 +1,4 @@
-/** Gives XML to the parser. That reads no other file, and limits what entities may add. */
+/** Parses XML safely: the parser reads no other file, and limits what entities may add. */
 import type { Element } from 'slimdom';
 import { parseXmlDocument } from 'slimdom';
 import { EngineError } from '../errors.ts';

@@ -22,7 +22,7 @@ const textAttribute = '@text';
 /** The texts before, between and behind the children of an element that has both. None: its `text` was an attribute. */
 const textParts = '@texts';
 /** Deeper elements are not indented further, or the size would grow with the square of the depth. */
-const mostIndents = 32;
+const maxIndents = 32;
 
 /**
  * Writes a node with all below it.
@@ -56,7 +56,7 @@ function* written({ type, name, fields, children }: Level, depth: number, isInTe
   const hasParts = areParts(given, children.length, isInText) && given.join('').trim() === whole;
   const parts = hasParts ? given : hasText ? [text] : [];
   // White space would become a part of the text.
-  const line = (level: number): string => (hasText || isInText ? '' : `\n${'  '.repeat(Math.min(level, mostIndents))}`);
+  const line = (level: number): string => (hasText || isInText ? '' : `\n${'  '.repeat(Math.min(level, maxIndents))}`);
   const hasEmptyName = name === '' && own(fields, 'name') === '';
   let head = tag + (isTag || type === '' ? '' : attribute('_type', type));
   if (name !== '' || hasEmptyName) head += attribute('name', name);

@@ -4,13 +4,13 @@ import { types } from 'node:util';
 import type { Checkpoint } from './registration.ts';
 import { orderOf } from './versions.ts';
 
-/** What a node says of the code of a job. */
+/** A node's fingerprint of the code of a job. */
 export interface CodePrint {
   /** The hash of its text, which is all that earlier releases know. It changes with nearly all of the module. */
   readonly code: string;
   /** The hash of the code that it uses. */
   readonly parsed?: string | undefined;
-  /** What its author states instead. */
+  /** The version that its author states instead. */
   readonly version?: string | undefined;
 }
 
@@ -83,7 +83,7 @@ function canonical(value: unknown, buffers: Uint8Array[]): string {
   return `{${sorted.map(([key, inner]) => `${JSON.stringify(key)}:${canonical(inner, buffers)}`).join()}}`;
 }
 
-/** What happens to a completed checkpoint that has changed. */
+/** How to treat a completed checkpoint that has changed. */
 export type Treatment = 'again' | 'keep' | 'refuse';
 
 export interface Change {
@@ -98,9 +98,9 @@ export interface Change {
 }
 
 export interface Changes {
-  /** What has changed, by the names of completed checkpoints, in their order. */
+  /** The changes, by the names of completed checkpoints, in their order. */
   readonly changed: ReadonlyMap<string, Change>;
-  /** Completed checkpoints of which nobody can tell, since an earlier release knew their code only together with its module. */
+  /** Completed checkpoints that may have changed, since an earlier release knew their code only together with its module. */
   readonly doubted: ReadonlySet<string>;
   /** Checkpoints whose code or version is known better now. */
   readonly renewed: readonly Completed[];

@@ -1,5 +1,5 @@
 /**
- * One execution as a state machine: it takes what happened, and says what to do. Its states:
+ * Schedules the steps of one execution of a workflow. It is a pure state machine, which takes events and returns effects. A step's states:
  *
  *     waiting ──> running ──> committing ──> done
  *        ^           │  └──> stopping ──> cancelled
@@ -47,7 +47,7 @@ export interface ExecutionOptions {
 }
 
 /** Maximum number of repetitions after a lost node, or a conflict with somebody outside of the run. */
-export const mostRepetitions: number = 3;
+export const maxRepetitions: number = 3;
 
 interface Step {
   state: StepState;
@@ -80,13 +80,10 @@ export class Execution {
       steps.map(({ name, does }) => {
         const state = ({ keep: 'done', run: 'waiting', hold: 'held' } as const)[does];
         const retries = options.retries.get(name) ?? 0;
-        return [
-          name,
-          { name, state, attempt: 0, retries, repetitions: mostRepetitions, seen: 0, missing: 0, next: [] },
-        ];
+        return [name, { name, state, attempt: 0, retries, repetitions: maxRepetitions, seen: 0, missing: 0, next: [] }];
       }),
     );
-    // A checkpoint that was added in the middle may have completed ones behind it. What waits for those waits for it too.
+    // A checkpoint that was added in the middle may have completed ones behind it. Steps that wait for those wait for it too.
     const awaited = new Map<string, ReadonlySet<Step>>();
     for (const { name, after } of steps) {
       const step = this.#step(name);
@@ -180,8 +177,8 @@ export class Execution {
 
   #go(): Effect[] {
     const effects: Effect[] = [];
-    const most = this.mayStart ? this.#options.concurrency : 0;
-    while (this.#active < most) {
+    const max = this.mayStart ? this.#options.concurrency : 0;
+    while (this.#active < max) {
       const step = this.#ready.shift();
       if (step === undefined) break;
       step.state = 'running';

@@ -48,7 +48,7 @@ export interface StartingPoint {
   readonly why: string;
 }
 
-/** What a checkpoint has changed outside of the document. */
+/** The effects of a checkpoint outside of the document. */
 interface Outside {
   readonly name: string;
   readonly resources: readonly string[];
@@ -58,7 +58,7 @@ export interface Planning extends Known {
   readonly completed: readonly (Known['completed'][number] & { readonly undo?: Outside | undefined })[];
   /** In the order in which they are undone. */
   readonly begun?: readonly Outside[] | undefined;
-  /** Checkpoints that an execution has undone before it was stopped on its way back. */
+  /** Checkpoints that an execution has undone before it was stopped during its rollback. */
   readonly undone?: readonly string[] | undefined;
 }
 
@@ -79,10 +79,10 @@ function refusalOf(changes: readonly Change[]): EngineError {
 }
 
 function adviceOn(changes: readonly Change[]): string {
-  const usual = engineCodes.changed.todo;
-  if (!changes.some(({ isGone }) => isGone)) return usual;
+  const defaultAdvice = engineCodes.changed.todo;
+  if (!changes.some(({ isGone }) => isGone)) return defaultAdvice;
   const rename = 'If you have renamed one, give it its old name again, or its work is done twice.';
-  if (!changes.some(({ mayBeRenamed }) => mayBeRenamed)) return `${rename} ${usual}`;
+  if (!changes.some(({ mayBeRenamed }) => mayBeRenamed)) return `${rename} ${defaultAdvice}`;
   return `${rename} Accept only one that you have removed. To undo them and all later ones first, pass \`changed: 'again'\` or \`--changed again\`.`;
 }
 
@@ -159,7 +159,7 @@ function placeOf({ checkpoints, completed }: Known, from: string, repeats: boole
 
 function obstacle({ checkpoints, completed, undone = [] }: Planning, from: string, first: Break): string | undefined {
   const valid = new Set(completed.slice(0, first.at).map(({ name }) => name));
-  // A command that was stopped on its way back can be repeated, although it has undone what `from` waits for.
+  // A command that was stopped during its rollback can be repeated, although it has undone what `from` waits for.
   if (first.at === completed.length) for (const name of undone) valid.add(name);
   if (valid.has(from) || completed[first.at]?.name === from) return undefined;
   const missing = checkpoints.find(({ name }) => name === from)?.after.find((name) => !valid.has(name));
@@ -182,7 +182,7 @@ function listed(names: readonly string[]): string {
 }
 
 function asText({ steps, undo, clean, restore }: Omit<Plan, 'toString'>, whyUndone: string): string {
-  const width = steps.reduce((most, { name }) => Math.max(most, name.length), 0);
+  const width = steps.reduce((max, { name }) => Math.max(max, name.length), 0);
   const reason = (why: string): string => (why === '' ? '' : `  (${why})`);
   return [
     ...clean.map((name) => `undo  what ${name} has half done`),

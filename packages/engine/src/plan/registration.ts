@@ -68,9 +68,9 @@ export const aName: Rule = {
 };
 const names: Rule = { holds: (value) => Array.isArray(value) && value.every(aName.holds), is: 'a list of names' };
 const paths: Rule = { holds: (value) => Array.isArray(value) && value.every(aText.holds), is: 'a list of paths' };
-const milliseconds = (least: number): Rule => ({
-  holds: (value) => typeof value === 'number' && value >= least && value < 2 ** 31,
-  is: `${least} or more milliseconds, and less than 24 days`,
+const milliseconds = (min: number): Rule => ({
+  holds: (value) => typeof value === 'number' && value >= min && value < 2 ** 31,
+  is: `${min} or more milliseconds, and less than 24 days`,
 });
 const rules: Rules<CheckpointOptions> = {
   job: aText,
@@ -89,7 +89,7 @@ const rules: Rules<CheckpointOptions> = {
   writes: paths,
   resources: names,
 };
-/** The checkpoints of a run in their order. It decides purely, and never changes partly. */
+/** Collects the checkpoints that a workflow registers, and computes which waits for which. It does no I/O, and a refused call changes nothing. */
 export class Registrations {
   #list: readonly (readonly [name: string, CheckpointOptions])[] = [];
 
@@ -186,7 +186,7 @@ function disturbance(one: Checkpoint, other: Checkpoint): string | undefined {
   return read === undefined ? undefined : `one reads ${read}, and the other writes it`;
 }
 
-/** A loop may change a value anew for each checkpoint. What cannot travel stays as it is, and is refused later. */
+/** A loop may change a value anew for each checkpoint. A value that cannot be sent stays as it is, and is refused later. */
 export function copyOf<T>(value: T): T {
   checkShared(value); // Also within instances, which are not copied but hashed.
   return storedFields({ value }, { bytes: 0, items: 0, levels: 0 }, (other) => other)['value'] as T;

@@ -1,10 +1,10 @@
-/** One attempt of a checkpoint, in the process that runs it. */
+/** Runs one attempt of a workflow's step inside its executor, and reports its progress, log lines and result. */
 import { shortened } from '@muster/base/text';
 import { orUndefined, systemClock, systemEntropy, type Entropy, type Timer } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import { types } from 'node:util';
 import type { Draft } from '../document/owner.ts';
-import { Readings, type PackedReadings } from '../document/readings.ts';
+import { ReadSet, type PackedReadSet } from '../document/readings.ts';
 import type { Scope } from '../document/scope.ts';
 import { Transaction } from '../document/transaction.ts';
 import { EngineError } from '../errors.ts';
@@ -43,7 +43,7 @@ export interface CheckpointContext extends Omit<
 }
 
 /** Asks the job of a checkpoint for one attempt. */
-export interface RunOrder {
+export interface RunRequest {
   readonly do: 'run';
   readonly attempt: Attempt;
   readonly args: unknown;
@@ -51,7 +51,7 @@ export interface RunOrder {
   readonly isDryRun: boolean;
   /** A node of 0.6 needs this list. */
   readonly before: readonly [];
-  /** Nobody needs what the function returns. */
+  /** The engine does not need the function's return value. */
   readonly dropsValue?: boolean;
   readonly secrets?: Readonly<Record<string, string>>;
   /** If it fails, it says so in a notice and waits to be killed. Work that it has begun must not go on beside what undoes it. */
@@ -63,7 +63,7 @@ export interface RunOrder {
 }
 
 /** Asks the job of a checkpoint for the lines that an attempt has left on its node. */
-export interface LinesOrder extends Cursor {
+export interface LinesRequest extends Cursor {
   readonly do: 'lines';
   readonly attempt: Attempt;
   readonly isLast: boolean;
@@ -76,8 +76,8 @@ export interface Outcome {
   readonly draft: Draft | undefined;
   readonly value: unknown;
   readonly error: FailureText | undefined;
-  /** What it has read of the document. */
-  readonly read?: PackedReadings;
+  /** Its read set. */
+  readonly read?: PackedReadSet;
   /** The code that has run. */
   readonly ran?: { readonly parsed: string | undefined; readonly version: string | undefined };
   /** Its last lines. */
@@ -98,18 +98,18 @@ export interface Notice {
   readonly error?: FailureText;
 }
 
-/** Milliseconds between two looks for new lines, and the number of looks after which a notice is sent in any case. */
-const lookMs = 100;
-const quietLooks = 5;
+/** Milliseconds between two polls for new lines, and the number of polls after which a notice is sent in any case. */
+const pollMs = 100;
+const quietPolls = 5;
 
-/** The most characters of a text about progress. */
-const mostText = 1_000;
+/** The maximum number of characters in a text about progress. */
+const maxTextLength = 1_000;
 
-/** The most bytes that a run keeps of what one checkpoint has read. */
-const mostRead = 32_768;
+/** The maximum bytes of one checkpoint's read set that a run keeps. */
+const maxReadBytes = 32_768;
 
-export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<readonly SpooledLine[]> {
-  return await readSpool(spoolsOf(ctx), order.attempt, order, order.isLast);
+export async function linesOf(request: LinesRequest, ctx: JobContext): Promise<readonly SpooledLine[]> {
+  return await readSpool(spoolsOf(ctx), request.attempt, request, request.isLast);
 }
 
 /** The context of a job whose process can be kept from further jobs. */
@@ -122,16 +122,16 @@ type Asking = Spoiling &
 /** Runs the function of a checkpoint once. `runsScripts`: its process ends with it, so an open connection is no pool for later jobs. */
 export async function perform(
   run: (args: unknown, ctx: CheckpointContext) => unknown,
-  order: RunOrder,
+  request: RunRequest,
   ctx: Asking,
   runsScripts: boolean,
 ): Promise<Outcome> {
-  const { attempt, args, scope, isDryRun, dropsValue = false, secrets = {}, takesLeft = false } = order;
+  const { attempt, args, scope, isDryRun, dropsValue = false, secrets = {}, takesLeft = false } = request;
   const spool = new Spool(spoolsOf(ctx), { ...attempt, isDryRun }, formsOf(secrets));
   ctx.report?.({ is: 'began', number: attempt.attempt, series: `${attempt.run}/${attempt.checkpoint}` });
   if (takesLeft) await spool.takeLeft();
   const output = Output.capture(spool, () => ctx.watchWork?.(false));
-  const killedAt = systemClock.now() + (order.timeout ?? Infinity);
+  const killedAt = systemClock.now() + (request.timeout ?? Infinity);
   const notices = new Notices(spool, (notice) => {
     reportLines(ctx, notice.news ?? []);
     ctx.progress(notice);
@@ -162,9 +162,9 @@ export async function perform(
     };
   };
   const [lateWork, anyWork] = [watch(!runsScripts), watch(false)];
-  const readings = new Readings();
-  const seams = { readings, port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse, onAsk };
-  const document = new Transaction(seams);
+  const readSet = new ReadSet();
+  const options = { readSet, port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse, onAsk };
+  const document = new Transaction(options);
   const { signal, ref, trace, node, shard, deadline, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
@@ -192,7 +192,7 @@ export async function perform(
   let left = '';
   let result: Omit<Outcome, 'lines'>;
   try {
-    // The first notice leaves at the end of this turn. It tells the engine where to look if the function blocks.
+    // The first notice leaves at the end of this tick. It tells the engine where to look if the function blocks.
     if (output !== undefined) await nextTurn();
     signal.throwIfAborted();
     const ends = [run(args, context), ...(output ? [refuseInput(anyWork, returned.signal)] : [])];
@@ -203,19 +203,19 @@ export async function perform(
       });
     if (output !== undefined) {
       isUsed = false;
-      // Node tells of a rejection only at the end of a turn.
+      // Node reports a rejection only at the end of a tick.
       await nextTurn();
       left = await awaitLateWork(lateWork, Math.min(lateMs, (killedAt - systemClock.now()) / 2));
     }
     if (output !== undefined && output.exitCode !== 0)
       throw new EngineError('failed', { detail: `the checkpoint has set process.exitCode to ${output.exitCode}` });
-    const read = readings.pack(mostRead) ?? '[]';
+    const read = readSet.pack(maxReadBytes) ?? '[]';
     result = { draft: document.draft(true), read, value: dropsValue ? undefined : value, error: undefined };
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };
   }
   if (result.error !== undefined) tellNode(result.error);
-  const error = order.awaitsKill === true ? result.error : undefined;
+  const error = request.awaitsKill === true ? result.error : undefined;
   if ((signal.aborted || error !== undefined) && output !== undefined) {
     output.flush(true);
     if (error !== undefined) notices.fail(error);
@@ -247,7 +247,7 @@ class Notices {
   #count: number = 0;
   #timer: Timer | undefined;
   #quiet: number = 0;
-  /** The last notice has lines, and none may replace it before the next look. */
+  /** The last notice has lines, and none may replace it before the next poll. */
   #hasNews: boolean = false;
 
   constructor(spool: Spool, send: (notice: Notice) => void) {
@@ -263,7 +263,7 @@ class Notices {
     this.#progress = {
       ...this.#progress,
       ...(isNumber && { percent: Math.min(100, Math.max(0, percent)) }),
-      ...(text !== undefined && { text: shortened(masked(shown(text), this.#spool.forms), mostText) }),
+      ...(text !== undefined && { text: shortened(masked(shown(text), this.#spool.forms), maxTextLength) }),
     };
     if (!this.#hasNews) this.#tell();
   }
@@ -275,22 +275,22 @@ class Notices {
 
   /** Its lines arrive even if the result cannot travel. */
   end(): void {
-    this.#look();
+    this.#poll();
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
   #later(): void {
-    this.#timer = systemClock.after(lookMs, () => {
+    this.#timer = systemClock.after(pollMs, () => {
       this.#quiet += 1;
-      this.#look();
+      this.#poll();
       this.#later();
     });
   }
 
-  #look(): void {
+  #poll(): void {
     const { lines, count } = this.#spool.news();
-    const isDue = count > this.#count || this.#hasNews || this.#quiet >= quietLooks;
+    const isDue = count > this.#count || this.#hasNews || this.#quiet >= quietPolls;
     this.#count = count;
     this.#hasNews = lines.length > 0;
     if (isDue) this.#tell(lines);
@@ -298,7 +298,7 @@ class Notices {
 
   #tell(news: readonly SpooledLine[] = []): void {
     this.#quiet = 0;
-    this.#send({ ...this.#progress, lines: this.#count, news, nextMs: lookMs * quietLooks });
+    this.#send({ ...this.#progress, lines: this.#count, news, nextMs: pollMs * quietPolls });
   }
 }
 

@@ -5,7 +5,7 @@ import { job } from '@muster/worker/jobs';
 import type { Code, LoadedFiles } from '../code/code-hash.ts';
 import { callerFile, rememberSource, textHash } from '../code/text-hash.ts';
 import type { CodePrint } from '../plan/changes.ts';
-import type { CheckpointContext, LinesOrder, RunOrder, Spoiling } from './attempt.ts';
+import type { CheckpointContext, LinesRequest, RunRequest, Spoiling } from './attempt.ts';
 import { linesOf, perform, textOf } from './attempt.ts';
 import type { Reporting } from './reports.ts';
 
@@ -20,13 +20,13 @@ export interface CheckpointSettings {
 }
 
 /** Asks for the hashes of its code, and checks these arguments. */
-export interface DescribeOrder {
+export interface DescribeRequest {
   readonly do: 'describe';
   readonly args: readonly unknown[];
 }
 
 /** A request of the engine to the job of a checkpoint. */
-export type CheckpointOrder = DescribeOrder | RunOrder | LinesOrder;
+export type CheckpointRequest = DescribeRequest | RunRequest | LinesRequest;
 
 export interface Description extends CodePrint {
   readonly problems: readonly (string | undefined)[];
@@ -36,10 +36,10 @@ export interface Description extends CodePrint {
 export type CheckpointJob<Args = never, Result = unknown> = {
   /** With the context of a checkpoint, as in a unit test, this is its own function. */
   readonly run: (args: Args, ctx: CheckpointContext) => Result;
-} & ReturnType<typeof job<CheckpointOrder, Promise<unknown>>>;
+} & ReturnType<typeof job<CheckpointRequest, Promise<unknown>>>;
 
-/** What a node tells a checkpoint when it loads the jobs module. */
-interface Place {
+/** A node passes this to a checkpoint when it loads the jobs module. */
+interface LoadContext {
   readonly name: string;
   readonly files: (() => Promise<LoadedFiles>) | undefined;
 }
@@ -99,15 +99,15 @@ export function checkpoint(
   const source = work.toString();
   const file = callerFile(checkpoint);
   rememberSource(file, source);
-  const runAt = (place?: Place) => {
+  const runAt = (loaded?: LoadContext) => {
     const parsed = async (): Promise<string | undefined> =>
-      place?.files && ((await codeIn(place.files)).hashOf(place.name) ?? textHash(file, source));
-    return async (order: CheckpointOrder, ctx: JobContext): Promise<unknown> => {
-      if (order.do !== 'run') (ctx as Reporting).report?.({ is: 'own' });
-      if (order.do === 'lines') return linesOf(order, ctx);
+      loaded?.files && ((await codeIn(loaded.files)).hashOf(loaded.name) ?? textHash(file, source));
+    return async (request: CheckpointRequest, ctx: JobContext): Promise<unknown> => {
+      if (request.do !== 'run') (ctx as Reporting).report?.({ is: 'own' });
+      if (request.do === 'lines') return linesOf(request, ctx);
       const stated = version === undefined ? undefined : String(version);
-      if (order.do === 'describe') {
-        const problems = order.args.map((args) => problemOf(check, args));
+      if (request.do === 'describe') {
+        const problems = request.args.map((args) => problemOf(check, args));
         return {
           code: textHash(file, source),
           parsed: await parsed(),
@@ -117,33 +117,33 @@ export function checkpoint(
       }
       // This process may have other code than the one that has described the checkpoint.
       const ran = { parsed: await parsed().catch(() => undefined), version: stated };
-      const code = ran.parsed === undefined ? undefined : place?.files && (await codeIn(place.files));
+      const code = ran.parsed === undefined ? undefined : loaded?.files && (await codeIn(loaded.files));
       await code?.files.hold?.();
-      const runsScripts = place !== undefined && code?.runsScripts(place.name) === true;
+      const runsScripts = loaded !== undefined && code?.runsScripts(loaded.name) === true;
       const outcome = await perform(
         work as (args: unknown, ctx: CheckpointContext) => unknown,
-        { ...order, timeout: Math.min(order.timeout ?? Infinity, limits?.wall || Infinity) },
+        { ...request, timeout: Math.min(request.timeout ?? Infinity, limits?.wall || Infinity) },
         ctx,
         runsScripts,
       );
       if (runsScripts)
         (ctx as Spoiling).spoilProcess?.(
-          `the checkpoint ${place.name} may have loaded a script, which runs only once in a process`,
+          `the checkpoint ${loaded.name} may have loaded a script, which runs only once in a process`,
         );
       return { ...outcome, ran };
     };
   };
   const unplaced = runAt();
-  return job<CheckpointOrder, Promise<unknown>>({
+  return job<CheckpointRequest, Promise<unknown>>({
     isolation: 'exclusive',
     ...(lane !== undefined && { lane }),
     ...(limits !== undefined && { limits }),
     run: (given, ctx) =>
       'document' in ctx ? (work(given as never, ctx as unknown as CheckpointContext) as never) : unplaced(given, ctx),
     ...{
-      [Symbol.for('muster.job.place')]: (place: Place) => {
-        const run = runAt(place);
-        return { run, about: { name: describerOf(place.name), run } };
+      [Symbol.for('muster.job.place')]: (loaded: LoadContext) => {
+        const run = runAt(loaded);
+        return { run, about: { name: describerOf(loaded.name), run } };
       },
     },
   }) as unknown as CheckpointJob;

@@ -1,4 +1,4 @@
-/** Executes a run: performs what `Execution` decides, and keeps the owner of the run up to date. */
+/** Executes a workflow: starts and commits the steps that `Execution` chooses, and keeps the owner of the run up to date. */
 import { shared } from '@muster/metrics';
 import { ClusterError, messageOf, onAbort, pause, wallClock, warn, type Clock, type Timer } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
@@ -6,11 +6,11 @@ import { EngineError, type RunResult } from '../errors.ts';
 import type { CodePrint, Completed } from '../plan/changes.ts';
 import { fingerprintOf, followersOf, outdatedBy } from '../plan/changes.ts';
 import type { Effect, ExecutionEvent, Failure, RunStatus } from '../plan/execution.ts';
-import { Execution, mostRepetitions } from '../plan/execution.ts';
+import { Execution, maxRepetitions } from '../plan/execution.ts';
 import type { Plan } from '../plan/plan.ts';
 import { Progress } from '../plan/progress.ts';
 import type { Checkpoint } from '../plan/registration.ts';
-import type { Outcome, RunOrder } from './attempt.ts';
+import type { Outcome, RunRequest } from './attempt.ts';
 import { textOf, type FailureText } from './failure.ts';
 import type { Ended, EngineCluster, JobCall } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
@@ -21,10 +21,10 @@ import { formsOf } from './mask.ts';
 import type { Ownership } from './ownership.ts';
 import { jobsEndAfter } from './presence.ts';
 import { RunLog } from './run-log.ts';
-import type { ListedRun, Order, ResourceOptions } from './records.ts';
-import { WayBack } from './way-back.ts';
+import type { ListedRun, Command, ResourceOptions } from './records.ts';
+import { Compensation } from './way-back.ts';
 
-export interface ConductorOptions {
+export interface WorkflowRunnerOptions {
   readonly run: string;
   readonly cluster: EngineCluster;
   readonly clock: Clock;
@@ -35,12 +35,12 @@ export interface ConductorOptions {
   readonly codeOf: (job: string) => CodePrint;
   /** New fingerprints of checkpoints that have not changed. */
   readonly renewed: readonly Completed[];
-  /** The completed checkpoints whose readings are not known. */
+  /** The completed checkpoints whose read sets are not known. */
   readonly mayHaveRead: ReadonlySet<string>;
   /** Recorded compensations that no node has. */
   readonly missing: ReadonlySet<string>;
   readonly resources: ReadonlyMap<string, ResourceOptions>;
-  readonly secrets: RunOrder['secrets'];
+  readonly secrets: RunRequest['secrets'];
   readonly isDryRun: boolean;
   readonly stopOnError: boolean;
   readonly keepsChanged: boolean;
@@ -57,24 +57,24 @@ export interface Listing {
   send(entry: ListedRun): Promise<void>;
 }
 
-/** The least milliseconds between two reports for people who watch. */
+/** The minimum milliseconds between two reports for people who watch. */
 const reportMs = 200;
 
 const undoneAtOnce = 'Its resources are restored now; to look at them first, register it with `deferUndo: true`.';
 
-export class Conductor {
-  readonly #options: ConductorOptions;
+export class WorkflowRunner {
+  readonly #options: WorkflowRunnerOptions;
   readonly #log: RunLog;
   readonly #jobs: JobCalls;
-  readonly #wayBack: WayBack;
+  readonly #compensation: Compensation;
   readonly #execution: Execution;
   readonly #progress: Progress;
   readonly #steps: Map<string, StepView>;
   /** Ends all jobs: the run is cancelled, or lost. */
   readonly #cancel: AbortController = new AbortController();
   /** Ends the delays between attempts: nothing may start any more. */
-  readonly #rest: AbortController = new AbortController();
-  /** Orders that wait until the run has gone back. `undefined`: it has. */
+  readonly #stopDelays: AbortController = new AbortController();
+  /** Commands that wait until the run has gone back. `undefined`: it has. */
   #early: ExecutionEvent[] | undefined = [];
   readonly #outcomes: Map<string, Outcome> = new Map();
   /** Until when a job may still run on a node that does not answer. */
@@ -89,15 +89,15 @@ export class Conductor {
   #reject: (error: unknown) => void = () => undefined;
 
   /** @throws EngineError `bad_options` if something is missing that going back needs */
-  constructor(options: ConductorOptions) {
+  constructor(options: WorkflowRunnerOptions) {
     const { plan, checkpoints, clock, cluster, owner, taken, stopOnError, concurrency } = options;
     this.#options = options;
     this.#log = new RunLog(clock, (lines) => owner.write(lines));
     const advised = (line: LogLine): LogLine =>
       line.todo && this.#undoesAtOnce(line.checkpoint) ? { ...line, todo: `${line.todo} ${undoneAtOnce}` } : line;
     this.#jobs = new JobCalls(cluster, (lines) => this.#write(lines.map(advised)));
-    this.#wayBack = new WayBack({ ...options, call: (...call) => this.#must(...call) });
-    this.#wayBack.check(taken, plan.kept);
+    this.#compensation = new Compensation({ ...options, call: (...call) => this.#must(...call) });
+    this.#compensation.check(taken, plan.kept);
     const retries = new Map([...checkpoints.values()].map(({ name, retry }) => [name, retry]));
     this.#execution = new Execution({ plan, retries, stopOnError, concurrency });
     this.#progress = new Progress(checkpoints.values());
@@ -135,7 +135,7 @@ export class Conductor {
   async run(listing: Listing): Promise<RunResult> {
     const { isDryRun, taken, plan } = this.#options;
     try {
-      if (!isDryRun) await this.#wayBack.goBack(taken, plan.kept);
+      if (!isDryRun) await this.#compensation.goBack(taken, plan.kept);
     } catch (error) {
       if (!(error instanceof EngineError && ['failed', 'cancelled'].includes(error.code))) throw error;
       await this.#close(error.code === 'failed' ? 'failed' : 'cancelled', listing);
@@ -163,12 +163,12 @@ export class Conductor {
     await listing.send(listed);
   }
 
-  /** Somebody asks for something: the user of the engine, or another process. */
-  order(order: Order): void {
-    if (order.is === 'level') return this.#log.level(order.checkpoint, order.level);
-    if (this.#early === undefined) this.#take({ is: order.is });
-    else this.#early.push({ is: order.is });
-    if (order.is === 'cancel') this.#cancel.abort(new EngineError('cancelled'));
+  /** Handles a command from the user of the engine, or from another process. */
+  command(command: Command): void {
+    if (command.is === 'level') return this.#log.level(command.checkpoint, command.level);
+    if (this.#early === undefined) this.#take({ is: command.is });
+    else this.#early.push({ is: command.is });
+    if (command.is === 'cancel') this.#cancel.abort(new EngineError('cancelled'));
   }
 
   /** The run belongs to another process now, or nobody knows what its owner has recorded: nothing of this one may go on. */
@@ -195,7 +195,7 @@ export class Conductor {
       const ended = await this.#call(job, checkpoint, { args, attempt, signal, dropsValue: !needsValue });
       if (ended.is === 'done') return ended.outcome.value;
       signal.throwIfAborted();
-      if (!ended.isLost || attempt > mostRepetitions)
+      if (!ended.isLost || attempt > maxRepetitions)
         throw new EngineError('failed', { detail: `${checkpoint}: ${ended.message}` });
     }
   }
@@ -217,10 +217,10 @@ export class Conductor {
     const copy = { ...(isDryRun && { isDryRun }), ...(isUndoing && { isUndoing }) };
     const scope = { ...(reads && { reads }), ...(writes && { writes }), ...copy };
     const where = { run, id: taken.id, checkpoint, fence: owner.fence, attempt };
-    const isOutside = !checkpoints.has(checkpoint) || this.#wayBack.begunOf(checkpoint) !== undefined;
+    const isOutside = !checkpoints.has(checkpoint) || this.#compensation.begunOf(checkpoint) !== undefined;
     const jobCall: JobCall = {
       job,
-      order: {
+      request: {
         do: 'run',
         attempt: where,
         args,
@@ -258,14 +258,14 @@ export class Conductor {
     if (ended.is === 'done' || ended.isFinal !== undefined || !contact.aborted || call.signal.aborted) return ended;
     const message = 'The attempt was killed, since the node that keeps the run is out of reach';
     const todo = 'Check that node, and the way to it. The run goes on when it answers.';
-    this.#complain(call.order.attempt.checkpoint, { node: ended.node, message, todo, fields: { code: 'down' } });
+    this.#complain(call.request.attempt.checkpoint, { node: ended.node, message, todo, fields: { code: 'down' } });
     return { ...ended, isLost: true, message };
   }
 
   #take(event: ExecutionEvent): void {
     const effects = this.#execution.take(event);
     if ('name' in event) this.#show(event.name, event.is === 'committed' ? { percent: 100 } : {});
-    if (!this.#execution.mayStart) this.#rest.abort();
+    if (!this.#execution.mayStart) this.#stopDelays.abort();
     for (const effect of effects) this.#perform(effect);
   }
 
@@ -283,14 +283,14 @@ export class Conductor {
     const checkpoint = this.#checkpoint(name);
     // Without a failure, the owner has just answered: a checkpoint starts when the execution has begun, or another one is completed.
     if (this.#hasFailure) {
-      const { signal } = this.#rest;
+      const { signal } = this.#stopDelays;
       if (attempt > 1 && checkpoint.retryDelay > 0)
         await pause(checkpoint.retryDelay, { clock, signal, holdsProcess: true });
       await owner.confirm(signal);
       if (!this.#execution.mayStart) return this.#take({ is: 'stopped', name });
     }
     this.#cancel.signal.throwIfAborted();
-    if (!isDryRun) await this.#wayBack.begin(checkpoint);
+    if (!isDryRun) await this.#compensation.begin(checkpoint);
     this.#cancel.signal.throwIfAborted();
     const began = clock.now();
     const ended = await this.#attempt(checkpoint, attempt);
@@ -344,7 +344,7 @@ export class Conductor {
     else {
       const checkpoint = this.#checkpoint(name);
       const code = { ...codeOf(checkpoint.job), ...(ran?.parsed !== undefined && ran) };
-      const undo = this.#wayBack.begunOf(name);
+      const undo = this.#compensation.begunOf(name);
       const step = { name, fingerprint: fingerprintOf(checkpoint, code), tokens: undo?.before ?? {}, undo };
       const lines = await this.#log.drain();
       try {
@@ -397,12 +397,12 @@ export class Conductor {
     this.#hasFailure = true;
     this.#options.onFailure(name, thrown);
     if (this.#undoesAtOnce(name) && !this.#cancel.signal.aborted)
-      await this.#wayBack.clean(name).catch((error: unknown) => this.#explain(name, error));
+      await this.#compensation.clean(name).catch((error: unknown) => this.#explain(name, error));
     this.#take({ is: 'failed', name, ...failure });
   }
 
   #undoesAtOnce(name: string): boolean {
-    return (this.#wayBack.begunOf(name)?.resources.length ?? 0) > 0 && !this.#checkpoint(name).deferUndo;
+    return (this.#compensation.begunOf(name)?.resources.length ?? 0) > 0 && !this.#checkpoint(name).deferUndo;
   }
 
   /** Logs why a checkpoint cannot go on. False: the execution cannot either. */

@@ -5,14 +5,14 @@ import type { Changes, Completed, Known, Treatment } from '../plan/changes.ts';
 import { changesOf, unkept } from '../plan/changes.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import { bad } from '../plan/registration.ts';
-import type { DescribeOrder, Description } from './checkpoint.ts';
+import type { DescribeRequest, Description } from './checkpoint.ts';
 import { describerOf } from './checkpoint.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Facts } from './live-run.ts';
 import type { ResourceOptions } from './records.ts';
 
-/** Milliseconds that a node has for a second opinion. */
-const patienceMs = 30_000;
+/** Milliseconds that a further node has to describe a job. */
+const timeoutMs = 30_000;
 
 export interface Describing {
   readonly cluster: EngineCluster;
@@ -31,7 +31,7 @@ export interface Described {
 /** @throws EngineError `bad_options` for a job that is no checkpoint, and for wrong arguments; then nothing runs */
 export async function describe(options: Describing): Promise<Described> {
   const { checkpoints, resources, facts } = options;
-  /** Who needs each job. */
+  /** The checkpoint or resource that needs each job. */
   const needs = new Map<string, string>();
   const users = new Map<string, Checkpoint[]>();
   for (const checkpoint of checkpoints) {
@@ -124,10 +124,10 @@ async function opinionsOn(
   const job = known.checkpoints.find((checkpoint) => checkpoint.name === name)?.job;
   const nodes = cluster.nodes?.().filter(({ state }) => state === 'up') ?? [];
   if (job === undefined || nodes.length < 2) return [];
-  const options = { timeout: patienceMs, ...(signal && { signal }) };
+  const options = { timeout: timeoutMs, ...(signal && { signal }) };
   const answers = await Promise.allSettled(
     nodes.map(({ name: node }) =>
-      cluster.call(describerOf(job), { do: 'describe', args: [] } satisfies DescribeOrder, { ...options, node }),
+      cluster.call(describerOf(job), { do: 'describe', args: [] } satisfies DescribeRequest, { ...options, node }),
     ),
   );
   return nodes.flatMap((node, at) => {
@@ -147,7 +147,7 @@ async function descriptionOf(
   const { cluster, signal } = options;
   const ask = (name: string): Promise<Description | undefined> =>
     (
-      cluster.call(name, { do: 'describe', args } satisfies DescribeOrder, {
+      cluster.call(name, { do: 'describe', args } satisfies DescribeRequest, {
         timeout: Infinity,
         ...(signal && { signal }),
       }) as Promise<Description>

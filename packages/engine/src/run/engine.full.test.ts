@@ -467,7 +467,7 @@ it('A checkpoint gets its arguments as they were when it was registered', async 
   expect(said).toEqual(['1', '2']);
 });
 
-it.each(['keep', 'unsay', 'restore'])('The job %s of a way back runs again if its executor is lost', async (job) => {
+it.each(['keep', 'unsay', 'restore'])('The job %s of a rollback runs again if its executor is lost', async (job) => {
   const { cluster, disk } = world();
   const losses = new Set([job]);
   const call: EngineCluster['call'] = async (name, args, options) => {

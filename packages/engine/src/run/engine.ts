@@ -22,7 +22,7 @@ import type { CheckpointOptions } from '../plan/registration.ts';
 import { aName, bad, copyOf, Registrations } from '../plan/registration.ts';
 import type { Amendment } from './amendment.ts';
 import { amendment } from './amendment.ts';
-import { Conductor } from './conductor.ts';
+import { WorkflowRunner } from './conductor.ts';
 import type { Described } from './describe.ts';
 import { checkAgreement, checkRecord, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
@@ -34,7 +34,7 @@ import { jobsEndAfter, thisProcess, waiting } from './presence.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
-import type { ListedRun, Order, ResourceOptions, Resources } from './records.ts';
+import type { ListedRun, Command, ResourceOptions, Resources } from './records.ts';
 
 export interface EngineOptions extends RunOptions {
   /** Words with which `muster runs resume` continues the run. Default: none. */
@@ -79,11 +79,11 @@ const listMs = 2_000;
 /** The same in a job, whose end would cancel the message. Another copy of the service has taken the list over by then. */
 const jobListMs = 15_000;
 
-/** An execution before and after it has a conductor. */
-interface Orders {
-  readonly early: Order[];
+/** Holds the commands for an execution until it has a runner. */
+interface Commands {
+  readonly early: Command[];
   readonly cancel: AbortController;
-  conductor?: Conductor;
+  runner?: WorkflowRunner;
 }
 
 /** The job in which the engine runs. */
@@ -148,7 +148,7 @@ export class Engine extends Run {
   }
 
   /**
-   * What `execute` would do, and why. It runs nothing.
+   * Returns what `execute` would do, and why. It runs nothing.
    * @example
    * console.log(String(await engine.plan({ from: 'install' })));
    * @throws EngineError `bad_options`, `changed`, `unknown_run`
@@ -197,8 +197,8 @@ export class Engine extends Run {
     this.#idle();
     if (completes) await this.#checkFirst(name, signal);
     else await this.#checkKnown();
-    const place = { run: this.run, cluster: this.#cluster, clock: this.clock };
-    const { owner, taken } = await Ownership.take({ ...place, signal, onWait });
+    const common = { run: this.run, cluster: this.#cluster, clock: this.clock };
+    const { owner, taken } = await Ownership.take({ ...common, signal, onWait });
     try {
       const { step, renewed, status } = await this.#amendment(taken, name, completes, signal);
       if (step !== undefined) {
@@ -251,38 +251,43 @@ export class Engine extends Run {
     checkOptions(options, rules, { of: 'execute' });
     this.#idle();
     this.#isRunning = true;
-    const orders: Orders = { early: [], cancel: new AbortController() };
+    const commands: Commands = { early: [], cancel: new AbortController() };
     const start = async (handle: RunHandle, accept: () => void): Promise<RunResult> => {
       try {
-        return await this.#execute(options, handle, orders, accept);
+        return await this.#execute(options, handle, commands, accept);
       } catch (error) {
-        if (orders.conductor !== undefined || !orders.cancel.signal.aborted) throw error;
+        if (commands.runner !== undefined || !commands.cancel.signal.aborted) throw error;
         return { status: 'cancelled', failed: [] };
       } finally {
         this.#isRunning = false;
       }
     };
-    return new RunHandle(start, (order) => pass(order, orders));
+    return new RunHandle(start, (command) => pass(command, commands));
   }
 
-  async #execute(options: ExecuteOptions, handle: RunHandle, orders: Orders, accept: () => void): Promise<RunResult> {
+  async #execute(
+    options: ExecuteOptions,
+    handle: RunHandle,
+    commands: Commands,
+    accept: () => void,
+  ): Promise<RunResult> {
     const { dryRun: isDryRun = false, stopOnError = true, concurrency = 8, takeOver = false, confirm } = options;
-    const { signal } = orders.cancel;
-    const place = { run: this.run, cluster: this.#cluster, clock: this.clock, isDryRun };
+    const { signal } = commands.cancel;
+    const common = { run: this.run, cluster: this.#cluster, clock: this.clock, isDryRun };
     if (options.backTo !== undefined) await this.#checkKnown();
     const lost = new AbortController();
     const { owner, taken } = await Ownership.take({
-      ...{ ...place, isForced: takeOver && !isDryRun, signal },
-      onOrder: (order) => pass(order, orders),
+      ...{ ...common, isForced: takeOver && !isDryRun, signal },
+      onCommand: (command) => pass(command, commands),
       onWait: (message) => tell(handle, message),
-      onLoss: (error) => (lost.abort(error), orders.conductor?.abandon(error)),
+      onLoss: (error) => (lost.abort(error), commands.runner?.abandon(error)),
     });
     try {
       const survey = await this.#survey(taken, signal);
       const plan = await this.#plan(survey, options, signal);
-      const conductor = new Conductor({
+      const runner = new WorkflowRunner({
         ...{
-          ...place,
+          ...common,
           owner,
           taken,
           plan,
@@ -301,7 +306,7 @@ export class Engine extends Run {
       });
       if (confirm !== undefined && !isDryRun && plan.undo.length + plan.clean.length > 0) {
         const answer: unknown = await within(Promise.resolve(confirm(plan)), { signal });
-        if (answer !== true) orders.cancel.abort();
+        if (answer !== true) commands.cancel.abort();
       }
       // Going back comes no nearer to an earlier pause.
       const isBack = options.backTo !== undefined && !isDryRun;
@@ -310,13 +315,13 @@ export class Engine extends Run {
       // The owner would still take its messages, but would give the run to the next process that asks.
       lost.signal.throwIfAborted();
       if (options.changed === undefined) tellOfKept(handle, plan, survey.changes);
-      orders.conductor = conductor;
-      for (const order of orders.early) conductor.order(order);
+      commands.runner = runner;
+      for (const command of commands.early) runner.command(command);
       const running = this.#entry('running', ahead);
-      await conductor.begin(running);
+      await runner.begin(running);
       if (!isDryRun && jobsEndAfter(taken) > 0) tell(handle, waiting(jobsEndAfter(taken)));
       const listed = (isDryRun ? Promise.resolve() : this.#list(running)).then(accept);
-      const result = await conductor.run({
+      const result = await runner.run({
         entry: (status) => {
           const isThere = status === 'paused' && handle.view.steps.every(({ state }) => state !== 'waiting');
           return this.#entry(status, isThere && !isBack ? undefined : ahead);
@@ -346,7 +351,7 @@ export class Engine extends Run {
     await this.#soon(untracedActor(this.#cluster.actor(runsKind, listKey)).call('list', entry, { timeout: Infinity }));
   }
 
-  /** The list of runs may be on a node that is away, and no run waits long for that. */
+  /** The list of runs may be on a node that is unavailable, and no run waits long for that. */
   #soon<T>(answer: Promise<T>): Promise<T | undefined> {
     const ms = this.#job === undefined ? listMs : jobListMs;
     return within(answer, { ms, clock: this.clock }).catch(() => undefined);
@@ -381,7 +386,7 @@ export class Engine extends Run {
   }
 }
 
-/** Whoever has edited a checkpoint may expect it to run. */
+/** A user who has edited a checkpoint may expect it to run. */
 function tellOfKept(handle: RunHandle, { steps }: Plan, { changed }: Changes): void {
   for (const { name, does, why } of steps) if (does === 'keep' && changed.has(name)) tell(handle, `${name}: ${why}`);
 }
@@ -395,8 +400,8 @@ function tell(handle: RunHandle, message: string): void {
   }
 }
 
-function pass(order: Order, { conductor, early, cancel }: Orders): void {
-  if (conductor !== undefined) conductor.order(order);
-  else if (order.is === 'cancel') cancel.abort(new EngineError('cancelled'));
-  else early.push(order);
+function pass(command: Command, { runner, early, cancel }: Commands): void {
+  if (runner !== undefined) runner.command(command);
+  else if (command.is === 'cancel') cancel.abort(new EngineError('cancelled'));
+  else early.push(command);
 }

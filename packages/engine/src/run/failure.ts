@@ -1,4 +1,4 @@
-/** Values and errors as the log has them. Nothing here throws, whatever a checkpoint has logged or thrown. */
+/** Turns values and errors into text for a workflow's log. Nothing here throws, whatever a checkpoint has logged or thrown. */
 import { isObject, MusterError } from '@muster/base';
 import { inspect } from 'node:util';
 import { isPlain } from '../document/values.ts';
@@ -15,7 +15,7 @@ export interface FailureText {
   readonly cause?: string;
   /** Its other properties, such as the `table` of a database's error. */
   readonly details?: string;
-  /** What a failed command has printed. */
+  /** The output of a failed command. */
   readonly output?: string;
   /** A further attempt is pointless. */
   readonly isFinal?: boolean;
@@ -23,8 +23,8 @@ export interface FailureText {
   readonly isConflict?: boolean;
 }
 
-/** The most causes that are named, and the most characters of each text of an error. */
-const most = { causes: 1_000, characters: 2 ** 18 };
+/** The maximum number of causes that are named, and of characters in each text of an error. */
+const max = { causes: 1_000, characters: 2 ** 18 };
 
 /** Any value as people read it. */
 export function shown(value: unknown): string {
@@ -119,7 +119,7 @@ export function causesOf(error: unknown): unknown[] {
   for (const one of found) {
     const single = ['cause', 'error', 'suppressed'].map((name) => propertyOf(one, name));
     for (const cause of [...single, ...containedIn(one)]) {
-      if (found.size > most.causes) return [...[...found].slice(1), 'and more'];
+      if (found.size > max.causes) return [...[...found].slice(1), 'and more'];
       if (cause !== undefined && cause !== null) found.add(cause);
     }
   }
@@ -137,6 +137,6 @@ function outputOf(error: unknown): string[] {
 
 /** The beginning and the end say most. */
 function bounded(text: string): string {
-  const [half, surplus] = [most.characters / 2, text.length - most.characters];
+  const [half, surplus] = [max.characters / 2, text.length - max.characters];
   return surplus <= 0 ? text : `${text.slice(0, half)}[${surplus} characters are left out]${text.slice(-half)}`;
 }

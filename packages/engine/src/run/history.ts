@@ -1,4 +1,4 @@
-/** The completed checkpoints of a run, each with the document before and after it. */
+/** Keeps the completed checkpoints of a run, each with the document before and after it, so that the run can go back. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Placed } from '../document/operations.ts';
 import { applied } from '../document/operations.ts';
@@ -25,7 +25,7 @@ export class History {
   #back: Tree | undefined;
   /** The same of the checkpoint that was undone before that one, if any. */
   #undoing: Tree | undefined;
-  /** What others have written since then. They were told that it is stored, so it must outlast going back. */
+  /** The writes of others since then. They were told that these are stored, so they must outlast going back. */
   #updates: Placed[] = [];
   #undone: string[] = [];
 

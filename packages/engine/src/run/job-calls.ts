@@ -1,8 +1,8 @@
-/** Runs jobs of checkpoints, and collects their lines, however they end. */
+/** Calls the jobs of a workflow's steps on the cluster, and collects their log lines, however the jobs end. */
 import { ClusterError, isDoneWithin, onAbort, pause, systemClock, wallClock, type Timer } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
-import type { LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
+import type { LinesRequest, Notice, Outcome, RunRequest } from './attempt.ts';
 import type { FailureText } from './failure.ts';
 import { textOf } from './failure.ts';
 import type { JobLine, LogLine } from './lines.ts';
@@ -20,7 +20,7 @@ export interface EngineCluster extends WithActors {
 
 export interface JobCall {
   readonly job: string;
-  readonly order: RunOrder;
+  readonly request: RunRequest;
   readonly signal: AbortSignal;
   readonly onNotice: (notice: Notice, node: string) => void;
   readonly repeatsConflict?: () => boolean;
@@ -37,7 +37,7 @@ export type Ended =
       readonly isConflict?: boolean;
       /** Its error says that a further attempt is pointless. */
       readonly isFinal?: boolean;
-      /** What its function has thrown. */
+      /** The error that its function has thrown. */
       readonly error?: FailureText;
       readonly message: string;
       readonly node: string;
@@ -47,7 +47,7 @@ export type Ended =
 const retry = { down: 0, executor_lost: 0, lease_lost: 0, maintenance: 0, protocol_error: 0 };
 
 /** How often a job is sent again, because nodes have begun to drain before it started. */
-const mostRefusals = 8;
+const maxRefusals = 8;
 
 /** Advice for errors that are not the job's own, by code. */
 const advice: Readonly<Record<string, string>> = {
@@ -78,8 +78,8 @@ export class JobCalls {
   }
 
   /** Settles when the job has returned, or when its processes have ended, unless it says `mayRun`. */
-  async run({ job, order, signal, onNotice, repeatsConflict }: JobCall): Promise<Ended> {
-    const lines = new LineReader(this.#cluster, job, order.attempt, this.#log);
+  async run({ job, request, signal, onNotice, repeatsConflict }: JobCall): Promise<Ended> {
+    const lines = new LineReader(this.#cluster, job, request.attempt, this.#log);
     let told: Notice | undefined;
     /** Of an attempt that waits to be killed. */
     let own: FailureText | undefined;
@@ -102,10 +102,10 @@ export class JobCalls {
       plan = ended;
       lines.node = plan.parts.flatMap(({ copies }) => copies).at(-1)?.node ?? lines.node;
     };
-    const forms = formsOf(order.secrets);
+    const forms = formsOf(request.secrets);
     try {
       const options = { signal: stop.signal, onProgress, explain, retry, timeout: Infinity };
-      const outcome = await this.#call(job, { ...order, takesLeft: !order.isDryRun }, options);
+      const outcome = await this.#call(job, { ...request, takesLeft: !request.isDryRun }, options);
       await lines.last(outcome.lines);
       const { error } = outcome;
       if (error === undefined) return { is: 'done', outcome, node: lines.node };
@@ -133,13 +133,13 @@ export class JobCalls {
   }
 
   /** A job that a draining node has not begun has left nothing to clean up. One that it has killed has the detail `drain`. */
-  async #call(job: string, order: RunOrder, options: CallOptions): Promise<Outcome> {
+  async #call(job: string, request: RunRequest, options: CallOptions): Promise<Outcome> {
     for (let refused = 0; ; refused += 1) {
       try {
-        return (await this.#cluster.call(job, order, options)) as Outcome;
+        return (await this.#cluster.call(job, request, options)) as Outcome;
       } catch (error) {
         const isRefused = error instanceof ClusterError && error.code === 'maintenance' && error.detail !== 'drain';
-        if (!isRefused || refused === mostRefusals) throw error;
+        if (!isRefused || refused === maxRefusals) throw error;
       }
     }
   }
@@ -203,7 +203,7 @@ class LineReader {
   #isStopped: boolean = false;
   #silence: Timer | undefined;
   #passing: Promise<void> = Promise.resolve();
-  /** What the log has of earlier executions, by checkpoint. */
+  /** The lines that the log has of earlier executions, by checkpoint. */
   readonly #logged: Map<string, ReadonlySet<string>> = new Map();
 
   constructor(cluster: EngineCluster, job: string, attempt: Attempt, log: (lines: readonly LogLine[]) => void) {
@@ -275,8 +275,8 @@ class LineReader {
 
   /** Resolves with whether there were lines. */
   async #read(isLast: boolean, options: Pick<CallOptions, 'signal' | 'timeout'>): Promise<boolean> {
-    const order: LinesOrder = { do: 'lines', attempt: this.#attempt, ...this.#cursor, isLast, asksAgain: true };
-    const lines = (await this.#cluster.call(this.#job, order, { ...options, node: this.node })) as SpooledLine[];
+    const request: LinesRequest = { do: 'lines', attempt: this.#attempt, ...this.#cursor, isLast, asksAgain: true };
+    const lines = (await this.#cluster.call(this.#job, request, { ...options, node: this.node })) as SpooledLine[];
     if (options.signal?.aborted !== true) this.#take(lines);
     return lines.length > 0;
   }

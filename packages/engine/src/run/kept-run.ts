@@ -1,10 +1,10 @@
-/** A run as its actor stores it. Properties that earlier releases did not write are optional. */
+/** The snapshot format of a run's actor. Properties that earlier releases did not write are optional. */
 import type { Placed } from '../document/operations.ts';
 import type { NodeRecord, Tree } from '../document/tree.ts';
 import { differences, treeOf, withRecords } from '../document/tree.ts';
 import type { RunStatus } from '../plan/execution.ts';
 import type { LogLine } from './lines.ts';
-import type { Begun, CompletedStep, ListedRun, Order, Resources, Snapshot, Tokens } from './records.ts';
+import type { Begun, CompletedStep, ListedRun, Command, Resources, Snapshot, Tokens } from './records.ts';
 
 /** A tree as its differences from another one. */
 export interface KeptTree {
@@ -22,7 +22,7 @@ export interface KeptRun {
   readonly status: RunStatus;
   readonly hasStatus?: boolean;
   readonly mayRun?: boolean;
-  readonly orders?: readonly Order[];
+  readonly orders?: readonly Command[];
   readonly listed?: ListedRun | undefined;
   readonly isRemoved?: boolean;
   /** The document after each completed checkpoint, and as it is. Each tree differs from the one before. */
@@ -32,7 +32,7 @@ export interface KeptRun {
   /** Where the document is to go back to, as it differs from the one that is, and what others have written meanwhile. */
   readonly back?: KeptTree | undefined;
   readonly updates?: readonly Placed[];
-  /** What the compensation that is due reads, likewise. */
+  /** The document that the next compensation reads, likewise. */
   readonly undoing?: KeptTree | undefined;
   readonly completed: readonly CompletedStep[];
   readonly tokens: Tokens;

@@ -22,7 +22,7 @@ export async function awaitLateWork(open: OpenWork, ms: number): Promise<string>
   if (left === '') return '';
   const end = clock.now() + ms;
   const lately = new Set<string>();
-  // A loop spends most of its time in a timer, so the last look would not be enough.
+  // A loop spends most of its time in a timer, so the last sample would not be enough.
   const note = (what: string): unknown => clock.now() >= end - ms / 2 && lately.add(what);
   const stop = watchFiles(() => note('work on files'));
   while (left !== '' && clock.now() < end) {

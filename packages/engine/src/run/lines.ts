@@ -52,7 +52,7 @@ export const defaultLines = 1_000;
 export const mostLines = 100_000;
 
 /** The same for the characters of their texts. */
-const mostCharacters = 2 ** 28;
+const maxCharacters = 2 ** 28;
 
 /** Lines and bytes that share a message, at most. A longer line travels alone. */
 const atOnce = { lines: 5_000, bytes: 2 ** 20 };
@@ -103,10 +103,10 @@ export class Lines {
       this.#lines.push(line);
       this.#size += sizeOf(line);
     }
-    if (this.#lines.length <= mostLines * 1.1 && this.#size <= mostCharacters * 1.1) return;
+    if (this.#lines.length <= mostLines * 1.1 && this.#size <= maxCharacters * 1.1) return;
     let surplus = 0;
     for (const line of this.#lines) {
-      if (this.#lines.length - surplus <= mostLines && this.#size <= mostCharacters) break;
+      if (this.#lines.length - surplus <= mostLines && this.#size <= maxCharacters) break;
       this.#size -= sizeOf(line);
       surplus += 1;
     }
@@ -133,6 +133,6 @@ export class Lines {
   }
 }
 
-export function isAtLeast(level: Level, least: Level): boolean {
-  return levels.indexOf(level) >= levels.indexOf(least);
+export function isAtLeast(level: Level, min: Level): boolean {
+  return levels.indexOf(level) >= levels.indexOf(min);
 }

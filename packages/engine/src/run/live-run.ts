@@ -5,7 +5,7 @@ import { EngineError } from '../errors.ts';
 import type { RunStatus, StepState } from '../plan/execution.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { KeptRun } from './kept-run.ts';
-import type { CompletedStep, Leftovers, ListedRun, Order, Resources, RunEvent, Snapshot, Tokens } from './records.ts';
+import type { CompletedStep, Leftovers, ListedRun, Command, Resources, RunEvent, Snapshot, Tokens } from './records.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { RunState } from './run-state.ts';
@@ -40,7 +40,7 @@ export interface Overview {
   readonly listed?: ListedRun | undefined;
 }
 
-/** What a plan is made from. */
+/** The facts from which a plan is made. */
 export interface Facts {
   readonly completed: readonly CompletedStep[];
   readonly leftovers?: Leftovers;
@@ -69,12 +69,12 @@ export interface Taken extends Facts {
   readonly first: Tokens;
 }
 
-/** What the process that has taken a run shows with each message. Processes of earlier releases have no `id`. */
-export type Title = Pick<Taken, 'fence' | 'id'>;
+/** The process that has taken a run sends this with each message. Processes of earlier releases have no `id`. */
+export type FencingToken = Pick<Taken, 'fence' | 'id'>;
 
 interface Claim {
   readonly isForced: boolean;
-  /** The caller has the run already, and has lost his stream. */
+  /** The caller has the run already, and has lost its stream. */
   readonly isBack: boolean;
   readonly isDryRun: boolean;
   /** The node of the owner. */
@@ -82,7 +82,7 @@ interface Claim {
 }
 
 interface Holder {
-  readonly orders: Order[];
+  readonly commands: Command[];
   readonly isDryRun: boolean;
 }
 
@@ -95,7 +95,7 @@ export class LiveRun {
   /** The number of processes that wait for the one that had the run, and take it if that does not come back. */
   successors: number = 0;
   #holder: Holder | undefined;
-  /** Also those from whom the run was taken, and who have not let go. Their jobs may still run. */
+  /** Includes processes from which the run was taken, and which have not let go. Their jobs may still run. */
   readonly #holders: Set<Holder> = new Set();
   #wasHeld: boolean = false;
   #view: RunView | undefined;
@@ -160,7 +160,7 @@ export class LiveRun {
   }
 
   /** Gives a dry run a document of its own. */
-  rehearse({ fence, id }: Title, kept: number): void {
+  rehearse({ fence, id }: FencingToken, kept: number): void {
     this.state.check(fence, id);
     this.#copy = this.state.copy(kept);
   }
@@ -173,7 +173,7 @@ export class LiveRun {
     throw new EngineError('unavailable', { detail: 'the owner of the run has started again during the dry run' });
   }
 
-  report({ fence, id }: Title, view: RunView | undefined): void {
+  report({ fence, id }: FencingToken, view: RunView | undefined): void {
     this.state.check(fence, id);
     if (this.#holder?.isDryRun === true) return;
     this.#view = view;
@@ -181,28 +181,28 @@ export class LiveRun {
   }
 
   /** @throws EngineError `bad_options` if nobody executes the run */
-  order(order: Order): void {
+  command(command: Command): void {
     const { status } = this.state;
     const later = status === 'running' ? '; if the last one comes back, it gets this order' : '';
     const why = status === undefined ? ', and no run of this name is known' : later;
     if (this.#holder === undefined)
       throw new EngineError('bad_options', { detail: `no process executes the run "${this.name}" now${why}` });
-    this.#holder.orders.push(order);
+    this.#holder.commands.push(command);
     this.wakeUp.all();
   }
 
   /**
-   * Makes the caller the one who executes the run, for as long as he listens. `begin` makes him the owner, if he was not before. The first
-   * item says that the run is his, with the facts of that moment: a moment later, the fence may be another's. An error is the last: `busy`,
-   * or `taken_over`.
+   * Lets the caller execute the run for as long as it reads this stream. `begin` makes it the owner, if it was not before. The first item says
+   * that it has the run, with the facts of that moment: a moment later, the fence may be another's. An error is the last item: `busy`, or
+   * `taken_over`.
    */
   async *hold(
     { isForced, isBack, isDryRun, node }: Claim,
     signal: AbortSignal,
     begin: () => void,
-  ): AsyncGenerator<Reply<Order | Taken>> {
+  ): AsyncGenerator<Reply<Command | Taken>> {
     if (signal.aborted) return;
-    const holder: Holder = { orders: isBack ? this.state.orders : [], isDryRun };
+    const holder: Holder = { commands: isBack ? this.state.commands : [], isDryRun };
     if (isBack && this.#holder !== undefined) this.#release(this.#holder);
     const begun = reply(() => {
       if (this.#holder !== undefined && !isForced)
@@ -221,7 +221,7 @@ export class LiveRun {
       while (isHeld() && this.#holders.size > 1) await this.wakeUp.next(signal);
       if (isHeld()) yield { is: 'value', value: this.facts(node) };
       while (isHeld()) {
-        const value = holder.orders.shift();
+        const value = holder.commands.shift();
         if (value === undefined) await this.wakeUp.next(signal);
         else yield { is: 'value', value };
       }

@@ -113,7 +113,7 @@ function servePipe(
 }
 
 /** Milliseconds that the thread may take for an answer. */
-const patience = 10_000;
+const timeoutMs = 10_000;
 
 /**
  * A named pipe for commands, and a thread that reads it, also during `execSync`. A file would hold secrets, and `> /dev/stderr` would empty
@@ -181,7 +181,7 @@ class Pipe {
 
   #awaitAnswer(asked: number): void {
     for (let seen; !this.#isBroken && (seen = Atomics.load(this.#shared, 1)) !== asked;)
-      this.#isBroken = Atomics.wait(this.#shared, 1, seen, patience) === 'timed-out';
+      this.#isBroken = Atomics.wait(this.#shared, 1, seen, timeoutMs) === 'timed-out';
   }
 
   /** Resolves with the number of lines that could not be written. */
@@ -200,7 +200,7 @@ type WatchWork = () => (() => Promise<string>) | undefined;
 let current: Output | undefined;
 let isFollowing = false;
 
-/** Puts what an attempt prints into its spool, and what its commands print if they inherit the output. */
+/** Captures an attempt's stdout and stderr into its spool, and those of its commands if they inherit them. */
 export class Output {
   readonly #spool: Spool;
   readonly #streams: readonly Splitter[];
@@ -239,7 +239,7 @@ export class Output {
     }
   }
 
-  /** What the attempt has set `process.exitCode` to, as scripts do when they fail. */
+  /** The value that the attempt has given `process.exitCode`, as scripts do when they fail. */
   get exitCode(): number {
     return Number(process.exitCode ?? 0);
   }

@@ -35,7 +35,7 @@ export const runsKind = 'runs';
 const pauseMs = 50;
 const attempts = 200;
 
-/** Milliseconds between two looks at nodes that are being dialled. */
+/** Milliseconds between two polls of nodes that are being dialled. */
 const dialMs = 10;
 
 /** Lines that one message asks for. */
@@ -100,14 +100,14 @@ export class OwnerClient implements DocumentPort {
   async log(filter: LineFilter): Promise<RunLine[]> {
     const { count: wanted = Infinity } = filter;
     const lines: RunLine[] = [];
-    for (let most = pageLines; lines.length < wanted;) {
+    for (let max = pageLines; lines.length < wanted;) {
       const after = lines.at(-1)?.position ?? filter.after;
       const read = (count: number): Promise<RunLine[]> =>
         this.value('lines', { ...filter, after, count }) as Promise<RunLine[]>;
-      const page = await readPage(Math.min(most, wanted - lines.length), read);
+      const page = await readPage(Math.min(max, wanted - lines.length), read);
       if (page.items.length === 0) break;
       for (const line of page.items) lines.push(line);
-      most = page.count;
+      max = page.count;
     }
     return lines;
   }
@@ -184,7 +184,7 @@ const dials: WeakMap<WithActors, Promise<void> | undefined> = new WeakMap();
 
 /**
  * `connect` resolves with the first node. With a shared log, a message would start the owner there, while it lives on a node that answers a
- * moment later. That second life would take the log, and not know who executes the run.
+ * moment later. That second activation would take the log, and not know which process executes the run.
  */
 function whenDialled(cluster: WithActors): Promise<void> | undefined {
   if (dials.has(cluster)) return dials.get(cluster);

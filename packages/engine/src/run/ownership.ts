@@ -1,18 +1,18 @@
-/** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
+/** Holds a run's lock for this process: no other executes the run until this process ends, or takes it over by force. */
 import { ClusterError, onAbort, pause, type Clock, type Timer } from '@muster/base';
 import { isPassing, untracedActor } from '@muster/own-actor';
 import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { LogLine } from './lines.ts';
-import type { RunView, Taken, Title } from './live-run.ts';
+import type { RunView, Taken, FencingToken } from './live-run.ts';
 import { OwnerClient, runsKind } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { cutOffMs, doubt, jobsEndAfter, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
 import type { Reply } from './reply.ts';
 import { explained, valueOf } from './reply.ts';
 import { valuesIn } from './rows.ts';
-import type { Order, RunEvent } from './records.ts';
+import type { Command, RunEvent } from './records.ts';
 import type { Completion, Holding } from './runs.ts';
 
 /** For calls that may have to wait for the process that last executed a run. */
@@ -29,13 +29,13 @@ export interface OwnershipOptions extends WaitOptions {
   readonly clock: Clock;
   readonly isForced?: boolean;
   readonly isDryRun?: boolean;
-  readonly onOrder?: (order: Order) => void;
+  readonly onCommand?: (command: Command) => void;
   /** Another process has the run. */
   readonly onLoss?: (error: unknown) => void;
 }
 
 /** If so many owners in a row lose their log while they wait, the one of the process that executes the run keeps taking it back. */
-const mostDoubts = 3;
+const maxDoubts = 3;
 
 /** Milliseconds without the owner after which people are told. */
 const noticeMs = 5_000;
@@ -48,7 +48,7 @@ export class Ownership {
   readonly #client: OwnerClient;
   readonly #end: AbortController = new AbortController();
   #holding: Promise<void> = Promise.resolve();
-  #title: Title = { fence: 0 };
+  #token: FencingToken = { fence: 0 };
   #batches: number = 0;
   /** Aborted while this process is cut off from the owner. */
   #contact: AbortController = new AbortController();
@@ -83,7 +83,7 @@ export class Ownership {
   }
 
   get fence(): number {
-    return this.#title.fence;
+    return this.#token.fence;
   }
 
   /** Waits until the run is surely with this process. Resolves with a signal that is aborted when another one may get it. */
@@ -121,7 +121,7 @@ export class Ownership {
     const { cluster, run } = this.#options;
     return untracedActor(cluster.actor(runsKind, run)).call(
       'note',
-      { ...this.#title, events: [] },
+      { ...this.#token, events: [] },
       { signal, timeout: Infinity },
     );
   }
@@ -168,7 +168,7 @@ export class Ownership {
 
   /** @throws EngineError `taken_over` */
   async note(events: readonly RunEvent[]): Promise<void> {
-    await this.#client.value('note', { ...this.#title, events });
+    await this.#client.value('note', { ...this.#token, events });
   }
 
   /** Adds lines to the log of the run, once, however often the message is repeated. @throws EngineError `taken_over` */
@@ -178,14 +178,14 @@ export class Ownership {
   }
 
   /** @throws EngineError `conflict`, `taken_over`, … */
-  async complete(completion: Omit<Completion, keyof Title>): Promise<readonly string[]> {
-    const outdated = await this.#client.value('complete', { ...this.#title, ...completion });
+  async complete(completion: Omit<Completion, keyof FencingToken>): Promise<readonly string[]> {
+    const outdated = await this.#client.value('complete', { ...this.#token, ...completion });
     return (outdated as string[] | undefined) ?? [];
   }
 
   /** Gives a dry run its own document, in which only the first `kept` checkpoints are completed. */
   async rehearse(kept: number): Promise<void> {
-    await this.#client.value('rehearse', { ...this.#title, kept });
+    await this.#client.value('rehearse', { ...this.#token, kept });
   }
 
   /** Changes the document of a dry run. @throws EngineError `conflict`, … */
@@ -194,12 +194,12 @@ export class Ownership {
   }
 
   async report(view: RunView | undefined): Promise<void> {
-    await this.#client.value('report', { ...this.#title, view });
+    await this.#client.value('report', { ...this.#token, view });
   }
 
   /** Deletes the run. @throws EngineError `taken_over` */
   async remove(): Promise<void> {
-    await this.#client.value('remove', this.#title);
+    await this.#client.value('remove', this.#token);
   }
 
   /** Lets go of the run. */
@@ -211,15 +211,15 @@ export class Ownership {
 
   /** The owner of the run may move or start again, which changes nothing about who has the run. */
   async #hold(taken: (taken: Taken) => void): Promise<void> {
-    const { isForced, isDryRun = false, onOrder, onWait, clock } = this.#options;
+    const { isForced, isDryRun = false, onCommand, onWait, clock } = this.#options;
     const by = thisProcess();
     const { signal } = this.#end;
     let doubts = 0;
     let hasTold = false;
     while (!signal.aborted) {
       // A process whose owner keeps taking the log back does not hang: it ends its jobs when it has lost the run.
-      const waits = isForced !== true || doubts < mostDoubts - 1;
-      const known = this.fence === 0 ? { isForced, waits } : this.#title;
+      const waits = isForced !== true || doubts < maxDoubts - 1;
+      const known = this.fence === 0 ? { isForced, waits } : this.#token;
       try {
         let isFirst = true;
         // A process that takes the run may wait long for that. It records something before it starts a job.
@@ -229,16 +229,16 @@ export class Ownership {
           if (value === doubt.value) {
             doubts += 1;
             if (doubts === 1) onWait?.(waiting(returnMs));
-            if (doubts < mostDoubts) continue;
+            if (doubts < maxDoubts) continue;
             throw new EngineError('busy', {
               detail: 'a process on a node that this one cannot reach',
               todo: 'Wait until it has finished, or cancel the run from a machine that reaches all nodes.',
             });
           }
-          if (!isFirst) onOrder?.(value as Order);
+          if (!isFirst) onCommand?.(value as Command);
           else {
             const first = value as Taken;
-            this.#title = { fence: first.fence, id: first.id };
+            this.#token = { fence: first.fence, id: first.id };
             this.#isBack(asked ?? clock.now());
             taken(first);
           }

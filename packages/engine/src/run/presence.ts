@@ -1,6 +1,7 @@
 /**
- * With a shared log, a process that cannot reach the owner of a run starts another one, which takes the log and does not know who executes
- * the run. So an owner keeps asking whether it has its log, and starts again if not; and a new one waits for that before it gives the run away.
+ * The timeouts that keep two processes from executing one run at once. With a shared log, a process that cannot reach the owner of a run
+ * starts another one, which takes the log and does not know who executes the run. So an owner keeps asking whether it has its log, and starts
+ * again if not; and a new one waits for that before it gives the run away.
  */
 import { livenessOf } from '@muster/base/os';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
@@ -32,12 +33,12 @@ export function jobsEndAfter({ mayRun, ranBy = '', leftovers, silentMs = 0 }: Ta
   return hasEnded(ranBy) ? kills : kills + cutOffMs + defaults.killGrace + defaults.kill + silentMs;
 }
 
-/** Whether a stream was aborted without word from its caller or that one's guardian. Its jobs on other nodes may then live. */
+/** Whether a stream was aborted without a message from its caller or that one's guardian. Its jobs on other nodes may then live. */
 export function hasFallenSilent({ reason }: AbortSignal): boolean {
   return reason instanceof Error && ['lease_lost', 'down'].includes(reason.message);
 }
 
-/** What people are told of a wait for an earlier process. */
+/** The message for people about a wait for an earlier process. */
 export function waiting(ms: number): string {
   return `Waiting up to ${Math.ceil(ms / 1_000)} s: the process that last executed the run, or its jobs, may still live.`;
 }

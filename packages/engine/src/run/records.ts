@@ -1,6 +1,6 @@
-/** What the owner of a run records. */
+/** The events and records that the owner of a run writes to its log. */
 import type { DocumentEvent } from '../document/owner.ts';
-import type { PackedReadings } from '../document/readings.ts';
+import type { PackedReadSet } from '../document/readings.ts';
 import type { Completed } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
 import type { Level, LogLine } from './lines.ts';
@@ -47,8 +47,8 @@ export interface CompletedStep extends Completed {
   readonly tokens: Tokens;
   /** The facts that undoing it requires. `undefined`: it has changed the document only. */
   readonly undo: Begun | undefined;
-  /** What it has read, which stays with the owner. Earlier releases did not record it. */
-  readonly read?: PackedReadings | undefined;
+  /** Its read set, which stays with the owner. Earlier releases did not record it. */
+  readonly read?: PackedReadSet | undefined;
   /** In events: the checkpoints that come after it, and were completed before it. */
   readonly followers?: readonly string[] | undefined;
 }
@@ -87,7 +87,7 @@ export type RunEvent =
   /** A resource is as its token says. */
   | { readonly is: 'restored'; readonly resource: string }
   /** `batch`: counted by the owner of the run, whose message may come twice. `order` is here since earlier releases refuse a new event. */
-  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number; readonly order?: Order }
+  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number; readonly order?: Command }
   | {
       readonly is: 'status';
       readonly status: RunStatus;
@@ -103,8 +103,8 @@ export type RunEvent =
   /** For the run that lists the others. */
   | { readonly is: 'listed'; readonly run: ListedRun; readonly isRemoved?: boolean };
 
-/** An order to the process that executes a run. */
-export type Order =
+/** A command for the process that executes a run. */
+export type Command =
   | { readonly is: 'cancel' | 'pause' }
   | { readonly is: 'level'; readonly checkpoint: string | undefined; readonly level: Level };
 

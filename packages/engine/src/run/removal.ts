@@ -1,7 +1,7 @@
 /** Removes a run with its snapshots. */
 import { onAbort, type Clock } from '@muster/base';
 import { EngineError } from '../errors.ts';
-import type { RunOrder } from './attempt.ts';
+import type { RunRequest } from './attempt.ts';
 import type { EngineCluster } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import { OwnerClient } from './owner-client.ts';
@@ -15,7 +15,7 @@ export interface Removal extends WaitOptions {
   readonly cluster: EngineCluster;
   readonly run: string;
   readonly clock: Clock;
-  readonly secrets: RunOrder['secrets'];
+  readonly secrets: RunRequest['secrets'];
   /** As this process has registered them. They count more than those of the last execution. */
   readonly registered: Resources;
 }
@@ -30,7 +30,7 @@ export async function remove(removal: Removal): Promise<void> {
     cancel.abort(new EngineError('cancelled', { todo: 'Remove it again to finish its removal.' }));
   const { owner, taken } = await Ownership.take({
     ...{ cluster, run, clock, signal: removal.signal, onWait },
-    onOrder: ({ is }) => void (is === 'cancel' && stop()),
+    onCommand: ({ is }) => void (is === 'cancel' && stop()),
     onLoss: (error) => cancel.abort(error),
   });
   const forget = removal.signal && onAbort(removal.signal, stop);
@@ -66,7 +66,7 @@ export async function remove(removal: Removal): Promise<void> {
       const attempt = { run, id: taken.id, checkpoint: `${resource}:discard`, fence: owner.fence, attempt: at + 1 };
       const ended = await jobs.run({
         job: discard,
-        order: {
+        request: {
           do: 'run',
           attempt,
           args,

@@ -1,10 +1,10 @@
-/** What a checkpoint tells its node, which sees neither its lines nor its failure otherwise. Nothing of it has the secrets of the run. */
+/** Reports a checkpoint's log lines and failure to its node, which sees neither otherwise. The reports have no secrets of the run. */
 import type { FailureText } from './failure.ts';
 import { shown } from './failure.ts';
 import { masked } from './mask.ts';
 import type { SpooledLine } from './spool.ts';
 
-/** What the context of a job has for that. Those of tests have nothing. */
+/** The part of a job's context for these reports. Contexts in tests lack it. */
 export interface Reporting {
   report?(report: {
     readonly is: 'own' | 'began' | 'lines' | 'failed';

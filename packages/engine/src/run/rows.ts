@@ -1,4 +1,4 @@
-/** The records of a run have the arguments and tokens of all checkpoints, which one message may not be able to carry. */
+/** Sends the records of a run as a stream of rows. They have the arguments and tokens of all checkpoints, which may not fit into one message. */
 import type { Leftovers } from './records.ts';
 import type { Reply } from './reply.ts';
 import { valueOf } from './reply.ts';

@@ -3,7 +3,7 @@ import { EngineError, type RunResult } from '../errors.ts';
 import type { FailureText } from './failure.ts';
 import type { Level, LogLine } from './lines.ts';
 import type { RunView, StepView } from './live-run.ts';
-import type { Order } from './records.ts';
+import type { Command } from './records.ts';
 
 interface RunEvents {
   /** Percent of the whole run; never goes back. */
@@ -20,18 +20,21 @@ export class RunHandle extends EventEmitter<RunEvents> {
    * `bad_options`, `changed`; ClusterError
    */
   readonly done: Promise<RunResult>;
-  readonly #order: (order: Order) => void;
+  readonly #send: (command: Command) => void;
   #percent: number = 0;
   readonly #steps: Map<string, StepView> = new Map();
   /** The last error of each checkpoint. */
   readonly #errors: Map<string, string> = new Map();
-  /** What each checkpoint has thrown in its last failed attempt. */
+  /** The error that each checkpoint has thrown in its last failed attempt. */
   readonly #thrown: Map<string, FailureText | undefined> = new Map();
   readonly #begun: Promise<void>;
 
-  constructor(start: (handle: RunHandle, accept: () => void) => Promise<RunResult>, order: (order: Order) => void) {
+  constructor(
+    start: (handle: RunHandle, accept: () => void) => Promise<RunResult>,
+    command: (command: Command) => void,
+  ) {
     super();
-    this.#order = order;
+    this.#send = command;
     let accept = (): void => undefined;
     this.#begun = new Promise((resolve) => (accept = resolve));
     this.on('line', ({ level, checkpoint, message }) => {
@@ -75,19 +78,19 @@ export class RunHandle extends EventEmitter<RunEvents> {
 
   /** Kills what runs, and resolves when it has ended. Nothing of what it did to the document is kept. */
   async cancel(): Promise<RunResult> {
-    this.#order({ is: 'cancel' });
+    this.#send({ is: 'cancel' });
     return this.done.catch(resultOf);
   }
 
   /** Starts nothing more, and resolves when everything that runs has ended, also if it has failed. */
   async pause(): Promise<RunResult> {
-    this.#order({ is: 'pause' });
+    this.#send({ is: 'pause' });
     return this.done.catch(resultOf);
   }
 
   /** Sets the level of the lines that are kept, of one checkpoint or of all. Default `info`. */
   level(level: Level, checkpoint?: string): void {
-    this.#order({ is: 'level', checkpoint, level });
+    this.#send({ is: 'level', checkpoint, level });
   }
 
   /** For the engine: a checkpoint has changed. */

@@ -1,6 +1,6 @@
 /**
  * The state of a run: its document, what is completed, its log, and who executes it. Only events change it, so its durable
- * actor can repeat them. Everything that depends on an owner names his fence, and events of earlier owners are refused.
+ * actor can replay them. Each event of an owner names its fence, and events of earlier owners are refused.
  */
 import { EngineError } from '../errors.ts';
 import type { Draft } from '../document/owner.ts';
@@ -16,7 +16,7 @@ import type {
   CompletedStep,
   Leftovers,
   ListedRun,
-  Order,
+  Command,
   ResourceOptions,
   Resources,
   RunEvent,
@@ -33,7 +33,7 @@ export class RunState {
   /** `undefined`: no execution has begun. */
   #status: RunStatus | undefined;
   #mayRun: boolean;
-  #orders: readonly Order[];
+  #commands: readonly Command[];
   #listed: ListedRun | undefined;
   #isRemoved: boolean;
   /** The document before the last event, if that has changed it. */
@@ -62,7 +62,7 @@ export class RunState {
     this.#by = kept?.by ?? '';
     this.#status = (kept?.hasStatus ?? this.#fence > 0) ? kept?.status : undefined;
     this.#mayRun = kept?.mayRun ?? false;
-    this.#orders = kept?.orders ?? [];
+    this.#commands = kept?.orders ?? [];
     this.#listed = kept?.listed;
     this.#isRemoved = kept?.isRemoved ?? false;
     this.#tokens = kept?.tokens ?? {};
@@ -104,9 +104,9 @@ export class RunState {
     return this.#mayRun ? undefined : this.#listed?.by;
   }
 
-  /** What the present execution was asked to do. Its process may have missed that. */
-  get orders(): Order[] {
-    return [...this.#orders];
+  /** The commands for the present execution. Its process may have missed them. */
+  get commands(): Command[] {
+    return [...this.#commands];
   }
 
   get listed(): ListedRun | undefined {
@@ -130,7 +130,7 @@ export class RunState {
     return this.#tokens;
   }
 
-  /** What an earlier release would restore. */
+  /** The snapshots that an earlier release would restore. */
   get tokens(): Tokens {
     return { ...this.#tokens, ...this.#history.last?.tokens };
   }
@@ -168,7 +168,7 @@ export class RunState {
     ];
   }
 
-  /** What to record for an event of the process that executes the run. */
+  /** The events to record for an event of the process that executes the run. */
   noted(event: RunEvent): RunEvent[] {
     if (event.is !== 'returned') return [event];
     // The message may come twice.
@@ -204,7 +204,7 @@ export class RunState {
         this.#fence += 1;
         this.#id ??= event.id;
         this.#batch = 0;
-        this.#orders = [];
+        this.#commands = [];
         this.#by = event.by;
         return;
       case 'begun':
@@ -228,7 +228,7 @@ export class RunState {
         this.#dirty.delete(event.resource);
         return;
       case 'lines':
-        if (event.order !== undefined) this.#ordered(event.order);
+        if (event.order !== undefined) this.#addCommand(event.order);
         if (event.batch !== undefined && event.batch <= this.#batch) return;
         this.#batch = event.batch ?? this.#batch;
         return this.lines.add(event.lines);
@@ -251,9 +251,9 @@ export class RunState {
     }
   }
 
-  #ordered(order: Order): void {
-    const aim = (each: Order): string => (each.is === 'level' ? `level ${each.checkpoint ?? ''}` : each.is);
-    this.#orders = [...this.#orders.filter((each) => aim(each) !== aim(order)), order];
+  #addCommand(order: Command): void {
+    const aim = (each: Command): string => (each.is === 'level' ? `level ${each.checkpoint ?? ''}` : each.is);
+    this.#commands = [...this.#commands.filter((each) => aim(each) !== aim(order)), order];
   }
 
   #completed({ followers, ...step }: Omit<CompletedStep, 'revision'>, before: Tree | undefined): void {
@@ -301,7 +301,7 @@ export class RunState {
       status: this.#status ?? 'paused',
       hasStatus: this.#status !== undefined,
       mayRun: this.#mayRun,
-      orders: this.#orders,
+      orders: this.#commands,
       listed: this.#listed,
       isRemoved: this.#isRemoved,
       ...this.#history.keep(this.document.tree),

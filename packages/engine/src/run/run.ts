@@ -11,12 +11,12 @@ import { OwnerClient } from './owner-client.ts';
 import type { WaitOptions } from './ownership.ts';
 import { remove } from './removal.ts';
 import { valuesIn } from './rows.ts';
-import type { ListedRun, Order, Resources } from './records.ts';
+import type { ListedRun, Command, Resources } from './records.ts';
 
 export interface RunOptions {
   /** The name of the run. Another process continues a run by its name. */
   readonly run: string;
-  /** What checkpoints get as `ctx.secrets`. The run stores none of it, and masks the values in its log. */
+  /** Checkpoints get these as `ctx.secrets`. The run stores none of them, and masks the values in its log. */
   readonly secrets?: Readonly<Record<string, string>> | undefined;
   readonly clock?: Clock | undefined;
 }
@@ -24,9 +24,9 @@ export interface RunOptions {
 /** The key of the owner that lists all runs. No run can have this name. */
 export const listKey = '*';
 
-/** Milliseconds between two looks at a run whose owner was lost, and how many. */
-const lookMs = 100;
-const looks = 50;
+/** Milliseconds between two polls of a run whose owner was lost, and how many. */
+const pollMs = 100;
+const maxPolls = 50;
 
 /** All runs of a cluster, the latest last. It misses executions while its node is unavailable. @throws EngineError, ClusterError */
 export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
@@ -135,8 +135,8 @@ export class Run {
 
   /** An owner that has started again does not know who executes the run, until that process has found it too. */
   async #untilHeldAgain(signal: AbortSignal): Promise<void> {
-    for (let look = 0; look < looks && !signal.aborted; look += 1) {
-      await pause(lookMs, { clock: this.clock, signal, holdsProcess: true });
+    for (let polls = 0; polls < maxPolls && !signal.aborted; polls += 1) {
+      await pause(pollMs, { clock: this.clock, signal, holdsProcess: true });
       if (signal.aborted) return;
       // Without any node, the answer takes minutes.
       const seen = await within(this.overview(), { signal });
@@ -192,20 +192,20 @@ export class Run {
 
   /** Asks the process that executes the run to cancel it. @throws EngineError `bad_options` if there is none */
   cancel(): Promise<void> {
-    return this.#order({ is: 'cancel' });
+    return this.#send({ is: 'cancel' });
   }
 
   /** Asks it to start nothing more. @throws EngineError `bad_options` */
   pause(): Promise<void> {
-    return this.#order({ is: 'pause' });
+    return this.#send({ is: 'pause' });
   }
 
   /** Sets the level of the lines that are kept, of one checkpoint or of all. @throws EngineError `bad_options` */
   level(level: Level, checkpoint?: string): Promise<void> {
-    return this.#order({ is: 'level', checkpoint, level });
+    return this.#send({ is: 'level', checkpoint, level });
   }
 
-  async #order(order: Order): Promise<void> {
-    await this.client.value('order', order);
+  async #send(command: Command): Promise<void> {
+    await this.client.value('order', command);
   }
 }

@@ -144,11 +144,11 @@ it.each(['watch', 'follow', 'tail'])('An owner asks for its log once a second fo
   expect(saved).toHaveBeenCalledTimes(3);
 });
 
-describe('An order that a process has missed', () => {
+describe('A command that a process has missed', () => {
   const order = handlers['order'] as Note;
 
   /** Resolves with the first order that a process gets from the next owner. `level`: none was kept. */
-  async function ordersFor(holding: Holding, ...given: string[]): Promise<unknown> {
+  async function commandsFor(holding: Holding, ...given: string[]): Promise<unknown> {
     const { run, claim } = ownerAfter('1@far');
     await claim({ by: '1@far', fence: 1 })();
     for (const is of given) await order(run, { is }, { record: (event: RunEvent) => run.apply(event) });
@@ -157,7 +157,7 @@ describe('An order that a process has missed', () => {
     const ctx = { signal: end.signal, record: (event: RunEvent) => next.apply(event) };
     const rows = hold(next, { isDryRun: false, ...holding }, ctx);
     await rows.next();
-    next.order({ is: 'level', checkpoint: undefined, level: 'info' });
+    next.command({ is: 'level', checkpoint: undefined, level: 'info' });
     const { value } = await rows.next();
     end.abort();
     return value.value.is;
@@ -169,7 +169,7 @@ describe('An order that a process has missed', () => {
     [['cancel', 'pause'], 'cancel'],
     [['level', 'pause', 'level'], 'pause'],
   ])('reaches it when it is back: %j', async (given, first) => {
-    expect(await ordersFor({ by: '1@far', fence: 1 }, ...given)).toBe(first);
+    expect(await commandsFor({ by: '1@far', fence: 1 }, ...given)).toBe(first);
   });
 
   it('reaches it also if it was given while the process was away', async () => {
@@ -183,6 +183,6 @@ describe('An order that a process has missed', () => {
   });
 
   it('does not stop the next execution', async () => {
-    expect(await ordersFor({ by: '2@near', isForced: true }, 'cancel')).toBe('level');
+    expect(await commandsFor({ by: '2@near', isForced: true }, 'cancel')).toBe('level');
   });
 });

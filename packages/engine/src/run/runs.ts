@@ -6,16 +6,16 @@ import type { Question } from '../document/queries.ts';
 import type { KeptRun } from './kept-run.ts';
 import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
-import type { RunView, Taken, Title } from './live-run.ts';
+import type { RunView, Taken, FencingToken } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
 import { doubt, hasEnded, hasFallenSilent, returnMs } from './presence.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { rowsOf } from './rows.ts';
-import type { CompletedStep, ListedRun, Order, RunEvent } from './records.ts';
+import type { CompletedStep, ListedRun, Command, RunEvent } from './records.ts';
 
 /** The arguments of `complete`. */
-export interface Completion extends Title {
+export interface Completion extends FencingToken {
   readonly draft: Draft;
   readonly step: Omit<CompletedStep, 'revision'>;
   readonly lines: readonly LogLine[];
@@ -99,7 +99,7 @@ export const runs: Actor = ownActor({
   throws: 'reply',
   logChecks: {
     ...{ ask: 'recent', overview: 'recent', facts: 'recent', lines: 'recent', runs: 'recent' },
-    // These concern only what this life has in memory, or end it.
+    // These concern only what this activation has in memory, or end it.
     ...{ rehearse: 'none', abort: 'none', report: 'none', remove: 'none' },
   },
   concurrent: [
@@ -142,14 +142,14 @@ export const runs: Actor = ownActor({
         return document.committed(draft.id);
       }),
 
-    rehearse: async (run: LiveRun, { kept, ...title }: Title & { kept: number }) =>
-      reply(() => run.rehearse(title, kept)),
+    rehearse: async (run: LiveRun, { kept, ...token }: FencingToken & { kept: number }) =>
+      reply(() => run.rehearse(token, kept)),
 
     abort: async ({ state }: LiveRun, draft: string) => reply(() => state.document.abort(draft)),
 
     /**
      * Each change of a step has a row of its own, before the step. Without `after`, the first row is the present revision, where
-     * the caller goes on if he loses the stream.
+     * the caller resumes if it loses the stream.
      */
     async *watch(run: LiveRun, args: Watching, ctx: Context) {
       yield* changesOf(run, args, ctx.signal);
@@ -164,7 +164,7 @@ export const runs: Actor = ownActor({
       }),
 
     /** Records events for the process that executes the run. */
-    note: async ({ state }: LiveRun, { fence, id, events }: Title & { events: RunEvent[] }, ctx: Context) =>
+    note: async ({ state }: LiveRun, { fence, id, events }: FencingToken & { events: RunEvent[] }, ctx: Context) =>
       recorded(ctx, () => {
         state.check(fence, id);
         return events.flatMap((event) => state.noted(event));
@@ -205,14 +205,14 @@ export const runs: Actor = ownActor({
       }
     },
 
-    report: async (run: LiveRun, { view, ...title }: Title & { view: RunView | undefined }) =>
-      reply(() => run.report(title, view)),
+    report: async (run: LiveRun, { view, ...token }: FencingToken & { view: RunView | undefined }) =>
+      reply(() => run.report(token, view)),
 
-    order: async (run: LiveRun, order: Order, ctx: Context) =>
+    order: async (run: LiveRun, order: Command, ctx: Context) =>
       reply(() => {
-        // The stream to the process that executes the run may be lost, before or with the order.
+        // The stream to the process that executes the run may be lost, before or with the command.
         if (run.mayBeExecuted) ctx.record({ is: 'lines', lines: [], order });
-        run.order(order);
+        run.command(order);
       }),
 
     overview: (run: LiveRun) => reply(() => run.overview()),
@@ -226,7 +226,7 @@ export const runs: Actor = ownActor({
       yield* rowsOf(handler === 'facts' ? run.facts(ctx.node) : run[handler]());
     },
 
-    remove: async ({ state }: LiveRun, { fence, id }: Title, ctx: Context) =>
+    remove: async ({ state }: LiveRun, { fence, id }: FencingToken, ctx: Context) =>
       reply(() => {
         // The message may come twice.
         if (state.fence === 0) return;

@@ -16,17 +16,17 @@ function play([shape, choices]: readonly [number[], number[]], bug?: Bug): Simul
 
 describe('Executions of a run that die, are stopped and taken over', () => {
   it('keep one tree, and complete a checkpoint only after all that it waits for', () => {
-    let [most, owners] = [0, 0];
+    let [max, owners] = [0, 0];
     fc.assert(
       fc.property(history, (steps) => {
         const { reached } = play(steps);
-        most = Math.max(most, reached.completed);
+        max = Math.max(max, reached.completed);
         owners = Math.max(owners, reached.owners);
       }),
       { numRuns: 300 },
     );
     // Otherwise it has checked nothing.
-    expect(most).toBeGreaterThan(3);
+    expect(max).toBeGreaterThan(3);
     expect(owners).toBeGreaterThan(1);
   });
 

@@ -1,5 +1,5 @@
 /**
- * The lines of one attempt, in a file of its node. Each line is written at once, so that none is lost when the process is
+ * Keeps the log lines of one attempt in a file of its node. Each line is written at once, so that none is lost when the process is
  * killed, even in a busy loop. Most jobs are done before anybody reads the file: their last lines come with the result.
  *
  * The first line of the file names its writer. The others are numbered by their place, since two threads append them.
@@ -50,7 +50,7 @@ interface Header extends Attempt {
 /** Bytes of the lines that come with a notice or the result, and of those in an answer. A longer line is an answer of its own. */
 const pageBytes = { carried: 2 ** 18, asked: 2 ** 20 };
 /** A longer message continues in the next line, so that each line can travel. */
-const mostCharacters = 2 ** 21;
+const maxCharacters = 2 ** 21;
 /** Milliseconds that a reader waits for the end of a killed writer. */
 const dyingMs = 5_000;
 /** Milliseconds after which the file of a dead writer is removed, if no execution of its run has taken it. */
@@ -82,11 +82,11 @@ export class Spool {
     let text = masked(shown(message), this.forms);
     let fields = given === undefined || given === null ? undefined : plain(given, this.forms);
     const asText = JSON.stringify(fields ?? '');
-    if (asText.length > mostCharacters / 2 || !Object.keys(fields ?? {}).every(canBeKey))
+    if (asText.length > maxCharacters / 2 || !Object.keys(fields ?? {}).every(canBeKey))
       [text, fields] = [`${text} ${asText}`, undefined];
     const line = { time: wallClock(), level: levels.includes(level) ? level : 'info' };
     for (let at = 0, end; at === 0 || at < text.length; at = end) {
-      end = at + mostCharacters;
+      end = at + maxCharacters;
       if ((text.codePointAt(end - 1) ?? 0) > 0xff_ff) end += 1;
       this.#append({ ...line, message: text.slice(at, end), ...(at === 0 && fields && { fields }) });
     }
@@ -251,8 +251,8 @@ function* textsOf(path: string, offset: number): Generator<Buffer> {
   try {
     const begun: Buffer[] = [];
     for (let at = offset; ;) {
-      const room = Buffer.allocUnsafe(2 ** 16);
-      let chunk = room.subarray(0, orUndefined(() => fs.readSync(file, room, 0, room.length, at)) ?? 0);
+      const buffer = Buffer.allocUnsafe(2 ** 16);
+      let chunk = buffer.subarray(0, orUndefined(() => fs.readSync(file, buffer, 0, buffer.length, at)) ?? 0);
       if (chunk.length === 0) return;
       at += chunk.length;
       for (let end; (end = chunk.indexOf(10)) >= 0; chunk = chunk.subarray(end + 1))

@@ -162,7 +162,7 @@ describe('A run', () => {
     expect(await listRuns(cluster)).toMatchObject([{ status: 'paused', pauseBefore: 'say' }]);
   });
 
-  it('can repeat a `from` that has failed on its way back, after it has undone what that waits for', async () => {
+  it('can repeat a `from` that has failed during its rollback, after it has undone what that waits for', async () => {
     const { cluster, open } = world();
     const first = (restore: string) =>
       open()

@@ -1,6 +1,6 @@
 /**
- * Undoes what checkpoints have done outside of the document, and takes the snapshots for that. The owner of the run hears of each thing
- * before it begins, so a process that dies here leaves work that the next one finishes.
+ * Undoes what checkpoints have done outside of the document, and takes the snapshots for that. The owner of the run records each action before
+ * it begins, so a process that dies here leaves work that the next one finishes.
  */
 import { shallowLimits, valueLimits } from '@muster/rexi';
 import { storedFields } from '../document/values.ts';
@@ -12,7 +12,7 @@ import type { Ownership } from './ownership.ts';
 import type { Begun, ResourceOptions, Snapshot, Tokens } from './records.ts';
 import { argsFor } from './records.ts';
 
-export interface WayBackOptions {
+export interface CompensationOptions {
   readonly owner: Pick<Ownership, 'note'>;
   readonly checkpoints: ReadonlyMap<string, Checkpoint>;
   readonly resources: ReadonlyMap<string, ResourceOptions>;
@@ -37,12 +37,12 @@ function checkTokens({ before }: { readonly before: Tokens }, resource: string):
   });
 }
 
-export class WayBack {
-  readonly #options: WayBackOptions;
+export class Compensation {
+  readonly #options: CompensationOptions;
   /** Checkpoints that have begun to change something outside of the document, and are not completed. */
   readonly #begun: Map<string, Begun> = new Map();
 
-  constructor(options: WayBackOptions) {
+  constructor(options: CompensationOptions) {
     this.#options = options;
   }
 
@@ -113,7 +113,7 @@ export class WayBack {
     this.#begun.set(name, step);
   }
 
-  /** What undoing this attempt requires. `undefined`: it changes the document only. */
+  /** The facts that undoing this attempt requires. `undefined`: it changes the document only. */
   begunOf(name: string): Begun | undefined {
     return this.#begun.get(name);
   }

@@ -22,8 +22,8 @@ interface Life {
 export interface Net {
   readonly clock: Clock;
   readonly nodes: readonly Machine[];
-  /** A random whole number, without `most`. */
-  readonly between: (least: number, most: number) => number;
+  /** A random whole number, without `max`. */
+  readonly between: (min: number, max: number) => number;
   /** Is called with each message. */
   tick(): void;
   logOf(key: string): Log;

@@ -5,8 +5,8 @@ import type { VirtualClock } from '@muster/rexi/testing';
 import { seededEntropy } from '@muster/rexi/testing';
 import { deepStrictEqual as same, ok } from 'node:assert/strict';
 import { EngineError } from '../../src/errors.ts';
-import type { Outcome, RunOrder } from '../../src/run/attempt.ts';
-import type { CheckpointOrder } from '../../src/run/checkpoint.ts';
+import type { Outcome, RunRequest } from '../../src/run/attempt.ts';
+import type { CheckpointRequest } from '../../src/run/checkpoint.ts';
 import type { ExecuteOptions } from '../../src/run/engine.ts';
 import { Engine } from '../../src/run/engine.ts';
 import type { Log, Net } from './machines.ts';
@@ -62,7 +62,7 @@ class Scene implements Net {
   constructor(seed: number, clock: VirtualClock) {
     const entropy = seededEntropy(seed);
     this.clock = clock;
-    this.between = (least, most) => least + (Buffer.from(entropy.bytes(4)).readUInt32LE() % Math.max(1, most - least));
+    this.between = (min, max) => min + (Buffer.from(entropy.bytes(4)).readUInt32LE() % Math.max(1, max - min));
     this.nodes = ['n1', 'n2', 'n3'].map((name) => new Machine(name, this));
     // Few kinds of each make it likely that the same ones meet.
     this.#times = [1, 2, 3].map(() => this.#pick(times) ?? 0).concat(longest);
@@ -89,7 +89,7 @@ class Scene implements Net {
   }
 
   async job(name: string, order: unknown, signal: AbortSignal, by: string): Promise<unknown> {
-    const given = order as CheckpointOrder;
+    const given = order as CheckpointRequest;
     if (given.do === 'lines') return [];
     if (given.do === 'describe') return { code: '', problems: [] };
     const { clock } = this;
@@ -132,7 +132,7 @@ class Scene implements Net {
     } satisfies Outcome;
   }
 
-  #begin(id: string, { attempt }: RunOrder, changes: boolean): void {
+  #begin(id: string, { attempt }: RunRequest, changes: boolean): void {
     const taker = `${attempt.id} ${attempt.fence}`;
     if (!this.#takers.includes(taker)) this.#takers.push(taker);
     const rank = this.#takers.indexOf(taker);
