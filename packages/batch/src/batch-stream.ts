@@ -7,8 +7,8 @@ import {
   isRetry,
   releaseGone,
   renew,
-  Suspects,
-  turns,
+  SuspectRows,
+  loopYielder,
   withoutGone,
   type Claim,
 } from './claim.ts';
@@ -21,7 +21,7 @@ import { SeenRows, type Remaining } from './seen-rows.ts';
 import { handedOut } from './some-rows.ts';
 import type { Watch } from './storage/changed-rows.ts';
 
-/** What the loops over one task know of each other, since each error ends a loop. */
+/** State that the loops over one task share, since each error ends a loop. */
 export interface Failures {
   /** Parts that have failed for the first time since one has succeeded. */
   inARow: number;
@@ -103,7 +103,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     const acks: Promise<void>[] = [];
     let claiming: Promise<Claim | undefined> | undefined;
     let inHand: { readonly read: Read; readonly meta: BatchMeta } | undefined;
-    const turn = turns(this.#source.clock);
+    const yieldToLoop = loopYielder(this.#source.clock);
     const readOn = (): void => {
       const before = claiming;
       // One after the other: if a later claim got the last rows, an earlier one would wait for their end.
@@ -127,7 +127,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         /** The rows from a place on, behind the last part that has lost some. */
         let whole = { meta: read.meta, from: 0 };
         for (let at = 0; at < count; at += size) {
-          await turn();
+          await yieldToLoop();
           let part = partOf(read, at, size);
           if (read.changes.touches(part.meta)) part = await this.#again(claim, part.meta, over.signal);
           mustGoOn(signal);
@@ -176,7 +176,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
   async #fail(read: Read, meta: BatchMeta): Promise<void> {
     const [{ claim }, { clock, backoff, closed, passing }] = [read, this.#source];
     const giveBack = async (): Promise<void> => {
-      await claim.nack('the loop was left', new Suspects(meta)).catch(() => undefined);
+      await claim.nack('the loop was left', new SuspectRows(meta)).catch(() => undefined);
       await release(read);
     };
     if (passing === undefined || BatchMeta.rows(meta).every((row) => isLastAttempt(claim, row))) return giveBack();
@@ -250,7 +250,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
   }
 }
 
-const attemptOf = (claim: Claim): number => [...claim].reduce((most, row) => Math.max(most, claim.attempt(row)), 0);
+const attemptOf = (claim: Claim): number => [...claim].reduce((max, row) => Math.max(max, claim.attempt(row)), 0);
 
 /** @throws BatchError `cancelled` */
 function mustGoOn(signal: AbortSignal | undefined): void {
@@ -270,7 +270,7 @@ function sliceOf(form: ColumnForm, all: Column, at: number, size: number): Colum
 }
 
 async function release(read: Pick<Read, 'claim' | 'end'> | undefined): Promise<void> {
-  // What cannot be given back returns when its lease ends.
+  // Rows that cannot be given back return when their lease ends.
   await read?.claim.release().catch(() => undefined);
   read?.end();
 }

@@ -8,7 +8,7 @@ import { asideWarning, BatchError, reasonOf } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { boundsIn } from './options.ts';
-import { rowFigures } from './row-figures.ts';
+import { rowMetrics } from './row-figures.ts';
 import type { Remaining } from './seen-rows.ts';
 import { handedOut, isOptions, originOf, rowsIn, runsFrom, type Holder, type SomeRows } from './some-rows.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
@@ -32,7 +32,7 @@ const areRows = (value: unknown): boolean =>
 const longestReason = 1_000;
 
 /** Rows for `nack` of which any may be the bad one. */
-export class Suspects {
+export class SuspectRows {
   readonly rows: Runs;
 
   constructor(meta: BatchMeta) {
@@ -133,10 +133,10 @@ export class Claim {
     const failed = this.#runsOf(rows);
     await this.#giveBack({
       rows: failed,
-      ...(rows instanceof Suspects && { spares: true }),
+      ...(rows instanceof SuspectRows && { spares: true }),
       reason: reason === undefined || reason === null ? undefined : shortened(reasonOf(reason), longestReason),
     });
-    rowFigures.failed(partition, task, countOf(failed ?? this.meta.rows));
+    rowMetrics.failed(partition, task, countOf(failed ?? this.meta.rows));
   }
 
   /** Gives rows back that were not tried: another consumer gets them, and no attempt is counted. Default: all. */
@@ -190,7 +190,7 @@ export const isRetry = (claim: Claim): boolean => partsOf.get(claim)?.claimed.at
 export const isLastAttempt = (claim: Claim, row: number): boolean =>
   claim.attempt(row) >= (partsOf.get(claim)?.claimed.maxAttempts ?? defaultAttempts);
 
-/** Says that the work on rows that have failed before begins. While they only wait for their turn, they lose no attempt. */
+/** Reports that the work on rows that have failed before begins. While they only wait, they lose no attempt. */
 export async function beginRetry(claim: Claim, lease: number): Promise<void> {
   if (isRetry(claim)) await partsOf.get(claim)?.link.ask({ op: 'extend', claim: claim.id, lease, begins: true });
 }
@@ -215,20 +215,21 @@ export async function releaseGone(claim: Claim, meta: BatchMeta, rest: BatchMeta
   return gone.length > 0;
 }
 
-/** Milliseconds of work after which timers and messages get a turn. */
-const turnMs = 10;
+/** Milliseconds of work after which a loop yields to timers and messages. */
+const yieldMs = 10;
 
 /**
- * Returns what a loop awaits between its parts. If these never wait for anything, no lease would be extended, and no signal aborted.
+ * Returns a function that yields to the event loop, for a loop to await between its parts. If these never wait for anything, no lease would be
+ * extended, and no signal aborted.
  */
-export function turns(clock: Clock): () => Promise<void> | undefined {
+export function loopYielder(clock: Clock): () => Promise<void> | undefined {
   /** When the timer should run. Infinity: it has. */
   let due = Infinity;
   let timer: Timer | undefined;
   const plan = (): undefined => {
     timer?.cancel();
-    due = clock.now() + turnMs;
-    timer = clock.after(turnMs, () => (due = Infinity));
+    due = clock.now() + yieldMs;
+    timer = clock.after(yieldMs, () => (due = Infinity));
   };
   return () => {
     if (due === Infinity) return plan();

@@ -37,7 +37,7 @@ import { Stage, type StageCounts, type StageWork } from './stage.ts';
 import { readSetAside, readStatus, readWhole, retrySetAside } from './status.ts';
 import { handedOut, mustNameRows, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
 import { Room } from './room.ts';
-import { rowFigures } from './row-figures.ts';
+import { rowMetrics } from './row-figures.ts';
 import { openStorage, type StorageConfig } from './storage/open-storage.ts';
 import { StorageManager } from './storage/storage-manager.ts';
 
@@ -250,7 +250,7 @@ export class BatchClient {
     if (claimed === 'over') return undefined;
     const claim = new Claim({ partition, task, claimed, rank, step: drawn.step, link, storage });
     current(claim.meta);
-    rowFigures.claimed(partition, task, claim.count);
+    rowMetrics.claimed(partition, task, claim.count);
     return claim;
   }
 
@@ -330,7 +330,7 @@ export class BatchClient {
     return new KeyedRows({ link: this.#link, storage: this.#storage, partition });
   }
 
-  /** What is there, and how far each task is. */
+  /** The rows of each partition, and the progress of each task. */
   status(): Promise<CatalogStatus> {
     return readStatus(this.#link);
   }
@@ -407,7 +407,7 @@ export class BatchClient {
   #planSweep(): void {
     this.#link.clock.after(sweepMs, () => {
       if (this.#closing.signal.aborted) return;
-      // What fails is tried again next time.
+      // A sweep that fails is repeated next time.
       this.sweep()
         .catch(() => undefined)
         .finally(() => this.#planSweep())

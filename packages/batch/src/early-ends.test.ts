@@ -1,7 +1,7 @@
 import { pause } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import { turns } from './claim.ts';
+import { loopYielder } from './claim.ts';
 import { BatchClient, memoryCatalog } from './index.ts';
 import type { StageWork } from './stage.ts';
 
@@ -86,10 +86,10 @@ it('Timers get a turn between synchronous parts, also if the first began after s
   const order: string[] = [];
   let now = 0;
   const soon = (run: () => void) => void setImmediate(() => (order.push('turn'), run()));
-  const turn = turns({ now: () => now, after: () => ({ cancel() {} }), soon });
-  await turn();
+  const yieldToLoop = loopYielder({ now: () => now, after: () => ({ cancel() {} }), soon });
+  await yieldToLoop();
   now = 100;
-  await turn();
+  await yieldToLoop();
   // Only between two of these do timers run for certain.
   expect(order).toEqual(['turn', 'turn']);
 });

@@ -1,7 +1,7 @@
 import { explained, hideRetryable, MusterError } from '@muster/base';
 import { StoreError } from '@muster/store';
 
-/** How a call of a batch can fail: a closed list. `says` is what happened, `todo` what the reader of the error can do. */
+/** The closed list of a pipeline's error codes. `says` describes the error, and `todo` is advice. */
 export const batchCodes = {
   bad_request: { says: 'the call is not possible', todo: 'Correct its arguments.' },
   schema: { says: 'a column has another type', todo: 'Write the type that the column has, or use another column.' },
@@ -21,7 +21,7 @@ export type BatchErrorCode = keyof typeof batchCodes;
 
 const retryable: ReadonlySet<BatchErrorCode> = new Set(['timeout', 'storage', 'unavailable']);
 
-/** What an error says, without advice that is meant for others. */
+/** The text of an error, without advice that is meant for others. */
 export function reasonOf(error: unknown): string {
   const { detail, message } = error as { detail?: unknown; message?: unknown };
   return typeof detail === 'string' && error instanceof StoreError ? detail : String(message ?? error);
@@ -49,10 +49,10 @@ export const hadRows = (): BatchError =>
 export const wasRestored = (): BatchError =>
   new BatchError('closed', 'the catalog was restored after this client was opened');
 
-/** Every failure of a batch. */
+/** Every failure of a pipeline. */
 export class BatchError extends MusterError<BatchErrorCode> {
   override readonly name: string = 'BatchError';
-  /** What exactly was found. */
+  /** The specific finding. */
   readonly detail: string | undefined;
 
   constructor(code: BatchErrorCode, detail?: string, context: { readonly cause?: unknown } = {}) {

@@ -96,7 +96,7 @@ export function memoryCatalog(options: { readonly clock?: Clock } = {}): Catalog
 
 const defaultTimeout = 30_000;
 /** Calls of one message, at most. */
-const mostOps = 500;
+const maxOps = 500;
 /** After so long, a waiting caller asks again, so that a node that drains need not wait for longer. */
 const parkMs = 5_000;
 /** A catalog that answers within this time is waited for, whatever the bounds of a call, so that no claim is left behind. */
@@ -117,8 +117,8 @@ interface Queued {
 }
 
 /**
- * Brings calls to the catalog. While a message is on its way, further calls gather, since those of one message share a write
- * to the log. What a lost catalog has not answered is sent again.
+ * Sends a client's calls to the catalog. While a message is in flight, further calls are batched, since those of one message share a write to
+ * the log. Calls that a lost catalog has not answered are sent again.
  */
 export class CatalogLink {
   readonly #catalog: CatalogHandle;
@@ -134,7 +134,7 @@ export class CatalogLink {
   readonly #firstKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;
   #lastKey: number = this.#firstKey;
   /** Calls of the next message. Fewer after one that was too large, until the queue is empty. */
-  #most = mostOps;
+  #maxCalls = maxOps;
   /** The calls of the message that is on its way. */
   #sent: readonly Queued[] | undefined;
   #isWatching = false;
@@ -172,13 +172,13 @@ export class CatalogLink {
   async ask<O extends Op>(
     given: O,
     bounds: CallBounds = {},
-    patience: number | undefined = bounds.timeout,
+    silenceMs: number | undefined = bounds.timeout,
   ): Promise<ResultOf<O>> {
     const op = 'rows' in given && isUncounted(given.rows) ? { ...given, isUncounted: true } : given;
     const { timeout = defaultTimeout, signal } = bounds;
     const start = this.clock.now();
     // A timeout of 0 asks for one answer.
-    const [until, limit] = [start + timeout, patience ? start + patience : Infinity];
+    const [until, limit] = [start + timeout, silenceMs ? start + silenceMs : Infinity];
     return this.#repeated(op, until, signal, async (call) => {
       if (signal?.aborted) throw cancelled(signal);
       return accepted<O>(await this.#enqueue(call, limit, signal));
@@ -288,10 +288,10 @@ export class CatalogLink {
   #send(): void {
     if (this.#sent !== undefined || this.#queue.length === 0) return;
     // If an answer is too large, all calls of its message are repeated, and a put or a room would be there twice.
-    const ops = this.#queue.slice(0, this.#most).map(({ op }) => op);
+    const ops = this.#queue.slice(0, this.#maxCalls).map(({ op }) => op);
     const listing = ops.some(isAdding) ? ops.findIndex(isListing) : -1;
-    const sent = this.#queue.splice(0, listing === -1 ? this.#most : Math.max(1, listing));
-    if (this.#queue.length === 0) this.#most = mostOps;
+    const sent = this.#queue.splice(0, listing === -1 ? this.#maxCalls : Math.max(1, listing));
+    if (this.#queue.length === 0) this.#maxCalls = maxOps;
     this.#sent = sent;
     if (!this.#isWatching) this.#watch();
     const next = (): void => {
@@ -336,7 +336,7 @@ export class CatalogLink {
   /** If calls or their answers cannot travel together, they are sent again in smaller groups, so that each fails only by itself. */
   #failed(sent: readonly Queued[], error: unknown): void {
     if (sent.length === 1 || !isUnsendable(error)) return sent.forEach(({ reject }) => reject(error));
-    this.#most = Math.ceil(sent.length / 2);
+    this.#maxCalls = Math.ceil(sent.length / 2);
     this.#queue.unshift(...sent.map((call) => ({ ...call, op: again(call.op) })));
   }
 }

@@ -73,7 +73,7 @@ function mustShare(metas: readonly BatchMeta[]): BatchMeta {
 const notesOf = (metas: readonly BatchMeta[]): Pick<BatchMeta, 'notes'> =>
   metas.some(({ notes }) => notes) ? { notes: Object.assign({}, ...metas.map(({ notes }) => notes)) } : {};
 
-/** What can be done with rows without reading them. Nothing changes its arguments. */
+/** Functions that cut and join rows without reading them. None changes its arguments. */
 export const BatchMeta = {
   /** The number of rows. */
   count: (meta: BatchMeta): number => countOf(checked(meta, ['rows']).rows),

@@ -1,3 +1,4 @@
+// The options of `BatchClient` and its methods, and the rules that check them.
 import {
   anInteger,
   aText,
@@ -67,7 +68,7 @@ export interface BatchPutOptions extends CallBounds {
   readonly rows?: SomeRows | undefined;
   /** A name for this put. However often it is repeated, and by whom, the rows exist once. */
   readonly token?: string | undefined;
-  /** What `reserve` has returned. If it is enough for the rows, the put does not wait. */
+  /** The result of `reserve`. If it is enough for the rows, the put does not wait. */
   readonly room?: Room | undefined;
 }
 
@@ -80,7 +81,7 @@ export interface ReserveOptions extends CallBounds {
 }
 
 export interface ClaimOptions extends CallBounds {
-  /** Who consumes. Each task gets each row once. */
+  /** The name of the consumer. Each task gets each row once. */
   readonly task: string;
   readonly partition?: string | undefined;
   /** Milliseconds after which the rows go to others, unless they are acknowledged or extended. Default: 60,000. */

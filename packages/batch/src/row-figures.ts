@@ -5,7 +5,7 @@ import { shared } from '@muster/metrics';
 export const labelOf = (name: string): string => shortened(name, 100);
 
 /** Adds rows to the metrics of this process. */
-export const rowFigures: {
+export const rowMetrics: {
   put(partition: string, rows: number): void;
   claimed(partition: string, task: string, rows: number): void;
   failed(partition: string, task: string, rows: number): void;

@@ -10,14 +10,14 @@ interface Seen {
   count: number;
 }
 
-/** After so many claims, twice as many are looked up, in turn. */
-const lookEvery = 64;
+/** After so many claims, twice as many are looked up, round robin. */
+const checkEvery = 64;
 
-/** The rows that the loop over a stream has finished, in their order. It forgets claims whose rows were all removed. */
+/** Remembers the rows that a stream's loop has finished, in order, for `replay`. It forgets claims whose rows were all removed. */
 export class SeenRows {
   readonly #remaining: Remaining;
   readonly #claims: Set<Seen> = new Set();
-  #turn: Iterator<Seen, undefined> = this.#claims.values();
+  #cursor: Iterator<Seen, undefined> = this.#claims.values();
   /** Several loops may run at a time. */
   readonly #known: WeakMap<BatchMeta, Seen> = new WeakMap();
   #added = 0;
@@ -33,8 +33,8 @@ export class SeenRows {
     const seen = { meta, count };
     this.#known.set(meta, seen);
     this.#claims.add(seen);
-    // What is not forgotten now is in the next turn.
-    if ((this.#added += 1) % lookEvery === 0) await this.#forgetRemoved().catch(() => undefined);
+    // Claims that are not forgotten now are in the next round.
+    if ((this.#added += 1) % checkEvery === 0) await this.#forgetRemoved().catch(() => undefined);
   }
 
   *parts(size: number): Generator<BatchMeta, void> {
@@ -44,12 +44,12 @@ export class SeenRows {
 
   async #forgetRemoved(): Promise<void> {
     const some: Seen[] = [];
-    while (some.length < 2 * lookEvery) {
-      const { value } = this.#turn.next();
+    while (some.length < 2 * checkEvery) {
+      const { value } = this.#cursor.next();
       if (value === undefined) break;
       some.push(value);
     }
-    if (some.length < 2 * lookEvery) this.#turn = this.#claims.values();
+    if (some.length < 2 * checkEvery) this.#cursor = this.#claims.values();
     const [first] = some;
     if (first === undefined) return;
     const rows = some.flatMap(({ meta }) => meta.rows);

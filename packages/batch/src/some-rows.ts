@@ -1,3 +1,4 @@
+// Reads the rows that a caller names, as row numbers or as runs, and remembers which claim they came from.
 import { isInteger, isObject, shown } from '@muster/base';
 import type { Located } from './catalog/ops.ts';
 import { countOf, isRuns, runsOf, type Runs } from './catalog/runs.ts';
@@ -6,13 +7,13 @@ import { BatchError, unclearRows } from './errors.ts';
 /** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
 export type SomeRows = Iterable<number> | Pick<Located, 'rows'>;
 
-/** Who has claimed some rows. Rows of several claims have only their task. */
+/** The claim that has some rows. Rows of several claims have only their task. */
 export interface Holder {
   readonly task: string;
   readonly claim?: number;
 }
 
-/** What a list of rows does not say by itself. */
+/** Facts about a list of rows that the list itself does not show. */
 interface Origin {
   /** `[4, 7]` may be two rows, or seven from row 4 on. */
   readonly areRuns: boolean;

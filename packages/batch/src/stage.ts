@@ -1,12 +1,12 @@
 import { ClusterError, delayAfter, isInterruption, onAbort, pause, shown, Semaphore, type Clock } from '@muster/base';
-import { beginRetry, holderOf, isLastAttempt, isRetry, renew, turns, withoutGone, type Claim } from './claim.ts';
+import { beginRetry, holderOf, isLastAttempt, isRetry, renew, loopYielder, withoutGone, type Claim } from './claim.ts';
 import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import { BatchMeta } from './meta.ts';
 import { numbersFor } from './some-rows.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
 
-/** What the function of a stage gets beside its columns. */
+/** The second argument of a stage's function. */
 interface StagePart {
   /** The numbers of the rows. */
   readonly rows: readonly number[];
@@ -19,7 +19,7 @@ interface StagePart {
 /** Returns new columns, with a cell for each row or for each that it has not dropped, or nothing. */
 export type StageWork = (columns: Record<string, Column>, part: StagePart) => Columns | void | Promise<Columns | void>;
 
-/** What one call of `stage` has done. */
+/** The counts of one call of `stage`. */
 export interface StageCounts {
   done: number;
   dropped: number;
@@ -43,7 +43,7 @@ export interface StageParts {
   claim(signal: AbortSignal): Promise<Claim | undefined>;
 }
 
-/** What the function has made of some rows. */
+/** The function's result for some rows. */
 interface Made {
   readonly kept: readonly number[];
   readonly dropped: readonly number[];
@@ -72,13 +72,16 @@ class RowsFailed extends Error {}
 const hasCode = (error: unknown, ...codes: string[]): boolean =>
   error instanceof BatchError && codes.includes(error.code);
 
-/** Claims, reads, works, writes and acknowledges until a task has seen all rows. */
+/**
+ * Runs one stage of a pipeline: claims rows, reads them, calls the user's function, writes its columns and acknowledges, until the
+ * task has seen all rows.
+ */
 export class Stage {
   readonly #parts: StageParts;
   readonly #counts: StageCounts = { done: 0, dropped: 0, failed: 0 };
   /** Its reason is the first error that is no failure of rows. */
   readonly #over: AbortController = new AbortController();
-  readonly #turn: () => Promise<void> | undefined;
+  readonly #yieldToLoop: () => Promise<void> | undefined;
   /** The claims that are not over, also those that have left their slot to wait for a backoff. */
   readonly #open: Set<Promise<unknown>> = new Set();
   /** Keeps the calls within `concurrency`, since an interrupted claim goes on after it has left its slot. */
@@ -89,7 +92,7 @@ export class Stage {
   #wasInVain = true;
 
   constructor(parts: StageParts) {
-    this.#turn = turns(parts.clock);
+    this.#yieldToLoop = loopYielder(parts.clock);
     this.#calls = new Semaphore(parts.concurrency);
     this.#parts = parts;
   }
@@ -187,7 +190,7 @@ export class Stage {
 
   /** If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed. */
   async #settle(claim: Claim, meta: BatchMeta, progress: Progress): Promise<void> {
-    await this.#turn();
+    await this.#yieldToLoop();
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
     const { interrupted, round } = progress;
@@ -247,7 +250,7 @@ export class Stage {
         drop,
         signal,
       });
-      // Before the next turn, another call may reuse the arrays that this one has returned.
+      // Before the next tick, another call may reuse the arrays that this one has returned.
       made =
         typeof (result as Promise<unknown> | undefined)?.then === 'function'
           ? await result

@@ -1,3 +1,4 @@
+// Reads the catalog's status, state and lists, in pieces if they are larger than a message.
 import type { CatalogStatus, Question, ResultOf, StatePiece, TaskStatus } from './catalog/ops.ts';
 import { runsOf } from './catalog/runs.ts';
 import { values } from './columns/column.ts';
@@ -47,10 +48,10 @@ export async function readWhole<Call extends Listing>(
   link: CatalogLink,
   call: Call,
   bounds: CallBounds = {},
-  patience: number | undefined = bounds.timeout,
+  silenceMs: number | undefined = bounds.timeout,
 ): Promise<Whole<Call>> {
   try {
-    return (await link.ask(call, bounds, patience)) as Whole<Call>;
+    return (await link.ask(call, bounds, silenceMs)) as Whole<Call>;
   } catch (error) {
     if (!isUnsendable((error as Error).cause)) throw error;
     const answer = await piecesOf(link, call, bounds);

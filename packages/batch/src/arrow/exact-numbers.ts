@@ -1,4 +1,4 @@
-// Decimals and timestamps of Arrow as cells, and back, without rounding.
+// Converts Arrow's decimals and timestamps to cells and back, without rounding.
 
 /** `words`: an integer in two's complement, the lowest word first. */
 export function decimalText(words: Uint32Array, scale: number): string {

@@ -1,3 +1,4 @@
+// Converts an Arrow field to JSON and back, so that a block can keep the Arrow type of its column.
 import { createHash } from 'node:crypto';
 import type * as ArrowModule from 'apache-arrow';
 import type { Data, DataType, Dictionary, Field } from 'apache-arrow';

@@ -6,7 +6,7 @@ import { BatchError } from '../errors.ts';
 import { fieldText } from './field-text.ts';
 import { columnOf, namesOf } from './read-vector.ts';
 
-/** What an Arrow table has, without the types of its package, which may not be installed. */
+/** The shape of an Arrow table, without the types of its package, which may not be installed. */
 export interface ArrowTable {
   readonly schema: { readonly fields: readonly { readonly name: string }[] };
   readonly numRows: number;

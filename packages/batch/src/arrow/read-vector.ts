@@ -12,7 +12,7 @@ export function namesOf(fields: readonly { readonly name: string }[], owner: str
 
 const isList = /^(?:Large|FixedSize)?List/;
 
-/** `path`: the name of the column, for errors. Types are told by their names, which need no import. */
+/** Converts an Arrow vector to a column. `path`: the name of the column, for errors. Types are told by their names, which need no import. */
 export function columnOf(vector: Vector, path: string): Column {
   const type = vector.type as DataType;
   const name = String(type);

@@ -34,7 +34,7 @@ export const fieldOf = (records: readonly unknown[], name: string): unknown[] =>
     record !== null && Object.hasOwn(record as object, name) ? (record as Record<string, unknown>)[name] : null,
   );
 
-/** Cells as data of a type. Cells that do not fit may change, or throw. */
+/** Builds Arrow's data of a given type from a column. Cells that do not fit may change, or throw. */
 export function typedData(arrow: Arrow, column: Column, type: DataType): Data {
   const name = String(type);
   const make = (parts: object): Data => arrow.makeData({ type, ...parts } as never) as Data;

@@ -11,13 +11,13 @@ import { restoreInto, snapshotOf, type StoredCatalog } from './snapshot.ts';
 interface State {
   readonly catalog: Catalog;
   readonly server: CatalogServer;
-  /** What the entry that was applied last has answered. */
+  /** The answers to the entry that was applied last. */
   answers: OpOutcome<Change>[];
-  /** Begins to look for leases that have ended. Undefined: it has begun. */
+  /** Starts the timer that checks for expired leases. Undefined: it runs. */
   watch: (() => void) | undefined;
 }
 
-/** How often the catalog looks for leases that have ended while nobody calls. */
+/** How often the catalog checks for expired leases while no client calls. */
 const tickMs = 250;
 
 function begin(ctx: ActorContext): State {
@@ -52,7 +52,7 @@ function recorder(state: State, ctx: { record(...events: readonly LoggedCall[]):
   });
 }
 
-/** A message of a client that waits for rows or for room. */
+/** A message of a client that waits for rows or for capacity. */
 export interface WaitArgs {
   readonly op: unknown;
   /** Milliseconds after which the caller asks again, so that a message to a lost catalog does not wait for ever. */

@@ -1,3 +1,4 @@
+// Bit sets over the rows of a page.
 /** Rows of a page, which is the unit in which a partition keeps its rows. */
 export const pageRows = 256;
 /** 32-bit words that have one bit for each row of a page. */

@@ -1,7 +1,7 @@
 import type { BlockList } from './ops.ts';
 import { eachOf, runsOf, type Runs } from './runs.ts';
 
-/** Blocks whose figures are together in one array. */
+/** The number of blocks whose counts share one array. */
 const pageBlocks = 1_024;
 
 interface Page {
@@ -13,7 +13,7 @@ interface Page {
   count: number;
 }
 
-/** How many cells each block still has. A block without any can be deleted. */
+/** Counts the cells that each block still has, so that the catalog can delete a block without any. */
 export class Blocks {
   readonly #pages: Map<number, Page> = new Map();
   /** Keys that the storage chose itself. */

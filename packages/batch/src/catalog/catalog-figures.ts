@@ -7,7 +7,7 @@ import type { Task } from './task.ts';
 /** The catalogs of this process, by name. Undefined: there was none yet. */
 let catalogs: Map<string, Catalog> | undefined;
 
-/** Adds how far the stages of a catalog are to the metrics of this process, until `hideCatalog`. */
+/** Adds the progress of a catalog's stages to the metrics of this process, until `hideCatalog`. */
 export function showCatalog(name: string, catalog: Catalog): void {
   if (catalogs === undefined) observe();
   catalogs ??= new Map();
@@ -54,13 +54,13 @@ const stageCharacters = 20_000;
 const partitionCharacters = 16_000;
 const charactersPerSeries = 60;
 
-/** Gives series their labels while there is room for them, and then `_other`. */
-function namer(room: number): <Names extends string[]>(...names: Names) => Names {
+/** Gives series their labels until `budget` characters are used, and then `_other`. */
+function namer(budget: number): <Names extends string[]>(...names: Names) => Names {
   let count = 0;
   return <Names extends string[]>(...names: Names) => {
     const labels = names.map(labelOf);
-    room -= charactersPerSeries + labels.join('').length;
-    return (room < 0 || (count += 1) >= maxLabelValues ? names.map(() => otherValue) : labels) as Names;
+    budget -= charactersPerSeries + labels.join('').length;
+    return (budget < 0 || (count += 1) >= maxLabelValues ? names.map(() => otherValue) : labels) as Names;
   };
 }
 

@@ -26,20 +26,20 @@ const questions: ReadonlySet<string> = new Set([
 /** How a caller changes the catalog: the entry is in the log before the answer leaves. */
 export type Record = (entry: LoggedCall) => OpOutcome<Change>[];
 
-/** A call that waits for rows or for room. */
+/** A call that waits for rows or for capacity. */
 interface ParkedCall {
   readonly op: Op;
   /** Tries again. False: it still has to wait. */
   retry: () => boolean;
   refuse: (answer: Refused) => void;
-  /** Its caller was told to ask again, and it keeps its place so long. */
+  /** Its caller was told to ask again, and it keeps its position until then. */
   keptUntil?: number | undefined;
   /** When it began to wait, or last saw rows go. */
   movedAt: number;
   readonly waiter: unknown;
 }
 
-/** What a caller adds to a call that waits. `returns`: it asks again if it is told to. */
+/** The options of a call that waits. `returns`: the caller asks again if it is told to. */
 interface Waiter {
   readonly waiter?: unknown;
   readonly returns?: unknown;
@@ -60,28 +60,28 @@ const idleAnswers: { readonly [Name in Change['op']]?: OpOutcome } = {
 };
 
 /** Tokens in one entry of the log. */
-const mostForgotten = 1_000;
+const maxForgotten = 1_000;
 
-/** For so long, a put keeps its place while its caller asks again. */
+/** For so long, a put keeps its position while its caller asks again. */
 const returnMs = 1_000;
-/** For so long, a put expects room from rows that are claimed or reserved. Their holder may itself wait behind it. */
-const patienceMs = 60_000;
+/** For so long, a put expects claimed or reserved rows to free capacity. Their holder may itself wait behind it. */
+const expectMs = 60_000;
 
-/** The rows that take room. */
+/** The rows that count against the capacity. */
 const rowsOf = (partition: Partition | undefined): number => (partition ? partition.rows + partition.writing : 0);
 
 const isWaiting = (answer: unknown): boolean => answer === 'empty' || answer === 'full';
 
 /**
- * Answers the calls of clients. Those that find nothing wait in order, and are tried again in the turn in which something
- * changed, so that a waiting caller costs nothing and blocks nobody.
+ * Answers the calls of a pipeline's clients from its catalog. Calls that find nothing wait in order, and are retried in the tick in which
+ * something changed, so that a waiting caller costs nothing and blocks no other.
  */
 export class CatalogServer {
   readonly #options: CatalogServerOptions;
   /** Calls that wait for the same thing, the oldest first. */
   readonly #queues: Map<string, Set<ParkedCall>> = new Map();
 
-  /** What ends the calls that wait, by their callers' numbers. */
+  /** The functions that end the waiting calls, by their callers' numbers. */
   readonly #stops: Map<unknown, () => void> = new Map();
 
   /** Until when each checkpoint needs all blocks. */
@@ -145,7 +145,7 @@ export class CatalogServer {
     return answers;
   }
 
-  /** Answers a call as soon as it has not to wait any more. When the signal is aborted, it is answered as it is then. */
+  /** Answers a call as soon as it need not wait any more. When the signal is aborted, it is answered as it is then. */
   wait(call: unknown, record: Record, signal: AbortSignal): Promise<OpOutcome> {
     const { waiter, returns, ...op } = (call ?? {}) as Waiter;
     const [first] = this.ask([op], record) as [OpOutcome];
@@ -165,13 +165,13 @@ export class CatalogServer {
       const leave = (): void => {
         if (waiting.keptUntil === undefined) queue.delete(waiting);
         this.#stops.delete(waiter);
-        signal.removeEventListener('abort', endTurn);
+        signal.removeEventListener('abort', stopWaiting);
       };
       const giveUp = (): void => {
         leave();
         resolve(first);
       };
-      const endTurn = (): void => {
+      const stopWaiting = (): void => {
         if (returns === true && this.#expectsRoom(waiting, catalog.partitions.get(partition ?? ''), rowsBefore))
           waiting.keptUntil = now() + returnMs;
         giveUp();
@@ -194,21 +194,21 @@ export class CatalogServer {
       };
       const place = kept ?? { op: apartFromKeys(catalog, op as Op), waiter, movedAt: now() };
       const waiting: ParkedCall = Object.assign(place, { retry, refuse, keptUntil: undefined });
-      signal.addEventListener('abort', endTurn);
+      signal.addEventListener('abort', stopWaiting);
       queue.add(waiting);
       if (waiter !== undefined) this.#stops.set(waiter, giveUp);
       if (kept !== undefined) this.wake();
     });
   }
 
-  /** Whether room is on its way. If not, it may take the puts behind this one to make some, as for incomplete groups. */
+  /** Whether capacity will become free. If not, it may take the puts behind this one to free some, as for incomplete groups. */
   #expectsRoom(waiting: ParkedCall, partition: Partition | undefined, rowsBefore: number): boolean {
     if (partition === undefined) return false;
     const now = this.#options.now();
     const hasFewer = rowsOf(partition) < rowsBefore;
     if (hasFewer) waiting.movedAt = now;
     const isInWork = partition.writing > 0 || [...partition.tasks.values()].some(({ claimed }) => claimed > 0);
-    return hasFewer || (isInWork && now - waiting.movedAt < patienceMs);
+    return hasFewer || (isInWork && now - waiting.movedAt < expectMs);
   }
 
   /** Runs one call in an entry of its own, with what has to be recorded before and after it. */
@@ -277,7 +277,7 @@ export class CatalogServer {
       partition: name,
       token,
     }));
-    while (ops.length > 0) record({ at: now(), ops: ops.splice(-mostForgotten) });
+    while (ops.length > 0) record({ at: now(), ops: ops.splice(-maxForgotten) });
   }
 
   #refuseWaiting(partition: string): void {

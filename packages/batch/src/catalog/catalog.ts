@@ -56,8 +56,8 @@ const keptFailures = 100_000;
 const keptRemoved = 1_000;
 
 /**
- * Which rows there are, where their cells are, and who has consumed them. It is a state machine: its state depends only
- * on the entries that it was given, so a log can bring it back.
+ * Tracks which rows a pipeline has, where their cells are, and which tasks have consumed them. It is a state machine: its state depends only
+ * on the entries that it was given, so a log can restore it.
  *
  *     begin ──> writing ──publish──> ready ──clear──> garbage ──swept──> gone
  *                  └──abandon, or its time is over──────^
@@ -90,7 +90,7 @@ export class Catalog implements CatalogState {
   saved: { readonly name: string; readonly at: number } | undefined;
   /** Until when no block is deleted, since a checkpoint copies them. */
   heldUntil = 0;
-  /** What leases that ended with the last entry have set aside. */
+  /** The rows that leases have set aside by expiring with the last entry. */
   expiredAside: AsideRow[] = [];
   readonly #deadlines: Deadlines = new Deadlines();
   readonly #pieces: StatePieces = new StatePieces();
@@ -399,7 +399,7 @@ export class Catalog implements CatalogState {
     return this.#handOver(earlier, columns);
   }
 
-  /** What the owner of a claim gets. `columns`: those of its task, in another order. */
+  /** The answer for the owner of a claim. `columns`: those of its task, in another order. */
   #handOver(claim: number, columns?: readonly string[]): Claimed {
     const { partition: name, task: taskName, rows, until } = this.claims.get(claim) as Claim;
     const partition = this.partition(name);
@@ -453,9 +453,9 @@ export class Catalog implements CatalogState {
     if (claim === undefined) return null;
     const { partition, task, rows } = this.#take(id, claim, some);
     giveStepBack(task, id, claim);
-    const most = Math.max(partition.attempts, spares === true && (rows.length > 1 || hasOthers) ? 2 : 1);
+    const max = Math.max(partition.attempts, spares === true && (rows.length > 1 || hasOthers) ? 2 : 1);
     for (const row of rows)
-      if (!isUntried) partition.fail(task, row, { reason, most, now: this.now });
+      if (!isUntried) partition.fail(task, row, { reason, max, now: this.now });
       else {
         task.settle(row, 'back');
         if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
@@ -517,7 +517,7 @@ export class Catalog implements CatalogState {
     return this.blocks.listed(dead.toSorted((a, b) => a - b));
   }
 
-  /** What has become garbage during a checkpoint can be deleted when the hold ends, however often that was renewed. */
+  /** Blocks that became garbage during a checkpoint can be deleted when the hold ends, however often that was renewed. */
   #moveHold(until: number): void {
     for (const [block, from] of this.garbage) if (from === this.heldUntil) this.garbage.set(block, until);
   }

@@ -176,7 +176,7 @@ function badNameIn(value: unknown): string {
   return bad === undefined ? '' : `; a key has up to 996 characters, and a name or token 1 to 1,000; got ${shown(bad)}`;
 }
 
-/** Refuses calls that would spoil the catalog. @throws BatchError `bad_request` */
+/** Validates a client's call before it reaches the catalog, which a malformed one would corrupt. @throws BatchError `bad_request` */
 export function checkOp(op: unknown): asserts op is Op {
   const name = isObject(op) ? (op as { op?: unknown }).op : undefined;
   if (typeof name !== 'string' || !Object.hasOwn(rules, name))

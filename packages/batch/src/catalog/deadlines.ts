@@ -1,6 +1,6 @@
 import { Heap } from '@muster/base';
 
-/** Numbers by the time at which they are due. Equal times go by number, so that the order never depends on history. */
+/** A heap of the ids of puts, claims and rooms, by their deadline. Equal times go by id, so that the order never depends on history. */
 export class Deadlines {
   readonly #heap = new Heap<{ id: number; at: number }>((a, b) => (a.at === b.at ? a.id < b.id : a.at < b.at));
 

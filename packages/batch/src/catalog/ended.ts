@@ -1,3 +1,4 @@
+// Decides how a put or claim has ended that the catalog no longer has open.
 import { BatchError } from '../errors.ts';
 import type { CatalogState } from './state.ts';
 

@@ -4,7 +4,7 @@ import type { Change } from './ops.ts';
 import { eachOf, splitRuns } from './runs.ts';
 import type { CatalogState, Put } from './state.ts';
 
-// These rules apply before a call reaches the log, so that every build gets the same state from it.
+// Refuses or narrows calls before they reach the log, so that every build gets the same state from it.
 
 /** Only earlier builds made metas with neither columns nor a count. @throws BatchError `bad_request` if none has used the catalog */
 export function checkRows(catalog: CatalogState, op: Change): void {

@@ -1,3 +1,4 @@
+// The protocol between a pipeline's clients and its catalog: all calls, and their answers.
 import type { BatchErrorCode } from '../errors.ts';
 import type { Runs } from './runs.ts';
 import { BatchError, type AsideRow } from '../errors.ts';
@@ -13,7 +14,7 @@ export interface ColumnForm {
   readonly arrow?: string | undefined;
 }
 
-/** What a partition may hold, and how its rows end. */
+/** The limits of a partition, and when its rows are removed. */
 export interface PartitionOptions {
   /** Rows that it may hold, those of unfinished puts included. New ones wait for room. Default: no limit. */
   readonly rows?: number | undefined;
@@ -48,7 +49,7 @@ export interface BlockFacts {
 export type Change =
   | {
       readonly op: 'join';
-      /** What the names of blocks begin with, if nobody has said it. */
+      /** The prefix for the names of blocks, if the catalog has none yet. */
       readonly born: string;
       /** The storage of the caller. */
       readonly storage: string;
@@ -104,7 +105,7 @@ export type Change =
       readonly blocks: readonly BlockFacts[];
       /** The version of the units on which the blocks are. */
       readonly units?: number | undefined;
-      /** What the names of the blocks begin with. */
+      /** The prefix of the names of the blocks. */
       readonly born?: string | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
@@ -151,7 +152,7 @@ export type Change =
       readonly rank: number;
       /** All ranks that ask for one step get rows that were drawn together. */
       readonly step?: string | undefined;
-      /** What the sampler wants to know next time. */
+      /** The sampler's state for its next choice. */
       readonly state?: unknown;
       readonly lease: number;
       /** As for `claim`. Ranks need neither, since they find their shares by the step. */
@@ -183,7 +184,7 @@ export type Change =
       readonly op: 'ack';
       readonly claim: number;
       readonly rows?: Runs | undefined;
-      /** Who has done rows that several ranks share. They are done when all ranks have said so. */
+      /** The rank that has done rows which several ranks share. They are done when all ranks have said so. */
       readonly rank?: number | undefined;
     }
   | {
@@ -242,7 +243,7 @@ export type Change =
       /** Blocks were deleted. */
       readonly op: 'swept';
       readonly blocks: Runs;
-      /** What their names began with. */
+      /** The prefix that their names had. */
       readonly born?: string | undefined;
       /** The version of the units on which they were looked for. */
       readonly units?: number | undefined;
@@ -253,7 +254,7 @@ export type Change =
       readonly ms: number;
       /** The checkpoint that is complete. */
       readonly saved?: string | undefined;
-      /** Who keeps them. The holds of others go on. */
+      /** The holder. The holds of others go on. */
       readonly by?: string | undefined;
     }
   | {
@@ -414,7 +415,7 @@ export interface Keyed {
   readonly tags?: unknown;
 }
 
-/** What a sampler may choose from. */
+/** The rows that a sampler may choose from. */
 export interface Drawn extends Located {
   readonly version: number;
   /** Changes whenever the ready rows or their cells do. */
@@ -470,7 +471,7 @@ export interface CatalogStatus {
   readonly checkpoint?: { readonly name: string; readonly age: number } | undefined;
 }
 
-/** What each call returns. */
+/** The result of each call. */
 export interface Results {
   readonly open: null;
   readonly declare: null;

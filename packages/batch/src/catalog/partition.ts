@@ -35,11 +35,11 @@ interface Column {
 interface Failure {
   readonly reason: string | undefined;
   /** Attempts after which the row is set aside. */
-  readonly most: number;
+  readonly max: number;
   readonly now: number;
 }
 
-/** Rows, the places of their cells, and what each task has seen of them. */
+/** One partition of a catalog: its rows, the blocks of their cells, and the progress of each task. */
 export class Partition {
   readonly name: string;
   options: PartitionOptions = {};
@@ -56,7 +56,7 @@ export class Partition {
   readonly tasks: Map<string, Task> = new Map();
   /** Rows of complete puts by their token. */
   readonly tokens: Map<string, Runs> = new Map();
-  /** What callers have said of rows with a key, by their token. Each key has an entry, unless an earlier build has set it. */
+  /** The tags of rows with a key, by their token. Each key has an entry, unless an earlier build has set it. */
   readonly tags: Map<string, unknown> = new Map();
   readonly #numbers: Map<string, number> = new Map();
 
@@ -70,10 +70,10 @@ export class Partition {
   }
 
   /** Ends the claim on a row with a failed attempt. */
-  fail(task: Task, row: number, { reason, most, now }: Failure): void {
+  fail(task: Task, row: number, { reason, max, now }: Failure): void {
     const attempts = (task.failures.get(row) ?? 0) + 1;
     task.failures.set(row, attempts);
-    const isPoison = attempts >= most;
+    const isPoison = attempts >= max;
     task.settle(row, isPoison ? 'aside' : 'back');
     if (isPoison) task.setAside.set(row, { attempts, reason });
     else if (this.isComplete(row, task.columns)) task.offer(row, now);
@@ -236,9 +236,9 @@ export class Partition {
     if (!this.isFinished || this.writing > 0 || task.claimed > 0) return false;
     const left = this.rows - task.done - task.setAside.size - task.ready;
     if (left === 0) return true;
-    let most = 0;
-    for (const { setAside, hasPassed, ready } of this.tasks.values()) most += setAside.size + (hasPassed ? ready : 0);
-    return most >= left && this.#givenUp(task).length === left;
+    let max = 0;
+    for (const { setAside, hasPassed, ready } of this.tasks.values()) max += setAside.size + (hasPassed ? ready : 0);
+    return max >= left && this.#givenUp(task).length === left;
   }
 
   /** Rows that a task lacks, and that some task has set aside, or that a sampler on their way to it has left. */
@@ -263,7 +263,7 @@ export class Partition {
     const known = new Set(tasks.flatMap(({ writes }) => [...writes]));
     return this.#givenUp(task).some((row) => {
       const reached = tasks.filter((other) => other.isClaimed(row));
-      // Before the first put of a column, whoever works on the row may be its writer.
+      // Before the first put of a column, any task that works on the row may be its writer.
       const isInWork = reached.length > 0;
       const mayCome = (column: number): boolean =>
         this.cell(row, column) !== 0 ||
@@ -294,7 +294,7 @@ export class Partition {
     }
   }
 
-  /** What a sampler chooses from: at most `count` rows. It asks for the places of the cells that it reads. */
+  /** The rows that a sampler chooses from, at most `count`. It asks for the locations of the cells that it reads. */
   drawable(task: Task, count: number): Omit<Drawn, 'isOver'> {
     const { version, offers: seen, state, isStateOld } = task;
     const rows = task.peek(count);

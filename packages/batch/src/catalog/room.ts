@@ -1,3 +1,4 @@
+// Backpressure: checks whether new rows fit into a partition, and keeps the reservations (rooms) of producers.
 import { BatchError } from '../errors.ts';
 import type { Change, Reserved } from './ops.ts';
 import type { Partition } from './partition.ts';

@@ -1,6 +1,6 @@
 import { isInteger } from '@muster/base';
 
-/** A list of numbers as runs: `[first, count, first, count, …]`. Rows of one put are neighbours, so a run says most lists. */
+/** A run-length encoded list of numbers: `[first, count, first, count, …]`. Rows of one put are neighbours, so most lists are one run. */
 export type Runs = readonly number[];
 
 /** Adds a number to the end of a list that is being made. */

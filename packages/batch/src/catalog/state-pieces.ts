@@ -3,17 +3,17 @@ import type { StatePiece } from './ops.ts';
 
 /** Bytes in one message. */
 const pieceBytes = 4 * 1024 * 1024;
-/** So many readers may have answers of any size. Further ones share `mostBytes` with them. */
+/** So many readers may have answers of any size. Further ones share `maxBytes` with them. */
 const fewReaders = 4;
-const mostBytes = 256 * 1024 * 1024;
+const maxBytes = 256 * 1024 * 1024;
 /** A reader that has died never asks for the rest. */
 const silentMs = 60_000;
 
-/** Answers that may be larger than a message, as they were when their first piece was asked for. */
+/** Serves answers that may be larger than a message in pieces. Each stays as it was when its first piece was asked for. */
 export class StatePieces {
   readonly #unread: Map<number | undefined, { readonly all: Uint8Array; readonly at: number }> = new Map();
 
-  /** @throws BatchError `expired` if the reader began in an earlier life, or had to make room */
+  /** @throws BatchError `expired` if the reader began in an earlier activation, or was evicted */
   read(
     { from = 0, key }: { from?: number | undefined; key?: number | undefined },
     now: number,
@@ -27,7 +27,7 @@ export class StatePieces {
     else this.#unread.set(key, { all, at: now });
     let bytes = [...this.#unread.values()].reduce((sum, each) => sum + each.all.length, 0);
     for (const [reader, { all: own, at }] of this.#unread)
-      if (now - at > silentMs || (this.#unread.size > fewReaders && bytes > mostBytes)) {
+      if (now - at > silentMs || (this.#unread.size > fewReaders && bytes > maxBytes)) {
         this.#unread.delete(reader);
         bytes -= own.length;
       }

@@ -49,7 +49,7 @@ export interface Room {
   readonly until: number;
 }
 
-/** What a catalog knows. */
+/** The state of a catalog, which the modules of this folder share. */
 export interface CatalogState {
   /** Part of the names of blocks, so that those of another catalog with the same name are not taken for its own. */
   born: string;

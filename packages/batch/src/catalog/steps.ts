@@ -1,3 +1,4 @@
+// Gives the ranks of a training step their shares of the rows that a sampler has drawn for it.
 import { BatchError } from '../errors.ts';
 import type { Change, Claimed, Drawn, Op } from './ops.ts';
 import type { Partition } from './partition.ts';
@@ -144,7 +145,7 @@ export function giveStepBack({ steps }: Task, id: number, { step: key, absent }:
 export const isUnfetched = ({ absent = [], doneBy = [], ranks = 1 }: Claim): boolean =>
   absent.length > 0 && new Set([...absent, ...doneBy]).size >= ranks;
 
-/** What one rank gets of a step. */
+/** One rank's share of a step. */
 function shareOf(state: CatalogState, partition: Partition, task: Task, key: string, rank: number): Claimed {
   const { claims, rows, absent } = task.steps.get(key) as Step;
   const at = rows.length === 1 ? 0 : rank;

@@ -2,7 +2,7 @@ import { clearBit, hasBit, lowestBit, LowestFirst, pageOf, pageRows, pageWords, 
 import type { Change } from './ops.ts';
 import { append, eachOf, type Runs } from './runs.ts';
 
-/** What one task has seen of the rows of a page: a bit for each row in each set. */
+/** One task's progress on the rows of a page: a bit for each row in each set. */
 interface Seen {
   /** All its columns are there, and the task has not taken it. */
   readonly ready: Uint32Array;
@@ -19,7 +19,7 @@ interface Seen {
 /** A row that failed too often. */
 export interface SetAside {
   readonly attempts: number;
-  /** What its last consumer said. */
+  /** The reason that its last consumer gave. */
   readonly reason: string | undefined;
 }
 
@@ -54,7 +54,7 @@ export class Task {
   version = 0;
   /** Claims with lower numbers are from before its last `reset`. */
   resetAt = 0;
-  /** What the sampler has kept. */
+  /** The state of its sampler. */
   state: unknown;
   /** Rows were reset since the sampler began without a state. */
   isStateOld = false;

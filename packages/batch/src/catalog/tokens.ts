@@ -3,7 +3,7 @@ import type { Partition } from './partition.ts';
 import { eachOf, type Runs } from './runs.ts';
 import type { CatalogState } from './state.ts';
 
-// How a partition names tokens, and which it forgets. That is decided before the log, which gets the calls.
+// Names the idempotency tokens of a partition's puts, and decides which to forget. That happens before the calls reach the log.
 
 type Clear = Extract<Change, { op: 'clear' }>;
 
@@ -17,8 +17,8 @@ export const isAtDefaultLimit = ({ options, tokens, next, rows }: Partition): bo
 export const keyPrefix = 'key:';
 
 /**
- * Gives a caller's token that looks like a key a name of its own. What an earlier build has stored without tags may be
- * either, and stays both.
+ * Gives a caller's token that looks like a key a name of its own. A token that an earlier build has stored without tags may be either, and
+ * stays both.
  */
 export function apartFromKeys<Call extends Op>({ partitions }: CatalogState, op: Call): Call {
   if (op.op !== 'begin' || op.isKey !== false || op.token === undefined) return op;

@@ -1,3 +1,4 @@
+// The catalog's record of its storage, and of the units between which blocks are spread.
 import { BatchError } from '../errors.ts';
 import type { Change, Joined, Mark, UnitList } from './ops.ts';
 import type { CatalogState } from './state.ts';
@@ -39,7 +40,7 @@ export function settled(state: CatalogState, version: number): UnitList | null {
   return state.units ?? null;
 }
 
-/** What a client has to know before others find what it writes, and before it has deleted all. */
+/** The units that a client must learn before others can find its writes, and before its deletions are complete. */
 export function newerUnits({ units }: CatalogState, version: number | undefined): UnitList | undefined {
   return units !== undefined && version !== undefined && version < units.version ? units : undefined;
 }

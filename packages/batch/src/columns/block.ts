@@ -6,7 +6,7 @@ import { cellsOf, formOf, isArray, partsOf, sizeOf, type Cells, type Column, typ
 import { typeOf } from './source-type.ts';
 
 /**
- * A block is what a storage keeps: the cells of some columns for some rows.
+ * Encodes and decodes blocks, the objects that a storage keeps. Each has the cells of some columns for some rows.
  *
  *     c1 4d 42 VERSION | length of the header | first row | header as JSON | columns, each at a multiple of 8
  */
@@ -74,8 +74,8 @@ function blockOf(columns: Columns, forms: readonly ColumnForm[], start: number, 
     return { ...stored, arrow: typeOf(column), at: first, bytes: length };
   });
   const header = Buffer.from(JSON.stringify({ count: end - start, columns: described } satisfies Header));
-  const room = aligned(header.length);
-  const bytes = Buffer.allocUnsafe(fixed + room + at);
+  const bodyBytes = aligned(header.length);
+  const bytes = Buffer.allocUnsafe(fixed + bodyBytes + at);
   bytes.writeUInt32LE(magic, 0);
   bytes.writeUInt32LE(header.length, 4);
   bytes.fill(0, 8, fixed);
@@ -83,8 +83,8 @@ function blockOf(columns: Columns, forms: readonly ColumnForm[], start: number, 
   // The gaps would otherwise carry old memory of this process into a storage.
   let filled = fixed + header.length;
   for (const { at, part } of parts) {
-    bytes.fill(0, filled, fixed + room + at).set(part, fixed + room + at);
-    filled = fixed + room + at + part.length;
+    bytes.fill(0, filled, fixed + bodyBytes + at).set(part, fixed + bodyBytes + at);
+    filled = fixed + bodyBytes + at + part.length;
   }
   bytes.fill(0, filled);
   return { columns: forms.map(({ name }) => name), start, count: end - start, bytes };
@@ -157,11 +157,11 @@ function headerOf(text: Buffer): Header | undefined {
   }
 }
 
-/** `room`: the bytes behind the header. */
-function isSound({ count, rows, columns }: Header, room: number): boolean {
+/** `bodyBytes`: the bytes behind the header. */
+function isSound({ count, rows, columns }: Header, bodyBytes: number): boolean {
   const isSize = (size: number): boolean => isInteger(size);
   const fits = ({ name, at, bytes }: Header['columns'][number]): boolean =>
-    typeof name === 'string' && isSize(at) && isSize(bytes) && at + bytes <= room;
+    typeof name === 'string' && isSize(at) && isSize(bytes) && at + bytes <= bodyBytes;
   return isSize(count) && (rows === undefined || (isRuns(rows) && countOf(rows) === count)) && columns.every(fits);
 }
 

@@ -1,3 +1,4 @@
+// The types of a pipeline's columns, and how the cells of each type become bytes and back.
 import { types } from 'node:util';
 import { ClusterError, isObject, shown } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';

@@ -22,7 +22,7 @@ export interface DrawOptions extends WaitBounds {
 }
 
 /** Rows that a sampler gets to see at first. If it finds nothing among them, it gets more. */
-const usualReady = 10_000;
+const defaultReady = 10_000;
 
 /** The first rows, for ranks that get the same ones. */
 export const inOrder: Sampler = {
@@ -67,10 +67,10 @@ export async function draw(
       const why = `the sampler reads ${names}, which some rows lack; name such columns in the claim too`;
       throw new BatchError('bad_request', why, { cause: error });
     });
-  let most = sampler.needsAll === true ? Number.MAX_SAFE_INTEGER : usualReady;
+  let max = sampler.needsAll === true ? Number.MAX_SAFE_INTEGER : defaultReady;
   for (let seen: number | undefined; ;) {
     const left = Math.max(0, until - link.clock.now());
-    const call = { op: 'draw', partition, task, count: most, step, rank, seen, fetches: true } as const;
+    const call = { op: 'draw', partition, task, count: max, step, rank, seen, fetches: true } as const;
     const drawn = await link.wait(call, { timeout: left, signal, closed: options.closed });
     if ('claim' in drawn) return drawn.isUnfetched === true ? fetch(drawn) : drawn;
     const { version } = drawn;
@@ -89,7 +89,7 @@ export async function draw(
         : await readWhole(link, { op: 'locate', partition, rows: drawn.rows, columns: names }, { signal }, timeout);
     const cells = located === undefined || rows.length === 0 ? {} : await cellsOf({ partition, ...located });
     if (cells === undefined) continue;
-    const hasMore = rows.length === most;
+    const hasMore = rows.length === max;
     const ready = { rows, columns: cells };
     const chooser = drawn.isOver && !hasMore ? chooseLast : chooseNext;
     let wanted = { count, ranks, state: drawn.state };
@@ -98,7 +98,7 @@ export async function draw(
     const isAnew = choice === undefined && drawn.isStateOld === true && rows.length > 0 && !hasMore;
     if (isAnew) choice = chooser(sampler, ready, (wanted = { ...wanted, state: undefined }));
     if (choice === undefined && hasMore) {
-      most *= 4;
+      max *= 4;
       continue;
     }
     if (choice === undefined) {

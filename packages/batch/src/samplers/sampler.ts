@@ -15,7 +15,7 @@ export interface Wanted<State> {
   readonly count: number;
   /** Consumers that work on one step together. */
   readonly ranks: number;
-  /** What the last choice has kept. */
+  /** The `state` of the last choice. */
   readonly state: State | undefined;
 }
 
@@ -49,13 +49,13 @@ const builtIns = new WeakSet<object>();
 export const builtIn = (sampler: Sampler<never>): Sampler<never> => (builtIns.add(sampler), sampler);
 
 /** Milliseconds for one choice. */
-const mostTime = 1_000;
+const maxChoiceMs = 1_000;
 const script = new Script('choose()');
 let context: Context | undefined;
 /** Empty choices in a row, each with another state, after which a sampler has ended. */
-const mostEmpty = 1_000;
+const maxEmpty = 1_000;
 /** Each count up to this one is tried for the last rows. Larger ones are halved. */
-const mostCounts = 1_024;
+const maxCounts = 1_024;
 
 const hasRows = (choice: Choice<unknown> | undefined): boolean =>
   choice?.shares.some(({ length }) => length > 0) === true;
@@ -88,11 +88,12 @@ function timed<T>(work: () => T): T {
   for (let isLast = false; ; isLast = true)
     try {
       context['choose'] = work;
-      return script.runInContext(context, { timeout: mostTime }) as T;
+      return script.runInContext(context, { timeout: maxChoiceMs }) as T;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
       // The first time, the process may only have stood still.
-      if (isLast) throw new BatchError('bad_request', `the sampler took longer than ${mostTime} ms`, { cause: error });
+      if (isLast)
+        throw new BatchError('bad_request', `the sampler took longer than ${maxChoiceMs} ms`, { cause: error });
     } finally {
       context['choose'] = undefined;
     }
@@ -105,7 +106,7 @@ export function chooseFewest<State>(
   wanted: Wanted<State>,
 ): Choice<State> | undefined {
   const { state } = chooseRows(sampler, ready, wanted) ?? wanted;
-  const more = (count: number): number => (sampler.least === undefined && count < mostCounts ? count + 1 : count * 2);
+  const more = (count: number): number => (sampler.least === undefined && count < maxCounts ? count + 1 : count * 2);
   for (let count = sampler.least ?? 1; count < wanted.count; count = more(count))
     try {
       const choice = choose(sampler, ready, { ...wanted, count, state });
@@ -122,7 +123,7 @@ function chooseRows<State>(
   ready: ReadyRows,
   wanted: Wanted<State>,
 ): { readonly choice: Choice<State>; readonly state: State | undefined } | undefined {
-  for (let [state, tried] = [wanted.state, 0]; tried < mostEmpty; tried += 1) {
+  for (let [state, tried] = [wanted.state, 0]; tried < maxEmpty; tried += 1) {
     const choice = choose(sampler, ready, { ...wanted, state });
     if (choice === undefined) break;
     if (hasRows(choice)) return { choice, state };
@@ -153,7 +154,7 @@ export function chooseLast<State>(
   if (whole !== undefined) return whole.choice;
   // A sampler of the caller's may take only some counts, such as even ones.
   const fewer = (count: number): number =>
-    sampler.least === undefined && count <= mostCounts ? count - 1 : Math.floor(count / 2);
+    sampler.least === undefined && count <= maxCounts ? count - 1 : Math.floor(count / 2);
   for (let count = Math.min(wanted.count - 1, ready.rows.length); count > 0; count = fewer(count)) {
     const choice = choose(sampler, ready, { ...wanted, count });
     if (hasRows(choice)) return choice;

@@ -93,10 +93,10 @@ export function balanced(options: BalancedOptions): Sampler<never> {
       }
       if (groups.length === 0)
         throw new BatchError('bad_request', `each group that is ready has more than ${count} rows; claim more`);
-      const most = Math.ceil(groups.length / ranks);
+      const max = Math.ceil(groups.length / ranks);
       const shares = Array.from({ length: ranks }, () => ({ places: [] as number[], groups: 0, length: 0 }));
       for (const { places, length } of groups.toSorted((a, b) => b.length - a.length)) {
-        const open = shares.filter((share) => share.groups < most);
+        const open = shares.filter((share) => share.groups < max);
         const share = open.reduce((least, each) => (each.length < least.length ? each : least));
         for (const at of places) share.places.push(at);
         share.groups += 1;

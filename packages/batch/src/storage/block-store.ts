@@ -18,7 +18,7 @@ export interface BlockName {
   readonly note?: string | undefined;
 }
 
-/** What the catalog knows while blocks are moved. */
+/** The catalog's part in a move of blocks. */
 export interface Settling {
   /** Whether the units are still those of the catalog. */
   readonly isCurrent?: () => Promise<boolean>;
@@ -28,7 +28,7 @@ export interface Settling {
   readonly lacks?: (at: number) => void;
 }
 
-/** What one unit has under a name. */
+/** One unit's copy of a block. */
 export interface UnitCopy {
   readonly reply: Reply<Uint8Array | undefined>;
   /** A write that replaces the object needs this unit. */
@@ -36,7 +36,7 @@ export interface UnitCopy {
 }
 
 /**
- * What a storage has to do: keep bytes by their name. Everything else is the same for all storages. Each call has a
+ * The interface of a pipeline's storage: it keeps bytes by their name. Everything else is the same for all storages. Each call has a
  * reply for each item, in order, and a failed item harms no other one.
  */
 export interface BlockStore {

@@ -2,7 +2,7 @@ import { eachOf, type Runs } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
 import type { BatchMeta } from '../meta.ts';
 
-/** Columns and partitions that are remembered one by one. What is known of older ones counts for all. */
+/** Columns and partitions that are remembered one by one. Changes of older ones count for all. */
 const kept = 1_000;
 
 type Span = readonly [first: number, end: number];
@@ -71,7 +71,10 @@ interface Change {
   readonly written?: Runs | undefined;
 }
 
-/** Between which rows a client knows of removed or replaced cells. A block keeps such cells as long as it has others. */
+/**
+ * Tracks the ranges of rows in which a client knows of removed or replaced cells, so that it reads no stale ones. A block keeps such
+ * cells as long as it has others.
+ */
 export class ChangedRows {
   readonly #rows: ChangesByKey = new ChangesByKey();
   /** Of the partitions that it has emptied. */

@@ -1,3 +1,4 @@
+// Lists and removes the checkpoints in a storage.
 import { pause, systemClock, type Clock } from '@muster/base';
 import { newPrefix, type BlockStore } from './block-store.ts';
 import {
@@ -16,7 +17,7 @@ import {
 const index = 'checkpoints'.padEnd(84, '-');
 
 /** Milliseconds for which a change holds up the next one, at most. */
-const turnMs = 5_000;
+const maxHoldMs = 5_000;
 
 const damaged: Manifest = { version: 2, segments: [] };
 
@@ -47,9 +48,9 @@ async function allNamesIn(storage: BlockStore): Promise<Set<string>> {
 }
 
 /** Runs a change after the earlier ones of this process, since two storages may be one place. One that takes long is not waited for. */
-export async function inTurn<T>(clock: Clock, change: () => Promise<T>): Promise<T> {
+export async function serialized<T>(clock: Clock, change: () => Promise<T>): Promise<T> {
   const [before, over] = [changing, new AbortController()];
-  changing = before.then(() => pause(turnMs, { clock, signal: over.signal, holdsProcess: true }));
+  changing = before.then(() => pause(maxHoldMs, { clock, signal: over.signal, holdsProcess: true }));
   await before;
   try {
     return await change();
@@ -58,7 +59,7 @@ export async function inTurn<T>(clock: Clock, change: () => Promise<T>): Promise
   }
 }
 
-/** Adds a name to the list, or takes it out. Another process may write at the same time, so it looks again. */
+/** Adds a name to the list, or takes it out. Another process may write at the same time, so it reads the list again. */
 export async function setListed(storage: BlockStore, name: string, isListed: boolean): Promise<void> {
   for (let tries = 5; tries > 0; tries -= 1) {
     const names = await namesIn(storage);
@@ -71,7 +72,7 @@ export async function setListed(storage: BlockStore, name: string, isListed: boo
 
 /** Lists these checkpoints again, after the unit that had the list may have been left out, or one with an old list added. */
 export async function keepListed(storage: BlockStore, names: readonly string[], clock: Clock): Promise<void> {
-  for (const name of names) await inTurn(clock, () => setListed(storage, name, true));
+  for (const name of names) await serialized(clock, () => setListed(storage, name, true));
 }
 
 /** The same as `manifestOf`, but a listed one that is damaged has no segments. Any other object may be part of something else. */
@@ -106,7 +107,7 @@ export async function listCheckpoints(storage: BlockStore): Promise<ListedCheckp
 
 /** Returns whether there was one. */
 export function removeCheckpoint(storage: BlockStore, name: string, clock: Clock = systemClock): Promise<boolean> {
-  return inTurn(clock, () => remove(storage, name));
+  return serialized(clock, () => remove(storage, name));
 }
 
 /** @throws BatchError `storage` */

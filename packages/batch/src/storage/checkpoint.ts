@@ -1,3 +1,4 @@
+// Copies a pipeline's blocks and the state of its catalog to a checkpoint, and restores them.
 import { wallClock } from '@muster/base';
 import type { StoredCatalog } from '../catalog/snapshot.ts';
 import { readBlock } from '../columns/block.ts';
@@ -6,7 +7,7 @@ import { BatchError, hadRows } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';
 import { readState, readStatus } from '../status.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
-import { inTurn, replaceable, setListed } from './checkpoint-list.ts';
+import { serialized, replaceable, setListed } from './checkpoint-list.ts';
 import {
   asStorageError,
   hashOf,
@@ -19,7 +20,7 @@ import {
   type Segment,
 } from './manifest.ts';
 
-/** What a checkpoint has. */
+/** The size of a checkpoint. */
 export interface CheckpointFacts {
   readonly objects: number;
   readonly bytes: number;
@@ -90,7 +91,7 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
     }
     await flush();
     const stamp = now + nextId;
-    const replaced = await inTurn(link.clock, async () => {
+    const replaced = await serialized(link.clock, async () => {
       await setListed(to, name, true);
       const earlier = await replaceable(to, name);
       // One that began later has overtaken this one.

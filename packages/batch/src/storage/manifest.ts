@@ -1,3 +1,4 @@
+// Reads and writes the objects of a checkpoint: its manifest, and the segments that it names.
 import { createHash } from 'node:crypto';
 import { StoreError, type Reply } from '@muster/store';
 import { BatchError, reasonOf } from '../errors.ts';
@@ -13,7 +14,7 @@ export interface Segment {
 /** Is written last, under the checkpoint's name. That one write replaces an earlier checkpoint of this name. */
 export interface Manifest {
   readonly version: number;
-  /** What the names of its segments begin with. Version 1 has none, and uses the checkpoint's name. */
+  /** The prefix of the names of its segments. Version 1 has none, and uses the checkpoint's name. */
   readonly prefix?: string;
   /** When it was taken, in milliseconds since 1970 and always after the one that it replaces, and its size. */
   readonly at?: number;
@@ -98,7 +99,7 @@ export async function readObject(storage: BlockStore, name: string): Promise<Uin
   return valueOf((await storage.getMany([{ name }]).catch(asStorageError))[0]);
 }
 
-/** What the units that answer have under this name. None if the storage has no units. */
+/** The copies of this name on the units that answer. None if the storage has no units. */
 export async function copiesIn(storage: BlockStore, name: string): Promise<Uint8Array[]> {
   const copies = (await storage.copiesOf?.(name)) ?? [];
   return copies.flatMap(({ reply }) => (reply.ok && reply.value !== undefined ? [reply.value] : []));

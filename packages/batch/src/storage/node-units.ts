@@ -5,7 +5,7 @@ import type { BlockStore, NamedBlock } from './block-store.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
 import { largeBlock, type Sent, type SentBlock, type UnitReply } from './unit.ts';
 
-/** What a unit needs of a cluster. */
+/** The part of a cluster that a unit uses. */
 export interface UnitCluster {
   actor(
     kind: string,

@@ -1,3 +1,4 @@
+// Keeps a storage consistent while its units change: each client gets its own view, and checkpoints stay readable.
 import type { UnitList } from '../catalog/ops.ts';
 import { BatchError, reasonOf } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';

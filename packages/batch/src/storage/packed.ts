@@ -1,3 +1,4 @@
+// Lays out the columns of a put as blocks, and says where each cell is.
 import { shown } from '@muster/base';
 import type { ColumnForm } from '../catalog/ops.ts';
 import { eachOf, type Runs } from '../catalog/runs.ts';

@@ -25,7 +25,7 @@ export interface Mover {
 }
 
 /** Blocks that are read at a time to move them. */
-const mostSettled = 64;
+const maxSettled = 64;
 
 let calls = 0;
 /** The latest call of each client that has told the catalog its units. An earlier one may take longer to check its own. */
@@ -77,7 +77,7 @@ export async function moveAll(mover: Mover, others: readonly string[]): Promise<
   let moved = 0;
   let failure: { readonly cause: unknown } | undefined;
   for (let from = 0; store.settle !== undefined;) {
-    const { blocks, notes } = await link.ask({ op: 'blocks', from, count: mostSettled });
+    const { blocks, notes } = await link.ask({ op: 'blocks', from, count: maxSettled });
     if (blocks.length === 0) break;
     const numbers = [...eachOf(blocks)];
     const lacking: number[] = [];

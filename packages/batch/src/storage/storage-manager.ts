@@ -17,7 +17,7 @@ import { layoutOf, mustBeSame, placesOf, placesWithout, unpacked, type Packed } 
 import { moveAll, settle, type Mover } from './settle.ts';
 import { absenceBehind, SpreadBlocks } from './spread-blocks.ts';
 import { ChangedRows } from './changed-rows.ts';
-import { rowFigures } from '../row-figures.ts';
+import { rowMetrics } from '../row-figures.ts';
 import { handedOut } from '../some-rows.ts';
 import { readWhole } from '../status.ts';
 
@@ -29,7 +29,7 @@ export interface PutTarget extends CallBounds {
   readonly token?: string | undefined;
   /** The token stands for a key. */
   readonly isKey?: boolean | undefined;
-  /** What `holdFinish` has returned to a caller that had to ask something first. */
+  /** The result of `holdFinish`, for a caller that had to ask something first. */
   readonly onBegun?: (() => void) | undefined;
   /** The number of the room that is reserved for it. */
   readonly room?: number | undefined;
@@ -54,7 +54,7 @@ interface PutResult {
 export interface StorageManagerOptions {
   readonly link: CatalogLink;
   readonly blocks: BlockStore;
-  /** What the storage is called, so that nobody uses another one. */
+  /** The name of the storage, so that no client uses another one. */
   readonly called: string;
   readonly blockBytes: number;
   readonly cacheBytes: number;
@@ -69,7 +69,7 @@ const putLease = 60_000;
 /** Milliseconds for which a call waits for a node that restarts, at most: as long as for the catalog. */
 const restartMs = 30_000;
 /** Blocks that `sweep` deletes at a time. */
-const mostSwept = 1_000;
+const maxSwept = 1_000;
 /** Milliseconds for which a cancelled put deletes what it has written. */
 const undoMs = 1_000;
 const atOnce = AbortSignal.abort();
@@ -87,7 +87,7 @@ export class StorageManager {
   /** Consumers often take a few rows of a block at a time. */
   readonly #cache: LruCache<number, ReadBlock>;
   readonly changed: ChangedRows = new ChangedRows();
-  /** What the names of blocks begin with. */
+  /** The prefix of the names of blocks. */
   #born: string;
   /** The units that it uses. Undefined: they cannot change. */
   #units: UnitList | undefined;
@@ -232,7 +232,7 @@ export class StorageManager {
     });
     this.#isUnproven = false;
     if (earlier === null) {
-      rowFigures.put(partition, count);
+      rowMetrics.put(partition, count);
       if (garbage !== undefined) await this.remove(garbage);
       const all = forms.map((form) => (begun.ragged?.includes(form.name) === true ? { ...form, width: -1 } : form));
       const meta = { partition, rows: [...begun.rows], ...placesOf(all, blocks, begun.block, notes) };
@@ -337,7 +337,7 @@ export class StorageManager {
       return this.#gather({ ...meta, columns }, new Map());
     }
     const version = this.#units?.version;
-    const waits = this.#patience(bounds);
+    const waits = this.#retrier(bounds);
     const read = (): Promise<Map<number, ReadBlock> | undefined> =>
       this.#read(meta, bounds).catch(async (error: unknown) => {
         if (!(error instanceof BatchError && error.code === 'storage')) throw error;
@@ -396,7 +396,7 @@ export class StorageManager {
     await this.remove(garbage);
   }
 
-  /** Deletes blocks that nobody needs. What fails is deleted by a later `sweep`. */
+  /** Deletes blocks that no row needs. A later `sweep` deletes those that fail. */
   async remove(garbage: BlockList, bounds?: CallBounds): Promise<number> {
     if (garbage.blocks.length === 0) return 0;
     const all = [...eachOf(garbage.blocks)];
@@ -422,9 +422,9 @@ export class StorageManager {
   /** Deletes what failed puts and lost clients have left. Returns the number of blocks. */
   async sweep(): Promise<number> {
     for (let all = 0; ;) {
-      const some = await this.remove(await this.#options.link.ask({ op: 'sweep', count: mostSwept, lease: putLease }));
+      const some = await this.remove(await this.#options.link.ask({ op: 'sweep', count: maxSwept, lease: putLease }));
       all += some;
-      if (some < mostSwept) return all;
+      if (some < maxSwept) return all;
     }
   }
 
@@ -515,7 +515,7 @@ export class StorageManager {
     blocks: readonly Block[],
     begun: Begun,
     bounds: CallBounds,
-    waits = this.#patience(bounds),
+    waits = this.#retrier(bounds),
   ): Promise<(string | undefined)[]> {
     const { signal } = bounds;
     const named = blocks.map((block, at) => ({
@@ -537,7 +537,7 @@ export class StorageManager {
   }
 
   /** Returns a function that pauses after an error, and says whether to try again since a node may be restarting. */
-  #patience({ timeout = restartMs, signal }: CallBounds): (error: unknown) => Promise<boolean> {
+  #retrier({ timeout = restartMs, signal }: CallBounds): (error: unknown) => Promise<boolean> {
     const { link, closed } = this.#options;
     const until = link.clock.now() + Math.min(timeout, restartMs);
     return async (error) => {

@@ -12,7 +12,7 @@ export type Sent = Uint8Array | ObjectRef<Uint8Array>;
 /** Larger blocks travel from node to node. */
 export const largeBlock: number = 64 * 1024;
 
-/** What became of one block. */
+/** The result for one block. */
 export type UnitReply<T> = { readonly value: T } | { readonly error: string };
 
 /** The beginning of a block that is larger than a message. The put that follows has the rest. */

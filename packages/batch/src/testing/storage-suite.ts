@@ -22,7 +22,7 @@ export interface StorageSuiteOptions {
 type Check = (sentence: string, body: (storage: BlockStore) => Promise<void>) => void;
 
 /**
- * What every storage of batches has to do. A new one proves itself with
+ * The tests that every storage of a pipeline must pass. Run them on a new one with
  *
  *     storageSuite({ describe, it }, 'mine', { open: () => new MyBlocks() });
  */
