@@ -1,7 +1,7 @@
 import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
 import type { ConnectOptions, DirectCastEnd, DiscoveryInfo, NodeInfo, PlainActor, ShardMap } from '@muster/coordinator';
 import { DirectCasts, RosterAdmin } from '@muster/coordinator';
-import { glanceAt, queuesAt } from '@muster/queue/client';
+import { overviewOf, queuesAt } from '@muster/queue/client';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import {
   actorKey,
@@ -26,7 +26,7 @@ interface RunnerCluster {
   nodes(): NodeInfo[];
   on(event: 'node' | 'trouble' | 'fenced', listener: () => void): RunnerCluster;
   actor(kind: string, key: string): PlainActor;
-  queue(name: string, options: { readonly timeout: number }): Parameters<typeof glanceAt>[0];
+  queue(name: string, options: { readonly timeout: number }): Parameters<typeof overviewOf>[0];
   close(): Promise<void>;
 }
 
@@ -161,7 +161,7 @@ export class NodeRunner {
 
   async glance(request: QueueRequest): Promise<unknown> {
     if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
-    return glanceAt(this.#cluster.queue(request.queue, { timeout: 3_000 }), request);
+    return overviewOf(this.#cluster.queue(request.queue, { timeout: 3_000 }), request);
   }
 
   /** @throws ClusterError */

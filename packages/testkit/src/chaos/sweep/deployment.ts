@@ -31,7 +31,7 @@ type LocalNodes = Required<Pick<ScriptOptions, 'jobs' | 'nodes' | 'args' | 'env'
   readonly servers?: readonly string[];
 };
 
-/** What a service does before its first request. Some have no port, and some connect only when they need to. */
+/** The behaviour of a service before its first request. Some have no port, and some connect only when they need to. */
 interface ServiceTraits {
   readonly connects: boolean;
   readonly listens: boolean;
@@ -117,7 +117,7 @@ export class Deployment {
   }
 
   /** How commands reach the nodes: past the proxies, where no fault meets a connection. Each node inside a service has its own secret. */
-  get entrance(): { readonly nodes: string[]; readonly secretFile: string } {
+  get endpoints(): { readonly nodes: string[]; readonly secretFile: string } {
     if (!this.#isOpen) return { nodes: [], secretFile: '' };
     const { lab, listed, traffic } = this;
     const ids = this.isInside ? [listed.find((id) => id === traffic.queueNode) ?? listed[0] ?? []].flat() : listed;
@@ -126,7 +126,7 @@ export class Deployment {
     return { nodes: ids.map((id) => lab.node(id).address), secretFile };
   }
 
-  /** What the sweep does not cover of this deployment, each with its remedy. */
+  /** The parts of this deployment that the sweep does not cover, each with its remedy. */
   get untried(): string[] {
     const { isEmbedded, isInside, isScript, balancer, database } = this;
     const untried = [...new Set(this.#local?.servers)].flatMap((kind) => {
@@ -262,7 +262,7 @@ export class Deployment {
   }
 
   begin(action: Action, mayLeave = false): Task {
-    const { nodes, secretFile } = this.entrance;
+    const { nodes, secretFile } = this.endpoints;
     const cluster = { ...this.#scratch(0), MUSTER_NODES: nodes.join(), MUSTER_SECRET_FILE: secretFile };
     const { load, check, reset, faults = {} } = this.#options;
     const isUsers = [load, check, reset, ...Object.values(faults)].includes(action);
