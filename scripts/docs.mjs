@@ -132,24 +132,24 @@ const number = (value) => value.toLocaleString('en');
 
 /** Limits that no package exports: what each bounds, its file, and the name of its constant. */
 const fixedLimits = [
-  ['Bytes in the name of a job', 'worker/src/job/load.ts', 'maxNameBytes'],
-  ['Bytes in the id or key of a background job', 'queue/src/job-options.ts', 'maxNameBytes'],
-  ['Bytes in the arguments or result of a background job', 'queue/src/protocol.ts', 'maxValueBytes'],
+  ['Bytes in the name of a job', 'packages/worker/src/job/load.ts', 'maxNameBytes'],
+  ['Bytes in the id or key of a background job', 'packages/queue/src/job-options.ts', 'maxNameBytes'],
+  ['Bytes in the arguments or result of a background job', 'packages/queue/src/protocol.ts', 'maxValueBytes'],
   [
     'Bytes of values that a queue keeps for completed jobs, and again for failed jobs',
-    'queue/src/state/core.ts',
+    'packages/queue/src/state/core.ts',
     'maxKeptBytes',
   ],
-  ["Jobs in one page of a queue's list", 'queue/src/state/views.ts', 'maxPage'],
-  ['Log lines that a workflow keeps', 'engine/src/run/lines.ts', 'mostLines'],
-  ['Levels of a document that are read or written at once', 'engine/src/document/new-node.ts', 'mostLevels'],
-  ['Bytes in the name of a log', 'log/src/backend/check.ts', 'maxNameBytes'],
+  ["Jobs in one page of a queue's list", 'packages/queue/src/state/views.ts', 'maxPage'],
+  ['Log lines that a workflow keeps', 'packages/engine/src/run/lines.ts', 'mostLines'],
+  ['Levels of a document that are read or written at once', 'packages/engine/src/document/new-node.ts', 'mostLevels'],
+  ['Bytes in the name of a log', 'packages/log/src/backend/check.ts', 'maxNameBytes'],
 ];
 
 function constantIn(file, name) {
-  const source = readFileSync(`${root}packages/${file}`, 'utf8');
+  const source = readFileSync(`${root}${file}`, 'utf8');
   const product = new RegExp(`const ${name}(?:: number)? = ([\\d_ *]+);`).exec(source)?.[1];
-  return runInNewContext(product ?? fail(`packages/${file} has no constant ${name}; correct scripts/docs.mjs.`));
+  return runInNewContext(product ?? fail(`${file} has no constant ${name}; correct scripts/docs.mjs.`));
 }
 
 function limits() {
@@ -263,15 +263,15 @@ ${sections.join('\n\n')}
 
 /** Where `Cluster.start` and its options are declared. */
 const startFiles = [
-  'muster/src/start/start-cluster.ts',
-  'muster/src/start/options.ts',
-  'muster/src/managed/options.ts',
-  'worker/src/contract/reuse.ts',
+  'packages/muster/src/start/start-cluster.ts',
+  'packages/muster/src/start/options.ts',
+  'packages/muster/src/managed/options.ts',
+  'packages/worker/src/contract/reuse.ts',
 ];
 
 function declared(name) {
   for (const file of startFiles) {
-    const source = readFileSync(`${root}packages/${file}`, 'utf8');
+    const source = readFileSync(`${root}${file}`, 'utf8');
     const { statements } = ts.createSourceFile(file, source, ts.ScriptTarget.Latest, true);
     const found = statements.find((statement) => statement.name?.text === name);
     if (found !== undefined) return found;

@@ -9,11 +9,11 @@ import { fileURLToPath } from 'node:url';
 
 /**
  * Imports a rig of the tests from its source, since it is in no build.
- * @param {string} path below `packages`
+ * @param {string} path from the repository's root
  */
 async function importRig(path) {
   const { runnerImport } = await import('vite');
-  return (await runnerImport(fileURLToPath(new URL(`../../../packages/${path}`, import.meta.url)))).module;
+  return (await runnerImport(fileURLToPath(new URL(`../../../${path}`, import.meta.url)))).module;
 }
 
 /** @param {string} program */
@@ -52,7 +52,7 @@ export async function server({ program, args, ready }) {
  * @returns {Promise<import('../harness/child.mjs').Role>} `ready`: the options of a client
  */
 export async function s3() {
-  const { S3Server } = await importRig('store/test/s3-server.ts');
+  const { S3Server } = await importRig('packages/store/test/s3-server.ts');
   const access = { accessKeyId: 'bench', secretAccessKey: 'the secret of a benchmark' };
   const server = new S3Server(access);
   return { ready: { ...access, bucket: 'bench', endpoint: await server.start() }, close: () => server.stop() };
@@ -64,7 +64,7 @@ export async function s3() {
  * @returns {Promise<import('../harness/child.mjs').Role>} `ready`: the addresses of so many empty databases
  */
 export async function postgres({ databases, counts = false }) {
-  const { newDatabase, sql, startPostgres } = await importRig('rigs/src/postgres.ts');
+  const { newDatabase, sql, startPostgres } = await importRig('packages/rigs/src/postgres.ts');
   const counting = counts ? ['shared_preload_libraries=pg_stat_statements'] : [];
   const server = await startPostgres(['shared_buffers=128MB', 'max_wal_size=1GB', ...counting]);
   if (counts) await sql(server, 'create extension pg_stat_statements');

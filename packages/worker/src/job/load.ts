@@ -125,7 +125,7 @@ export function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>):
     throw badOptions(
       `The job "${name}" has the unknown isolation "${String(isolation)}"; use "shared", "exclusive" or "inline".`,
     );
-  const alone = limits !== undefined && limitsProcess(name, limits, isolation);
+  const alone = limits !== undefined && needsOwnProcess(name, limits, isolation);
   const [stream, streamed] = streamOf(name, described);
   const refs = refArgs(name, args);
   if (resumable === true && !stream)
@@ -185,7 +185,7 @@ function withValues(run: LoadedJob['run'], stream: boolean): LoadedJob['run'] {
 }
 
 /** Whether a limit requires the job's own process. */
-export function limitsProcess(name: string, limits: JobLimits, isolation: Isolation | undefined): boolean {
+export function needsOwnProcess(name: string, limits: JobLimits, isolation: Isolation | undefined): boolean {
   checkLimits(limits, `The job "${name}"`);
   const found = ofProcesses.find((limit) => limits[limit] !== undefined);
   if (found !== undefined && isolation !== undefined && isolation !== 'exclusive')

@@ -76,11 +76,11 @@ export interface ServiceOptions {
   /** Whether another copy may take over a task of a blocked service, so that it must end with the lease. Undefined: there is no copy. */
   readonly isLeased: ((task: RunMessage) => boolean) | undefined;
   /** Undefined: nothing is suspended. */
-  readonly suspension?: Suspension | undefined;
+  readonly suspension?: ActorSuspension | undefined;
 }
 
 /** Executors of plain actors stand still while the copy's lease has lapsed. Mostly nobody takes over, and a kill would lose their state. @internal */
-export interface Suspension {
+export interface ActorSuspension {
   readonly concerns: (task: RunMessage) => boolean;
   /** The listener learns for how many more ms the lease holds. */
   readonly onRenewal: (listener: (ms: number) => void) => void;

@@ -5,7 +5,7 @@ import { Registry } from '@muster/metrics';
 import { isQueuedPart } from '@muster/rexi';
 import type { JobEntry } from '../contract/executor.ts';
 import { beginIncarnation } from '../pool/life.ts';
-import type { ServiceOptions, Suspension } from '../pool/launcher.ts';
+import type { ServiceOptions, ActorSuspension } from '../pool/launcher.ts';
 import type { PoolOptions } from '../pool/pool-options.ts';
 import { startPool } from '../pool/pool.ts';
 import { processes } from '../reaper/processes.ts';
@@ -55,7 +55,7 @@ export async function startServicePool(options: ServicePoolOptions): Promise<Ser
   const isLeased = (task: RunMessage): boolean =>
     isPlain(task) ? !suspends : task.ofQueue === true || isQueuedPart(task.shard) || isDurable(task) === true;
   let renewed: ServicePool['renewed'];
-  const suspension: Suspension = { concerns: isPlain, onRenewal: (listener) => (renewed = listener) };
+  const suspension: ActorSuspension = { concerns: isPlain, onRenewal: (listener) => (renewed = listener) };
   let locked: (dir: string) => void = () => undefined;
   const held = new Promise<string>((resolve) => (locked = resolve));
   const service = {

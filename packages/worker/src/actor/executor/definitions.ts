@@ -1,7 +1,7 @@
 import { badOptions } from '@muster/base';
 import type { JobLimits } from '../../contract/limits.ts';
 import type { Definitions, LoadedJob } from '../../job/load.ts';
-import { checkName, entry, hasMark, isRun, limitsProcess } from '../../job/load.ts';
+import { checkName, entry, hasMark, isRun, needsOwnProcess } from '../../job/load.ts';
 import { type Actor, actorMark } from '../define/actor.ts';
 import { readKind } from '../define/kind.ts';
 import { isSubscription } from '../define/orders.ts';
@@ -32,7 +32,7 @@ function withLimits(kind: string, { options: said }: Actor, message: MessageJob)
     throw badOptions(
       `The actor "${kind}" limits heap, which is fixed when a process starts; limit its memory instead.`,
     );
-  limitsProcess(message.name, limits, message.isolation);
+  needsOwnProcess(message.name, limits, message.isolation);
   return { ...message, limits };
 }
 
