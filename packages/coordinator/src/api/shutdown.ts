@@ -98,7 +98,7 @@ async function hasLateWork(
   );
 }
 
-/** It looks twice, since a caller that was just answered may make its next request. */
+/** It checks twice, since a caller that was just answered may make its next request. */
 async function whenIdle(coordinator: Coordinator, clock: Clock): Promise<void> {
   for (let idlePolls = 0; idlePolls < 2 && !coordinator.closed.aborted;) {
     await pause(pollMs, { clock });

@@ -282,7 +282,7 @@ export class GuardianSupervisor {
   }
 
   /**
-   * Restarts the timeout for the guardian's next sign of life. It answers each beat. If it is silent for C, and at
+   * Restarts the timeout for the guardian's next heartbeat. It answers each beat. If it is silent for C, and at
    * least for a whole interval, it is replaced.
    */
   #restartTimeout(): void {

@@ -15,7 +15,7 @@ function bench(): { turn: ReadBudget; pass(ms: number): void; end(): void } {
 }
 
 describe('The time for reading rows', () => {
-  it('is 4 ms per turn of the event loop, then readers wait until incoming messages were handled', async () => {
+  it('is 4 ms per tick of the event loop, then readers wait until incoming messages were handled', async () => {
     const { turn, pass, end } = bench();
     expect(turn.next()).toBeUndefined();
     pass(3.9);
@@ -44,7 +44,7 @@ describe('The time for reading rows', () => {
     expect(rows).toEqual([0, 1, 2, 3]);
   });
 
-  it('starts with the first reader of the turn', () => {
+  it('starts with the first reader of the tick', () => {
     const { turn, pass, end } = bench();
     void turn.next();
     end();

@@ -99,7 +99,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   failure: ClusterError | undefined;
   /** When it left. */
   readonly castAt: number;
-  /** When its last sign of life arrived. */
+  /** When its last message arrived. */
   heard: number;
   /** Rows that have arrived. */
   received = 0;

@@ -51,7 +51,7 @@ export class RowGatherer<T> {
   hasBuffered = false;
   /** The parts at the time of the last step. A part that was added since has delivered nothing. */
   #lastParts: readonly Part[];
-  /** Parts of which there may be something to take, in their turn. A scatter over all nodes does not look at those that are silent. */
+  /** Parts that may have rows, in round-robin order. A scatter over all nodes skips the silent ones. */
   readonly #news: ReadyParts = new ReadyParts();
 
   constructor(options: RowGathererOptions<T>) {
@@ -266,7 +266,7 @@ function decode(attempt: PartAttempt): unknown[] | undefined {
   }
 }
 
-/** Parts in the order of their turns, each at most once. The parts hold the links, since a Set would cost more than the value of one. */
+/** Parts in round-robin order, each at most once. The parts hold the links, since a Set would cost more than the value of one. */
 class ReadyParts {
   length = 0;
   #first: Part | undefined;

@@ -33,7 +33,7 @@ export class PendingCasts {
     this.#cast = cast;
   }
 
-  /** Reticks whether the caller has to arrange a flush: the first cast of a turn needs one. */
+  /** Returns whether the caller has to arrange a flush: the first cast of a tick needs one. */
   want(cast: PendingCast): boolean {
     if (this.#wanted.length === 0) this.#wanted = [cast];
     else this.#wanted.push(cast);

@@ -63,7 +63,7 @@ export interface RequestSpec<T> {
   /** True: rows of a generator. False: one value per part. Absent: the nodes decide by what the job is. */
   readonly stream?: boolean | undefined;
   readonly parts: readonly PartSpec[];
-  /** The order of the rows, in which each part must yield them. Absent: rows are delivered as they arrive, with turns for the parts. */
+  /** The order of the rows, in which each part must yield them. Absent: rows are delivered as they arrive, round robin over the parts. */
   readonly merge?: RowOrder<T> | undefined;
   /** Ends after so many rows. */
   readonly limit: number;

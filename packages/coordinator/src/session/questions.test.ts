@@ -41,7 +41,7 @@ describe('Questions beyond the limit of a node', () => {
     expect(told.slice(2)).toEqual(['a: yes', 'd is 3']);
   });
 
-  it('also wait for the answers to questions that were given up, which the node still has open', () => {
+  it('also wait for the answers to requests that were given up, which the node still has open', () => {
     const { limiter, told, ask } = bench();
     const [a] = ['a', 'b', 'c'].map(ask);
     limiter.giveUp(a as ControlRequest<string>);

@@ -61,7 +61,7 @@ export class InProcessNodes implements ManagedNodes {
 
   async leaveQueues(ms: number): Promise<void> {
     // A node that came up later would start actors from their old snapshots, and overwrite the last ones.
-    // If all are up, they leave in this very turn, before a fatal signal cuts the service's link.
+    // If all are up, they leave in this very tick, before a fatal signal cuts the service's link.
     if (this.#unmarkEnd && this.#all.length < this.#places.length) await this.#joining;
     await Promise.all(this.#all.map((node) => node.leaveQueues(ms)));
   }

@@ -31,7 +31,7 @@ export class InterruptedRuns {
     this.#options = options;
   }
 
-  /** A process may have ended. Looks at the runs until each is executed, or was warned of. */
+  /** A process may have ended. Polls the runs until each is executed, or was warned of. */
   async watch(): Promise<void> {
     const { clock, ending: signal } = this.#options;
     this.#isDue = true;

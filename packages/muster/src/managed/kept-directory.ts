@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { markedIn } from './marks.ts';
 import { absolute } from './settings.ts';
 
-/** The nodes of a program that has just ended are still there for a moment. They get so many looks, 50 ms apart. */
+/** The nodes of a program that has just ended are still there for a moment. They get so many polls, 50 ms apart. */
 const maxPolls = 100;
 /** The time that closing a cluster may take beside its last snapshots, in ms. Reminders have half of it. */
 const beyondDrainMs = 20_000;

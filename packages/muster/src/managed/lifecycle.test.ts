@@ -69,7 +69,7 @@ describe('Nodes end in one order', () => {
     expect(steps).toEqual([...begin, 'leave in 0', 'the handle ends its jobs', ...begin, 'leave in 0', ...end]);
   });
 
-  it('at a fatal signal, which leaves the queues in the same turn, and without grace', async () => {
+  it('at a fatal signal, which leaves the queues in the same tick, and without grace', async () => {
     const { lifecycle, steps } = await withQueue();
     const stopped = lifecycle.abort();
     expect([lifecycle.ending.aborted, ...steps]).toEqual([true, ...begin, 'leave in 0']);

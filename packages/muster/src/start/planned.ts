@@ -27,6 +27,7 @@ const open = new OpenClusters<Cluster>();
 // See plugin/nitro.ts.
 process.on('muster:close', () => open.close());
 
+/** Starts a cluster from the plan that a plugin has put in place of the jobs module's URL. */
 export async function startPlanned({ musterPlan, load }: Marked, options: StartOptions): Promise<Cluster> {
   const [plan] = plansIn(musterPlan) as [Plan];
   const bundle = new DevelopmentBundle(plan);

@@ -26,7 +26,10 @@ export interface ReuseOptions {
 /** Every process takes more, so a smaller limit would replace it after each job. */
 const aMemoryLimit = { ...anInteger(32 * 2 ** 20), is: 'a number of bytes, at least 32 MiB (32 * 2 ** 20)' };
 
-/** @throws ClusterError `bad_options` */
+/**
+ * Validates the options by which executors are reused.
+ * @throws ClusterError `bad_options`
+ */
 export function checkReuse({ leftovers, recycle }: ReuseOptions, of: string): void {
   checkOptions({ leftovers, recycle }, { leftovers: oneOf('keep', 'kill'), recycle: anObject }, { of });
   checkOptions(recycle ?? {}, { jobs: anInteger(1), memory: aMemoryLimit }, { of, within: 'recycle.' });

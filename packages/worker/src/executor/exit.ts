@@ -24,7 +24,7 @@ const asyncShare = 0.8;
 /** A job that knows of its abort may be in a `finally` that needs what hooks close. So it keeps this part of their time. */
 const cleanUpShare = 2 / 3;
 
-/** Work is over after so many looks in a row that find nothing, this many ms apart. Node does not list what its thread pool computes. */
+/** Work is over after so many polls in a row that find nothing, this many ms apart. Node does not list what its thread pool computes. */
 const polls = { quiet: 3, ms: 4 };
 
 /**

@@ -7,7 +7,7 @@ const pollMs = 1_000;
 /** A process computes if it takes so many ms of processor time between two samples. */
 const busyMs = 50;
 
-/** A job is given up after so many looks in a row, depending on what it may wait for. */
+/** A job is given up after so many polls in a row, depending on what it may wait for. */
 const maxPolls = { nothing: 3, shared: 60, own: Infinity };
 
 /** The error itself is only in the log, since it may concern another caller. */

@@ -22,8 +22,8 @@ function turnOnVirtualTime() {
   };
 }
 
-describe('A turn', () => {
-  it('is over after the first slow step, also if the turn before had many quick ones', () => {
+describe('A tick', () => {
+  it('is over after the first slow step, also if the tick before had many quick ones', () => {
     const { slowStepsAfter } = turnOnVirtualTime();
     slowStepsAfter(1_000);
     expect([1, 2, 3, 4, 31].map(slowStepsAfter)).toEqual([1, 1, 1, 1, 1]);

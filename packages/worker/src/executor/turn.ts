@@ -34,7 +34,7 @@ export class TickScheduler {
     return this.#isScheduled && !this.#ending;
   }
 
-  /** Counts a step, such as a row. Reticks whether this turn has lasted long enough. After many quick steps, that may be three steps late. */
+  /** Counts a step, such as a row. Returns whether this tick has lasted long enough. After many quick steps, that may be three steps late. */
   isOverAfterStep(): boolean {
     this.#schedule();
     this.#steps += 1;
@@ -54,7 +54,7 @@ export class TickScheduler {
     this.#schedule();
   };
 
-  /** Calls `run` once after the output of this tick. The event loop looks at its sockets before anything that `run` schedules. */
+  /** Calls `run` once after the output of this tick. The event loop polls its sockets before anything that `run` schedules. */
   afterOutput(run: () => void): void {
     this.#afterOutput = run;
     this.#schedule();

@@ -103,7 +103,7 @@ function* handedOver<Row, Key extends GroupKey, Results>(
   }
 }
 
-/** Gives the event loop its turns while rows are read, and tells the caller that they come. */
+/** Yields to the event loop while rows are read, and tells the caller that they come. */
 class LoopYielder {
   #rows = 0;
   readonly #ctx: Context;

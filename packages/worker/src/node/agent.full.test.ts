@@ -262,7 +262,7 @@ describe('a session with the agent', () => {
     expect(ends).toMatchObject([{ by: 'peer', code: CloseCode.badState }]);
   });
 
-  it('that sends a thousand requests in one frame gets one answer per turn, so that others get theirs', async () => {
+  it('that sends a thousand requests in one frame gets one answer per tick, so that others get theirs', async () => {
     const world = new World();
     const { channel, heard } = await world.coordinator();
     const { agent } = await world.node;

@@ -79,7 +79,7 @@ export class MemoryGroup {
     void this.#tell();
   }
 
-  /** They may have as much as they like. At once, which costs the kernel nothing: the next job may begin in this very turn. */
+  /** They may have as much as they like. At once, which costs the kernel nothing: the next job may begin in this very tick. */
   lift(): void {
     if (this.#maxBytes === undefined) return;
     this.#maxBytes = undefined;

@@ -19,7 +19,10 @@ type Extensions = readonly [ActorExtension, QueueExtension];
 /** Other things are more urgent at the start of a node. */
 const lateCodeMs = 1_000;
 
-/** @throws ClusterError `bad_options` if the stores of actors cannot be used */
+/**
+ * Creates the extensions of a node from its options.
+ * @throws ClusterError `bad_options` if the stores of actors cannot be used
+ */
 export async function extend(options: CoreOptions & StorageOptions, node: NodeParts): Promise<Extensions> {
   const actors = new ActorExtension({ ...node, places: options }, async (host) =>
     (await import('../actor/agent/open.ts')).openActors(options, host, node),

@@ -235,7 +235,7 @@ export class Supervisor {
     const entry: ChildRun = { controller, running: undefined, asked: false };
     this.#runs.set(run, entry);
     try {
-      // In a separate turn, so that synchronous and asynchronous starts behave the same.
+      // In a separate tick, so that synchronous and asynchronous starts behave the same.
       await Promise.resolve();
       entry.running = await this.#context.run(() => spec.start(controller.signal));
       if (typeof entry.running?.stop !== 'function')

@@ -44,7 +44,7 @@ export interface ScriptCall {
   readonly ref: string;
   readonly args: unknown;
   readonly shard: unknown;
-  /** For a message to an actor that `replays`: the packed lists of events that this life has read or recorded. */
+  /** For a message to an actor that `replays`: the packed lists of events that this activation has read or recorded. */
   readonly recorded: readonly Uint8Array[];
 }
 

@@ -109,7 +109,7 @@ describe('frames between agent and executor', () => {
     arrive(asked, agentCodec);
   });
 
-  it('are written at once if they belong to one turn', () => {
+  it('are written at once if they belong to one tick', () => {
     const { sink, writes } = collector();
     const flushes: (() => void)[] = [];
     const outbox = new Outbox(sink, (flush) => flushes.push(flush));

@@ -210,7 +210,7 @@ interface Page {
 
 const defaultPort = 7_190;
 
-/** Serves the dashboard at its usual address, or at another port if that one is in use. It can only look. */
+/** Serves the dashboard at its default address, or at another port if that one is in use. It is read-only. */
 async function openPage(nodes: readonly string[], secret: string): Promise<Page> {
   const { serveDashboard } = await import('@muster/dashboard');
   const observer = operate({ nodes, secret, role: 'observer', id: 'dev' });

@@ -54,6 +54,7 @@ const ended: Message = { error: { code: -32_000, message: 'That executor has end
 /** Milliseconds for which other paused executors stay hidden while a step is under way. */
 const stepMs = 1_000;
 
+/** Multiplexes the inspectors of all executors into one debugger target. */
 export class InspectorMultiplexer {
   readonly #clock: Clock;
   readonly #executors: Map<number, Executor> = new Map();

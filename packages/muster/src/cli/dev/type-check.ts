@@ -23,7 +23,7 @@ export class TypeCheck {
     this.#terminal = terminal;
   }
 
-  /** Looks at these files. If the previous check still runs, it is cancelled. */
+  /** Checks these files. If the previous check still runs, it is cancelled. */
   async check(files: ReadonlySet<string>): Promise<void> {
     this.stop();
     if (this.#command === undefined) return;

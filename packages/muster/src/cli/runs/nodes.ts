@@ -53,7 +53,7 @@ interface Found {
   readonly pid: number;
   readonly address: string;
   readonly secret: string;
-  /** The command only looks at runs, and ends soon. */
+  /** The command only reads runs, and ends soon. */
   readonly isBrief?: boolean;
 }
 
@@ -166,7 +166,7 @@ async function alone<T>(
   const secret = randomBytes(32).toString('hex');
   makeOwn(dir);
   const settings = settingsOf(
-    // A command that only looks needs the first executor, and no other.
+    // A command that only reads needs the first executor, and no other.
     jobs === undefined ? { spares: 0 } : { jobs: jobs.module, directory: jobs.directory },
     { jobs: import.meta.resolve('@muster/engine/jobs'), directory: dir, keepsStdout: true },
   );

@@ -20,7 +20,7 @@ function having(resource: Parameters<ResourceOwners['add']>[0]): ResourceOwners 
 }
 
 describe('Something that a job has started', () => {
-  it('is a leftover at the third look after the job has ended', () => {
+  it('is a leftover at the third poll after the job has ended', () => {
     expect([having(open).left(), foundAt(having(open), false)]).toEqual(['the job "old" left a timer behind', 200]);
   });
 

@@ -40,13 +40,13 @@ export interface Activity {
 /** How long a request may take that begins after its job, in ms. */
 export const lateGrace = 5_000;
 
-/** Closing takes a few turns of the event loop, which last long in a busy process. So the number of polls counts too, not only the time. */
+/** Closing takes a few ticks of the event loop, which last long in a busy process. So the number of polls counts too, not only the time. */
 const minPolls = 3;
 
 /** Activity within this time in ms is one occasion, such as a last request. A second occasion is work that goes on. */
 const occasionMs = 1_000;
 
-/** Per holder and look. */
+/** Per holder and poll. */
 const maxActivities = 8;
 
 /** Closed resources are removed from this number on. */
@@ -65,7 +65,7 @@ export class ResourceOwners {
   readonly #activities: Map<Holder, Activity[]> = new Map();
   readonly #firstActive: WeakMap<Holder, number> = new WeakMap();
 
-  /** Whether another look is needed soon. */
+  /** Whether another poll is needed soon. */
   get hasSuspects(): boolean {
     return this.#suspects.size > 0;
   }

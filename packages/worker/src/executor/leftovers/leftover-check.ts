@@ -39,7 +39,7 @@ const pollMs = { soon: 100, idle: 1_000 };
 /** How long the thread pool is followed after the last sign of a failed job, while other jobs run. In ms. */
 const afterFailureMs = 3_000;
 
-/** A program that was told to end may be found by so many looks. */
+/** A program that was told to end may be found by so many polls. */
 const maxProgramPolls = 3;
 
 /** The most that successful jobs may leave in one executor: timers and requests, open handles, and threads among those. */
@@ -364,7 +364,7 @@ export class LeftoverCheck {
   }
 
   /**
-   * No look is made while the event loop is blocked. So the agent hears of an ended job's timer, until that and its promises are done.
+   * No poll runs while the event loop is blocked. So the agent hears of an ended job's timer, until that and its promises are done.
    * Beside a running job, they may be working for that one.
    */
   #beforeTimer(holder: Holder): void {

@@ -49,7 +49,7 @@ function busy(): Rig {
 }
 
 describe('Notices of a job', () => {
-  it('are sent together at the end of the turn', () => {
+  it('are sent together at the end of the tick', () => {
     const { notices, sent, endTurn } = bound(new Rig());
     notices.ping();
     notices.progress(codec.pack(1));
@@ -139,7 +139,7 @@ describe('Notices of a job', () => {
 });
 
 describe('Notices of an aborted job', () => {
-  it('are dropped, whether they wait for the end of the turn or come later', () => {
+  it('are dropped, whether they wait for the end of the tick or come later', () => {
     const rig = new Rig();
     rig.notices.log(line('on its way'));
     rig.notices.abort();

@@ -169,7 +169,7 @@ describe('a stream', () => {
     expect(rig.batches.filter(({ count }) => count < 5).length).toBeLessThan(20);
   });
 
-  it('sends a single row in the turn in which it was yielded', async () => {
+  it('sends a single row in the tick in which it was yielded', async () => {
     const clock: { release?: () => void } = {};
     const rig = new Rig(async function* () {
       yield 1;

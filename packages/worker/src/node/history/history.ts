@@ -160,7 +160,7 @@ export class History {
 
   #read({ after, limit }: EventRequest): NodeEvents {
     const oldest = this.#count - this.#kept;
-    // A greater number is from an earlier life of the node.
+    // A greater number is from an earlier incarnation of the node.
     const asked = after === undefined || after > this.#count ? oldest : after;
     const from = Math.max(oldest, asked);
     const next = Math.min(this.#count, from + limit);

@@ -36,7 +36,7 @@ export class LateWorkWatch {
     if (before === 0 || now === 0) this.#jobs.port.send(session, { type: 'late-work', isPending: now > 0 });
   }
 
-  /** Looks from time to time, until no late work is left. */
+  /** Polls regularly, until no late work is left. */
   start(): void {
     if (!this.#willPoll) this.#jobs.clock.after(pollMs, () => this.#poll());
     this.#willPoll = true;

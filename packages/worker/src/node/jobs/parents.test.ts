@@ -45,7 +45,7 @@ describe('A job that waits for its children', () => {
     expect(b.executors.started).toHaveLength(2);
   });
 
-  it('keeps no slot if it ends in the turn in which its wait does', async () => {
+  it('keeps no slot if it ends in the tick in which its wait does', async () => {
     const { b, parent } = await withParent();
     b.jobs.parents.suspend(parent);
     const back = b.jobs.parents.resume(parent);

@@ -81,7 +81,7 @@ describe('a job that waits while the jobs module is reloaded', () => {
   );
 });
 
-describe('a stream that is killed in the turn in which it gets a slot', () => {
+describe('a stream that is killed in the tick in which it gets a slot', () => {
   it.each(['queued', 'parked'] as const)('returns the slot, whether it was %s', async (was) => {
     const slot = vi.fn();
     let give: (slot: () => void) => void = () => undefined;
