@@ -44,14 +44,14 @@ describe('an executor', () => {
     const [normal, lower] = [getPriority(), Math.min(19, Math.max(0, getPriority()) + 10)];
     const pids: number[] = [];
     for (let job = 0; job <= capacity.shared; job += 1) {
-      const executor = await rig.pool.acquire('exclusive', `client ${job}`);
+      const executor = await rig.pool.acquire({ kind: 'function', incarnation: `client ${job}` });
       pids.push(new Run(executor, 'spin').executor.pid ?? -1);
     }
     const expected = pids.map((_, job) => (job < capacity.shared ? normal : lower));
     await expect
       .poll(() => pids.map((one) => getPriority(one)).toSorted((a, b) => a - b), { timeout: 20_000 })
       .toEqual(expected);
-    const { pid } = await rig.pool.acquire('shared', 'actors uploads', { aside: true, fresh: true });
+    const { pid } = await rig.pool.acquire({ kind: 'builtin', incarnation: 'actors uploads', willOffer: () => false });
     expect(getPriority(pid ?? -1)).toBe(normal);
   });
 
@@ -279,7 +279,7 @@ describe('neighbours in a shared executor', () => {
     expect(await leaking.end()).toMatchObject({ type: 'failed', code: 'job_failed', message: 'nobody cares' });
     expect(neighbour.ends).toEqual([]);
     // What has such an error behind it takes no new job, and goes when the others are done.
-    expect(await rig.pool.acquire('shared', 'a')).not.toBe(leaking.executor);
+    expect(await rig.pool.acquire({ kind: 'shared', incarnation: 'a' })).not.toBe(leaking.executor);
     rig.pool.release(leaking.executor);
     neighbour.executor.abort(neighbour.task, 'enough');
     expect(await neighbour.end()).toEqual({ type: 'stopped' });
@@ -340,8 +340,8 @@ describe('the pool', () => {
 
   it('gives a shared executor to one incarnation only, and replaces it when that has ended', async () => {
     await using rig = await Rig.start();
-    const executor = await rig.pool.acquire('shared', 'a');
-    expect(await rig.pool.acquire('shared', 'b')).not.toBe(executor);
+    const executor = await rig.pool.acquire({ kind: 'shared', incarnation: 'a' });
+    expect(await rig.pool.acquire({ kind: 'shared', incarnation: 'b' })).not.toBe(executor);
     rig.pool.retire('a');
     expect(isAlive(executor.pid as number)).toBe(true);
     rig.pool.release(executor);
@@ -380,11 +380,11 @@ describe('the pool', () => {
   it('ends everything when it closes', async () => {
     const rig = await Rig.start();
     const runs = [
-      new Run(await rig.pool.acquire('exclusive', 'a'), 'deaf'),
+      new Run(await rig.pool.acquire({ kind: 'function', incarnation: 'a' }), 'deaf'),
       await rig.run('endless', undefined, 'shared'),
     ];
     await rig[Symbol.asyncDispose]();
     expect(runs.map(({ ends }) => ends.length)).toEqual([1, 1]);
-    await expect(rig.pool.acquire('shared', 'a')).rejects.toMatchObject({ code: 'unavailable' });
+    await expect(rig.pool.acquire({ kind: 'shared', incarnation: 'a' })).rejects.toMatchObject({ code: 'unavailable' });
   });
 });

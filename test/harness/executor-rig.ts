@@ -201,7 +201,12 @@ export class Rig implements AsyncDisposable {
   }
 
   async run(job: string, args?: unknown, isolation: Isolation = 'exclusive', more: Partial<Task> = {}): Promise<Run> {
-    return new Run(await this.pool.acquire(isolation, 'a'), job, args, more);
+    return new Run(
+      await this.pool.acquire({ kind: isolation === 'exclusive' ? 'function' : 'shared', incarnation: 'a' }),
+      job,
+      args,
+      more,
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

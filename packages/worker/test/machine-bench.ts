@@ -193,7 +193,14 @@ export class MachineBench {
     const waitsForProcessor = (): void => void this.reported.set(work, this.clock.now());
     if (work.isStream === true)
       Promise.resolve(
-        pool.acquire('exclusive', client, { name, priority, isRead: work.isWhole !== true, waitsForProcessor }),
+        pool.acquire({
+          kind: 'generator',
+          incarnation: client,
+          name,
+          priority,
+          isRead: work.isWhole !== true,
+          waitsForProcessor,
+        }),
       ).then(granted, refused);
     else {
       const facts = { name, incarnation: client, lane: 'default', priority, spawnLimits: undefined, isMetered: false };

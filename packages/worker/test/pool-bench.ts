@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 import { virtualClock } from '@muster/base/testing';
 import type { VirtualClock } from '@muster/base/testing';
-import type { Isolation, JobEntry, SpawnLimits, Usage, AcquireOptions } from '../src/contract/executor.ts';
+import type { Isolation, JobEntry, SpawnLimits, Usage, ExecutorRequest } from '../src/contract/executor.ts';
 import { Pool } from '../src/pool/pool.ts';
 import type { PoolSettings } from '../src/pool/pool-options.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from '../src/pool/pool-slot.ts';
@@ -23,6 +23,23 @@ export interface Habits {
   /** From a kill until the process is gone. */
   dies: number;
 }
+
+/** The fields that a test may set in a request. */
+interface RequestFields {
+  readonly name?: string;
+  readonly spawnLimits?: SpawnLimits;
+  readonly willOffer?: () => boolean;
+  readonly waitsForOffers?: boolean;
+  readonly getSignal?: () => AbortSignal;
+}
+
+const requiredFields = {
+  function: {},
+  generator: { name: 'feed', isRead: false },
+  shared: {},
+  actor: { willOffer: () => false },
+  builtin: { willOffer: () => false },
+};
 
 /** An executor without a process, in which tasks are numbers. It breaks a test that runs one in it once it ends. */
 export class FakeExecutor implements PooledExecutor {
@@ -239,15 +256,25 @@ export class PoolBench {
     return this.all.filter(({ ending }) => !ending);
   }
 
-  async acquire(isolation: Isolation, incarnation: string = 'a', waiting?: AcquireOptions): Promise<FakeExecutor> {
-    const executor = (await this.pool.acquire(isolation, incarnation, waiting)) as FakeExecutor;
+  async acquire(
+    kind: ExecutorRequest['kind'],
+    incarnation: string = 'a',
+    { getSignal, ...fields }: RequestFields = {},
+  ): Promise<FakeExecutor> {
+    const request = { kind, incarnation, ...requiredFields[kind], ...fields } as ExecutorRequest;
+    const executor = (await this.pool.acquire(request, getSignal)) as FakeExecutor;
     this.lent(executor);
     return executor;
   }
 
   /** Acquires, lets time pass until it is there, and puts a task into it. */
-  async run(isolation: Isolation, task: number, incarnation?: string, waiting?: AcquireOptions): Promise<FakeExecutor> {
-    const executor = await this.during(this.acquire(isolation, incarnation, waiting));
+  async run(
+    kind: ExecutorRequest['kind'],
+    task: number,
+    incarnation?: string,
+    fields?: RequestFields,
+  ): Promise<FakeExecutor> {
+    const executor = await this.during(this.acquire(kind, incarnation, fields));
     executor.put(task);
     return executor;
   }

@@ -62,7 +62,10 @@ export async function pool({ dir, executors, spares }) {
 
   /** @param {Isolation} isolation @param {unknown} args */
   async function dispatch(isolation, args) {
-    const executor = await pool.acquire(isolation, 'bench', { parks: false });
+    const executor = await pool.acquire({
+      kind: isolation === 'exclusive' ? 'function' : 'shared',
+      incarnation: 'bench',
+    });
     try {
       return await run(executor, isolation, args);
     } finally {
@@ -81,7 +84,7 @@ export async function pool({ dir, executors, spares }) {
        */
       async kill({ settle, busy }) {
         await sleep(settle);
-        const executor = await pool.acquire('exclusive', 'bench', { parks: false });
+        const executor = await pool.acquire({ kind: 'function', incarnation: 'bench' });
         const lost = run(executor, 'spin', undefined).catch(nothing);
         await sleep(busy);
         const began = performance.now();
@@ -101,7 +104,7 @@ export async function pool({ dir, executors, spares }) {
         const took = [];
         for (let time = 0; time < times; time += 1) {
           await sleep(settle);
-          const executor = await pool.acquire('exclusive', 'bench', { parks: false });
+          const executor = await pool.acquire({ kind: 'function', incarnation: 'bench' });
           const lost = run(executor, 'spin', undefined).catch(nothing);
           await sleep(busy);
           const began = performance.now();

@@ -42,7 +42,7 @@ describe('Executors that are separate from the process of their agent', () => {
   it('survive the agent until they are reaped, and their messages to it are dropped', async () => {
     const { executors, agent, loop, over } = new Scene();
     const heard: string[] = [];
-    const executor = await executors.acquire('exclusive', 'c');
+    const executor = await executors.acquire({ kind: 'function', incarnation: 'c' });
     executor.run(task(1), listener(heard));
     await loop.run(1e9);
     agent.kill();
@@ -56,7 +56,7 @@ describe('Executors that are separate from the process of their agent', () => {
 
   it('are reaped even if they were retired before their job started', async () => {
     const { executors, loop, over } = new Scene();
-    const executor = await executors.acquire('shared', 'c');
+    const executor = await executors.acquire({ kind: 'shared', incarnation: 'c' });
     executors.retire('c');
     executor.run(task(2), listener([]));
     executors.reap();
@@ -67,7 +67,7 @@ describe('Executors that are separate from the process of their agent', () => {
   it('deliver their messages to a stopped agent when it continues', async () => {
     const { executors, agent, loop } = new Scene();
     const heard: string[] = [];
-    const executor = await executors.acquire('exclusive', 'c');
+    const executor = await executors.acquire({ kind: 'function', incarnation: 'c' });
     agent.stop();
     executor.run(task(3), listener(heard));
     await loop.run(1e9);

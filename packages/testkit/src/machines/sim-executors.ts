@@ -1,14 +1,4 @@
-import type {
-  Executor,
-  ExecutorEvents,
-  Executors,
-  Isolation,
-  JobEntry,
-  Task,
-  Totals,
-  Usage,
-  AcquireOptions,
-} from '@muster/worker';
+import type { Executor, ExecutorEvents, Executors, Isolation, JobEntry, Task, Totals, Usage } from '@muster/worker';
 import { ClusterError } from '@muster/rexi';
 import type { ScriptedExecutor, ScriptedExecutorsOptions } from '@muster/worker/testing';
 import { ScriptedExecutors } from '@muster/worker/testing';
@@ -69,8 +59,8 @@ export class SimExecutors implements Executors {
     return !had;
   }
 
-  async acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Promise<Executor> {
-    const executor = (await this.#acquire(isolation, incarnation, waiting)) as ScriptedExecutor;
+  async acquire(...wanted: Parameters<Executors['acquire']>): Promise<Executor> {
+    const executor = (await this.#acquire(...wanted)) as ScriptedExecutor;
     await new Promise<void>((resolve) => this.#options.agent.enter('sockets', resolve));
     const known = this.#handles.get(executor);
     if (known !== undefined) return known;

@@ -223,38 +223,66 @@ export interface Executor {
   usage(): Usage | undefined;
 }
 
-/** Options of `acquire`. */
-export interface AcquireOptions {
-  /** The name of an exclusive stream. No process starts for it while others need all processors. Default: it is none. */
-  readonly name?: string | undefined;
+/** A request for an executor, for one task. */
+export type ExecutorRequest = FunctionRequest | GeneratorRequest | SharedRequest | ActorRequest | BuiltinRequest;
+
+interface JobRequest {
+  /** The incarnation of the job's client. */
+  readonly incarnation: string;
+  /** Higher ones get an executor first. Default: 128. */
+  readonly priority?: number;
+  /** Default: those of the node. */
+  readonly spawnLimits?: SpawnLimits | undefined;
+}
+
+/** A function that runs alone. It ends by itself, so other requests may wait for its executor. */
+export interface FunctionRequest extends JobRequest {
+  readonly kind: 'function';
+}
+
+/**
+ * A generator that runs alone. It may park, which means to wait for its start or for credit for an unlimited time. No process starts for it
+ * while other jobs need all processors.
+ */
+export interface GeneratorRequest extends JobRequest {
+  readonly kind: 'generator';
+  /** The name of its job. */
+  readonly name: string;
+  /** Whether other requests may wait for its executor although it may park, until `setRead` says otherwise. */
+  readonly isRead: boolean;
   /** Called about every 100 ms while the request waits for nothing but a processor. */
   readonly waitsForProcessor?: (() => void) | undefined;
-  /** Higher ones get an executor first. Default 128. */
-  readonly priority?: number;
-  /**
-   * Returns a signal that withdraws the request. Only called if it has to wait, because creating a signal costs more
-   * than the rest.
-   */
-  readonly left?: () => AbortSignal;
-  /**
-   * Whether the task may keep its executor for an unlimited time, like a stream that waits for its start or credit.
-   * Default: yes. Others do not wait for such executors.
-   */
-  readonly parks?: boolean;
-  /** Whether others may wait for the exclusive task although it parks, until `setRead` says otherwise. Default: no. */
-  readonly isRead?: boolean;
-  /** Whether no job may have run in the executor before: an actor would keep its leftovers alive. Default: no. */
-  readonly fresh?: boolean;
-  /** Only for an actor: whether it will probably `offer` its executor soon. */
-  readonly yields?: (() => boolean) | undefined;
-  /** Whether it also waits for tasks that yield. Those may wait for this one, so the caller must limit the time. Default: no. */
-  readonly isPatient?: boolean;
-  /** Whether all such tasks of the owner share one executor, which does not count towards the maximum. Default: no. */
-  readonly aside?: boolean;
-  /** Whether the owner's shared executors must be fewer than the maximum of all, so that exclusive jobs find a place. Default: no. */
-  readonly leavesRoom?: boolean;
-  /** The required start options. Default: the usual ones. */
-  readonly spawnLimits?: SpawnLimits | undefined;
+}
+
+/** A function or generator that shares its executor with other jobs of its incarnation. */
+export interface SharedRequest extends JobRequest {
+  readonly kind: 'shared';
+  /** Whether the agent runs it in its own process, if it can. Default: no. */
+  readonly prefersInline?: boolean;
+  /** Whether the incarnation's shared executors must be fewer than the maximum of all, so that exclusive jobs get one. Default: no. */
+  readonly leavesOneFree?: boolean;
+}
+
+interface AnyActorRequest {
+  /** The owner of the executor. Actors with the same owner share executors. */
+  readonly incarnation: string;
+  /** Whether the actor will probably `offer` its executor soon. */
+  readonly willOffer: () => boolean;
+  /** Whether it also waits for actors that will offer theirs. They may wait for this one, so the caller must limit the time. Default: no. */
+  readonly waitsForOffers?: boolean;
+}
+
+/** An actor whose executor counts towards the maximum. */
+export interface ActorRequest extends AnyActorRequest {
+  readonly kind: 'actor';
+}
+
+/**
+ * An actor in the one executor of its owner that does not count towards the maximum: a built-in actor, or another one that has found the node
+ * full and may share a process.
+ */
+export interface BuiltinRequest extends AnyActorRequest {
+  readonly kind: 'builtin';
 }
 
 /** A function that needs an executor of its own. It is either `granted` one or `refused`, once, and perhaps before `request` returns. */
@@ -271,7 +299,7 @@ export interface PendingJob {
   readonly isMetered: boolean;
   /** Whether it will wait for a permission once it has its executor. No job is sent behind it then, nor it behind another. */
   readonly isHeld?: (() => boolean) | undefined;
-  /** As in `AcquireOptions`. */
+  /** As in `GeneratorRequest`. */
   readonly waitsForProcessor?: (() => void) | undefined;
   /** Its task, to be sent ahead. Undefined: it must not begin before `granted` has looked at it. */
   task(executor: Executor): Task | undefined;
@@ -327,14 +355,13 @@ export interface Executors {
   /** How often inline jobs have blocked the agent. Absent: it runs none. */
   readonly holds?: HoldFacts | undefined;
   /**
-   * Provides an executor for one task. `exclusive`: for this task only. `shared`: for one incarnation at a time.
-   * `inline`: the agent itself if it runs such jobs, otherwise like `shared`.
-   * The executor may start to end before it is used, see `ending`.
+   * Provides an executor for one task. The executor may start to end before it is used, see `ending`.
+   * An abort of the signal withdraws the request. `getSignal` is only called if it has to wait, because a signal costs more than the rest.
    * @throws ClusterError `overloaded` if the maximum is reached and none will certainly be released; `unavailable` if
    * none can be started; the signal's reason after an abort.
    */
-  acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor>;
-  /** Like `acquire` for an exclusive task that never parks, but it waits while the running jobs need all processors. Absent: use `acquire`. */
+  acquire(request: ExecutorRequest, getSignal?: () => AbortSignal): Executor | Promise<Executor>;
+  /** Like `acquire` for a function, but it waits while the running jobs need all processors. Absent: use `acquire`. */
   readonly request?: ((job: PendingJob) => Ticket) | undefined;
   /**
    * The task has ended, or was never started. An exclusive executor that still has open resources, and an unused shared

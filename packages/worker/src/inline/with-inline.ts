@@ -1,5 +1,5 @@
 import type { HoldFacts } from '@muster/rexi';
-import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../contract/executor.ts';
+import type { Executor, Executors, JobEntry, Suspension, ExecutorRequest } from '../contract/executor.ts';
 import type { InlineExecutor } from './inline-executor.ts';
 
 /**
@@ -46,9 +46,9 @@ export class WithInline implements Executors {
     return this.#inline.holds;
   }
 
-  acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor> {
-    if (isolation === 'inline' && !this.#reloaded) return this.#inline;
-    return this.#others.acquire(isolation, incarnation, waiting);
+  acquire(request: ExecutorRequest, getSignal?: () => AbortSignal): Executor | Promise<Executor> {
+    if (request.kind === 'shared' && request.prefersInline === true && !this.#reloaded) return this.#inline;
+    return this.#others.acquire(request, getSignal);
   }
 
   setRead(executor: Executor, isRead: boolean): void {

@@ -2,12 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { type FakeExecutor, PoolBench } from '../../test/pool-bench.ts';
 
 const settings = { limits: { executors: 2, shared: 2 }, spares: 1 };
-const actor = { fresh: true, yields: () => false };
-const call = { parks: false };
 
 async function fullOfActors(): Promise<PoolBench> {
   const b = await PoolBench.open(settings);
-  for (const task of [1, 2]) await b.run('shared', task, `actor ${task}`, actor);
+  for (const task of [1, 2]) await b.run('actor', task, `actor ${task}`);
   return b;
 }
 
@@ -16,8 +14,8 @@ describe('While actors that cannot be stopped hold all executors,', () => {
     const b = await fullOfActors();
     await b.clock.pass(10_000);
     expect(b.pool.size).toBe(2);
-    const first = await b.run('exclusive', 3, 'a', call);
-    const second = b.acquire('exclusive', 'a', call);
+    const first = await b.run('function', 3, 'a');
+    const second = b.acquire('function', 'a');
     await b.clock.pass(1_000);
     b.finish(first, 3);
     expect(await b.during(second)).toBe(first);
@@ -26,52 +24,52 @@ describe('While actors that cannot be stopped hold all executors,', () => {
 
   it('no actor gets that one, whether it is in use or free', async () => {
     const b = await fullOfActors();
-    const extra = await b.run('exclusive', 3, 'a', call);
-    await expect(b.acquire('shared', 'actor 4', actor)).rejects.toMatchObject({ code: 'overloaded' });
+    const extra = await b.run('function', 3, 'a');
+    await expect(b.acquire('actor', 'actor 4')).rejects.toMatchObject({ code: 'overloaded' });
     b.finish(extra, 3);
-    await expect(b.acquire('shared', 'actor 5', actor)).rejects.toMatchObject({ code: 'overloaded' });
+    await expect(b.acquire('actor', 'actor 5')).rejects.toMatchObject({ code: 'overloaded' });
     expect(extra.ending).toBe(false);
   });
 
   it('streams that never end share one more, and leave another one to calls', async () => {
     const b = await fullOfActors();
-    const [feeds, first] = await b.during(Promise.all([b.acquire('shared', 'a'), b.acquire('exclusive', 'a', call)]));
+    const [feeds, first] = await b.during(Promise.all([b.acquire('shared', 'a'), b.acquire('function', 'a')]));
     b.finish(first, 0);
     expect(await b.run('shared', 3, 'a')).toBe(feeds);
-    expect(await b.run('exclusive', 4, 'a', call)).toBe(first);
+    expect(await b.run('function', 4, 'a')).toBe(first);
     expect(b.pool.size).toBe(4);
   });
 
   it('a call may have children', async () => {
     const b = await fullOfActors();
-    const parent = await b.run('exclusive', 3, 'a', call);
+    const parent = await b.run('function', 3, 'a');
     const wait = b.pool.suspend(parent);
-    b.finish(await b.run('exclusive', 4, 'a', call), 4);
+    b.finish(await b.run('function', 4, 'a'), 4);
     await b.during(Promise.resolve(wait?.resume()));
     b.finish(parent, 3);
-    await b.run('exclusive', 5, 'a', call);
+    await b.run('function', 5, 'a');
     expect(b.pool.size).toBe(3);
   });
 
   it('an extra process of actors starts, even beside a stream that never ends', async () => {
     const b = await fullOfActors();
     await b.run('shared', 3, 'a');
-    const extra = await b.run('shared', 4, 'actors cart', { ...actor, aside: true });
-    expect(await b.run('shared', 5, 'actors cart', { ...actor, aside: true })).toBe(extra);
+    const extra = await b.run('builtin', 4, 'actors cart');
+    expect(await b.run('builtin', 5, 'actors cart')).toBe(extra);
   });
 });
 
 it('Calls get one more executor if actors and a stream hold all', async () => {
   const b = await PoolBench.open(settings);
-  await b.run('shared', 1, 'actor 1', actor);
+  await b.run('actor', 1, 'actor 1');
   await b.run('shared', 2, 'a');
-  await b.run('exclusive', 3, 'a', call);
+  await b.run('function', 3, 'a');
   expect(b.pool.size).toBe(3);
 });
 
 it('A call is not refused for actors that still wait for their executors', async () => {
   const b = await PoolBench.open({ ...settings, spares: 0 });
-  const all = [b.acquire('shared', 'actor 1', actor), b.acquire('shared', 'actor 2', actor), b.acquire('shared', 'a')];
+  const all = [b.acquire('actor', 'actor 1'), b.acquire('actor', 'actor 2'), b.acquire('shared', 'a')];
   expect(new Set(await b.during(Promise.all(all))).size).toBe(3);
 });
 
@@ -82,8 +80,8 @@ describe('On a node whose executor goes from one idle actor to the next,', () =>
     let [tasks, starts] = [0, 0];
     const live = async (): Promise<void> => {
       const task = (tasks += 1);
-      const request = { fresh: true, yields: () => true, isPatient: true };
-      const executor = await b.acquire('shared', `actor ${task}`, request).catch(() => undefined);
+      const request = { willOffer: () => true, waitsForOffers: true };
+      const executor = await b.acquire('actor', `actor ${task}`, request).catch(() => undefined);
       if (executor === undefined) return;
       starts += 1;
       executor.put(task);
@@ -100,10 +98,10 @@ describe('On a node whose executor goes from one idle actor to the next,', () =>
     return { b, starts: () => starts };
   }
 
-  it.each(['exclusive', 'shared'] as const)('a waiting call is overtaken once at most (%s)', async (isolation) => {
+  it.each(['function', 'shared'] as const)('a waiting call is overtaken once at most (%s)', async (kind) => {
     const { b, starts } = await busy();
     const before = starts();
-    const overtaken = b.acquire(isolation, 'a', call).then((executor) => {
+    const overtaken = b.acquire(kind, 'a').then((executor) => {
       b.pool.release(executor);
       return starts() - before;
     });
@@ -117,7 +115,7 @@ describe('On a node whose executor goes from one idle actor to the next,', () =>
       executor.put(0);
       b.clock.after(600, () => b.finish(executor, 0));
     };
-    for (let count = 0; count < 50; count += 1) void b.acquire('exclusive', 'a', call).then(finishLater);
+    for (let count = 0; count < 50; count += 1) void b.acquire('function', 'a').then(finishLater);
     await b.clock.pass(5_000);
     expect(starts() - before).toBeGreaterThanOrEqual(3);
   });
@@ -125,9 +123,9 @@ describe('On a node whose executor goes from one idle actor to the next,', () =>
 
 it('No actor joins an executor whose actors were asked to give it back', async () => {
   const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
-  const leaving = await b.run('shared', 1, 'actors cart', { fresh: true, yields: () => true });
+  const leaving = await b.run('actor', 1, 'actors cart', { willOffer: () => true });
   b.pool.offer(leaving, () => void b.clock.after(100, () => b.finish(leaving, 1)));
-  void b.acquire('exclusive', 'a', call);
+  void b.acquire('function', 'a');
   await b.clock.pass(50);
-  expect(await b.run('shared', 2, 'actors cart', { fresh: true, yields: () => true })).not.toBe(leaving);
+  expect(await b.run('actor', 2, 'actors cart', { willOffer: () => true })).not.toBe(leaving);
 });

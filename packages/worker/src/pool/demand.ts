@@ -6,8 +6,9 @@ import type { CpuAdmission } from './load.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import type { JobCpuUsage } from './run.ts';
 import type { Waiters } from './waiters.ts';
-import type { ExecutorRequest } from './slots.ts';
-import { executorsFor, extraCapacity, isActor, isIdle, freeCapacityOf, waitsForMemory } from './slots.ts';
+import type { PoolRequest } from './requests.ts';
+import { executorsFor, isForActor, isThrottled } from './requests.ts';
+import { extraCapacity, freeCapacityOf, isIdle } from './slots.ts';
 
 /** How many free executors a pool needs, for each set of start options. */
 export class Demand {
@@ -35,7 +36,9 @@ export class Demand {
     const freeCapacity = freeCapacityOf(this.#entries, limits);
     if (freeCapacity > 0) return freeCapacity;
     const { requests } = this.#waiters;
-    return requests.every(isActor) ? freeCapacity : freeCapacity + extraCapacity(this.#entries, requests, limits);
+    return requests.every(({ kind }) => kind === 'actor')
+      ? freeCapacity
+      : freeCapacity + extraCapacity(this.#entries, requests, limits);
   }
 
   /** Whether a job waits for an executor that could be started. */
@@ -55,7 +58,7 @@ export class Demand {
   }
 
   /** The requests that would get an executor if there were more processors. */
-  waitingForProcessor(): ExecutorRequest[] {
+  waitingForProcessor(): PoolRequest[] {
     const { unserved, delayed } = this.#cpu;
     const isComing = [...this.#entries].some(({ state }) => state.is === 'starting' || state.is === 'spare');
     // If a request justifies a process and gets none, something else is lacking, such as memory.
@@ -87,7 +90,7 @@ export class Demand {
     ];
     const count = (spawnKey: string): number => {
       const own = requests.filter((request) => request.spawnKey === spawnKey);
-      const used = own.some(({ fresh }) => fresh) ? [...this.#entries].filter(isUsedSpare).length : 0;
+      const used = own.some(isForActor) ? [...this.#entries].filter(isUsedSpare).length : 0;
       return this.#withinBudget(spawnKey, own, used);
     };
     return new Map(spawnKeys.map((spawnKey) => [spawnKey, count(spawnKey)]));
@@ -102,23 +105,16 @@ export class Demand {
   }
 
   /** The executors without the spares in which this function would outgrow the memory, while it can wait for another one. */
-  usableBy(request: ExecutorRequest): Iterable<PoolEntry> {
+  usableBy(request: PoolRequest): Iterable<PoolEntry> {
     const { spawnKey } = request;
     const budget = this.#budget;
-    if (budget?.isTight !== true || !waitsForMemory(request)) return this.#entries;
+    if (budget?.isTight !== true || !isThrottled(request)) return this.#entries;
     const running = this.#functions(spawnKey);
     const isStalled = (): boolean => running.every(({ isOverdue }) => isOverdue);
     if (running.length === 0) return this.#entries;
     return [...this.#entries].filter(
       (entry) => entry.state.is !== 'spare' || budget.allows(request.name, entry, isStalled),
     );
-  }
-
-  /** Whether there are spares, but this request may use none of them. */
-  lacksMemory(request: ExecutorRequest): boolean {
-    const usable = this.usableBy(request);
-    const hasSpare = (entries: Iterable<PoolEntry>): boolean => [...entries].some(({ state }) => state.is === 'spare');
-    return usable !== this.#entries && hasSpare(this.#entries) && !hasSpare(usable);
   }
 
   /** Whether this executor, whose job has ended, should end because memory is short. */
@@ -129,22 +125,24 @@ export class Demand {
   /** A spare that should end, since jobs wait for memory and cannot use it. The kernel would take a larger one that works. */
   spareTooMuch(): PoolEntry | undefined {
     if (this.#budget?.isTight !== true || this.#settings.memory?.keepsSpares === true) return undefined;
-    if (!this.#waiters.requests.some(waitsForMemory)) return undefined;
+    if (!this.#waiters.requests.some(isThrottled)) return undefined;
     return [...this.#entries].find(({ state }) => state.is === 'spare');
   }
 
   /** Only functions and finite streams wait for memory, and only while another one runs. `used`: spares that are of no use to these requests. */
-  #withinBudget(spawnKey: string, requests: readonly ExecutorRequest[], used: number): number {
+  #withinBudget(spawnKey: string, requests: readonly PoolRequest[], used: number): number {
     const wanted = Math.max(used, this.#sparesNow(spawnKey)) + executorsFor(requests);
     const coming = this.coming(spawnKey);
     if (this.#budget === undefined || wanted <= coming) return wanted;
-    const others = requests.filter((request) => !waitsForMemory(request));
-    const bounded = requests.filter(waitsForMemory);
+    const others = requests.filter((request) => !isThrottled(request));
+    const bounded = requests.filter(isThrottled);
     const names = [...new Set(bounded.map(({ name }) => name))];
     const running = this.#functions(spawnKey);
     // A finite stream that waits for its parts will end too. Those must get a process, but further parents need none.
-    const hasParent = [...this.#cpu.usages].some(({ entry, waiter }) => waiter.request.isFinite && entry.suspended > 0);
-    const mayWait = running.length > 0 || (hasParent && bounded.every(({ mayRequest }) => mayRequest));
+    const hasParent = [...this.#cpu.usages].some(({ entry, waiter }) => waiter.isFinite && entry.suspended > 0);
+    const mayWait =
+      running.length > 0 ||
+      (hasParent && bounded.every((request) => request.kind === 'generator' && request.mayRequest));
     const alone = mayWait ? 0 : names.length > 0 ? 1 : this.sparesOf(spawnKey);
     const needed = executorsFor(others) + Math.max(used, alone);
     if (wanted <= needed) return wanted;

@@ -5,9 +5,9 @@ it('Clients take turns for executors, however many jobs of one are waiting', asy
   const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
   const order: string[] = [];
   let task = 1;
-  const first = await b.run('exclusive', task, 'a', { parks: false });
+  const first = await b.run('function', task, 'a');
   const want = (client: string): void =>
-    void b.acquire('exclusive', client, { parks: false }).then((executor) => {
+    void b.acquire('function', client).then((executor) => {
       order.push(client);
       const mine = (task += 1);
       executor.put(mine);

@@ -228,7 +228,7 @@ it('The duration of a job that was sent ahead is what its executor has measured'
 
 it('Shared executors keep the normal priority, however many compute', async () => {
   const node = await SimulatedPool.open();
-  const asked = ['a', 'b', 'c', 'd'].map(async (client) => node.pool.acquire('shared', client));
+  const asked = ['a', 'b', 'c', 'd'].map(async (client) => node.pool.acquire({ kind: 'shared', incarnation: client }));
   await node.run(20, 25);
   for (const executor of await Promise.all(asked))
     executor.usage = () => ({ cpu: 0, isRunnable: true, memory: 0, files: 0, processes: 0 });

@@ -1,3 +1,4 @@
+import type { PrefetchState } from './decide.ts';
 import type { CpuAdmission } from './load.ts';
 import type { PoolEntry } from './pool-slot.ts';
 import type { Waiter, Waiters } from './waiters.ts';
@@ -8,7 +9,7 @@ import type { Waiter, Waiters } from './waiters.ts';
 // get again with each sample. A job only ever waits behind its own flow and map, and only while nobody else
 // waits for an executor. Otherwise all take turns in the pool's line.
 //
-//   sendAhead   puts a job into a hot executor, behind the running job
+//   send        puts a job into a hot executor, behind the running job
 //   began       a job has its executor, which is hot from now on
 //   cool        the executor is an ordinary one again, and the jobs behind its job are recalled
 
@@ -48,22 +49,16 @@ export class JobPrefetch {
     return others > 0 || isCrowded();
   }
 
-  /** Whether hot executors use all processors, and one of them will take this job. Then the pool has nothing to decide. */
-  willTake({ flow }: Waiter): boolean {
-    if (!this.#flows.has(flow)) return false;
+  /** The facts by which `decide` lets a new job be prefetched. Undefined: it cannot be. */
+  stateFor({ flow, pace }: Waiter): PrefetchState | undefined {
+    if (!this.#flows.has(flow) || this.isContended) return undefined;
+    const { cpu, waiters } = this.#options;
     let open = 0;
     for (const { isOpen } of this.#leaders.values()) if (isOpen) open += 1;
-    return open >= this.#options.cpu.processors && !this.isContended;
+    return { open, processors: cpu.processors, isShort: pace === 'short', hasQueue: waiters.flows.has(flow) };
   }
 
-  /** Sends a new job ahead, unless it would overtake others. */
-  sendAhead(waiter: Waiter): boolean {
-    const { flow, pace } = waiter;
-    if (pace !== 'short' || this.#options.waiters.flows.has(flow)) return false;
-    return !this.isContended && this.#send(waiter, Infinity);
-  }
-
-  /** A job that they `willTake` has joined the line. If that was long before, its first job has found no room. */
+  /** A job waits in the pool to be prefetched. If its flow's queue was long before, the first job there has already failed to fit. */
   joined({ flow }: Waiter): void {
     if ((this.#options.waiters.flows.get(flow)?.size ?? 0) <= this.#leaders.size + 1) this.feed();
   }
@@ -78,7 +73,7 @@ export class JobPrefetch {
     }
     for (const own of waiters.flows.values()) {
       for (const waiter of own) {
-        if (!this.#send(waiter, this.#depthFor(waiter, own.size))) break;
+        if (!this.send(waiter, this.#depthFor(waiter, own.size))) break;
         waiters.remove(waiter);
       }
     }
@@ -152,7 +147,8 @@ export class JobPrefetch {
     return queued > this.#leaders.size && this.#isUnchanged(waiter) ? (waiter.stats?.depth ?? 0) : 0;
   }
 
-  #send(waiter: Waiter, maxDepth: number): boolean {
+  /** Sends a job behind a running one, in an executor where fewer than `maxDepth` wait. False: it fits into none. */
+  send(waiter: Waiter, maxDepth: number): boolean {
     if (maxDepth === 0 || waiter.job?.isMetered !== false || waiter.job.isHeld?.() === true) return false;
     let best: PoolEntry | undefined;
     let minDepth = maxDepth;

@@ -3,8 +3,8 @@ import type { ReuseReport } from '../wire/messages.ts';
 import { JobStats } from './habit.ts';
 import type { CpuShares } from './neighbours.ts';
 import type { PoolEntry } from './pool-slot.ts';
+import type { PoolRequest } from './requests.ts';
 import { JobCpuUsage } from './run.ts';
-import type { ExecutorRequest } from './slots.ts';
 import { tuning } from './tuning.ts';
 import type { Waiter, Waiters } from './waiters.ts';
 
@@ -80,9 +80,9 @@ export class CpuAdmission {
 
   /** Gives a request its flow. */
   classify(waiter: Waiter): void {
-    const { name, incarnation, priority, spawnKey } = waiter.request;
+    const { name, priority, job } = waiter;
     if (name === undefined) return;
-    const { job } = waiter;
+    const { incarnation, spawnKey } = waiter.request;
     const stats = this.#canPrefetch && job !== undefined ? this.#statsOf(name) : undefined;
     const pace = stats?.pace ?? 'long';
     waiter.pace = pace;
@@ -90,10 +90,9 @@ export class CpuAdmission {
     waiter.flow = `${incarnation} ${priority} ${spawnKey} ${job?.lane} ${pace === 'long' ? name : ''}`;
   }
 
-  /** Whether the request should wait, even if an executor is free. A stream that is not finite takes any, since its reader may need it beside the others. */
-  holdsBack(waiter: Waiter): boolean {
-    const endsByItself = waiter.job !== undefined || waiter.request.isFinite === true;
-    return endsByItself && this.#usages.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
+  /** Whether running jobs need all processors, and this request's flow has its share. */
+  areProcessorsTaken(waiter: Waiter): boolean {
+    return this.#usages.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
   }
 
   /** Whether a waiting request justifies a new process. */
@@ -105,24 +104,24 @@ export class CpuAdmission {
   }
 
   /** The waiting requests that justify a new process. */
-  get unserved(): ExecutorRequest[] {
+  get unserved(): PoolRequest[] {
     const all = this.#use();
-    const requests: ExecutorRequest[] = [];
+    const requests: PoolRequest[] = [];
     for (const [flow, waiters] of this.#options.waiters.flows) {
       const own = this.#use(flow);
       for (const waiter of waiters) {
         if (this.#delays(waiter, all, own)) break;
-        const { request, job } = waiter;
+        const { request, name, job } = waiter;
         requests.push(request);
-        if (request.name === undefined) continue;
-        for (const use of [all, own]) add(use, this.#statsOf(request.name).share, job !== undefined);
+        if (name === undefined) continue;
+        for (const use of [all, own]) add(use, this.#statsOf(name).share, job !== undefined);
       }
     }
     return requests;
   }
 
   /** The waiting requests for which no process starts, because the processors are taken. */
-  get delayed(): ExecutorRequest[] {
+  get delayed(): PoolRequest[] {
     if (this.#use().functions >= this.#maxFunctions) return [];
     const unserved = new Set(this.unserved);
     return this.#options.waiters.requests.filter((request) => !unserved.has(request));
@@ -144,7 +143,7 @@ export class CpuAdmission {
 
   began(entry: PoolEntry, waiter: Waiter): void {
     const { clock, cpuShares } = this.#options;
-    const { name } = waiter.request;
+    const { name } = waiter;
     if (name === undefined) return;
     const now = clock.now();
     const usage = new JobCpuUsage(entry, waiter, this.#statsOf(name), now);
@@ -174,11 +173,11 @@ export class CpuAdmission {
     this.#usages.delete(entry);
   }
 
-  #delays({ request, job }: Waiter, all: CpuUse, own: CpuUse): boolean {
-    if (request.name === undefined) return false;
+  #delays({ name, job }: Waiter, all: CpuUse, own: CpuUse): boolean {
+    if (name === undefined) return false;
     if (own.processors >= slack && all.processors >= this.processors - slack) return true;
     if (job === undefined || own.functions === 0 || all.functions < this.#maxFunctions) return false;
-    this.#hint(request.name);
+    this.#hint(name);
     return true;
   }
 
@@ -212,10 +211,10 @@ export class CpuAdmission {
   }
 
   /** The pace of this run's name has changed, and with it the flow. */
-  #reclassify({ waiter: { request } }: JobCpuUsage): void {
+  #reclassify({ waiter: { name } }: JobCpuUsage): void {
     const { waiters, changed } = this.#options;
-    for (const { waiter } of this.#usages.values()) if (waiter.request.name === request.name) this.classify(waiter);
-    waiters.reflow((waiter) => waiter.request.name === request.name && this.classify(waiter));
+    for (const { waiter } of this.#usages.values()) if (waiter.name === name) this.classify(waiter);
+    waiters.reflow((waiter) => waiter.name === name && this.classify(waiter));
     changed();
   }
 

@@ -27,7 +27,7 @@ async function crowded(): Promise<{ b: PoolBench; asked: number[] }> {
 describe('An idle user of an executor', () => {
   it('gives it back when another job needs one, and only as many users do as needed', async () => {
     const { b, asked } = await crowded();
-    await b.run('exclusive', 4, 'a');
+    await b.run('function', 4, 'a');
     expect(asked).toEqual([1]);
     await b.run('shared', 5, 'b');
     expect(asked).toEqual([1, 2]);
@@ -40,7 +40,7 @@ describe('An idle user of an executor', () => {
     const idle = await b.run('shared', 1, 'actor 1');
     const asked: string[] = [];
     b.pool.offer(idle, () => asked.push('asked'));
-    for (const task of [2, 3]) await b.run('exclusive', task, 'a');
+    for (const task of [2, 3]) await b.run('function', task, 'a');
     expect(asked).toEqual([]);
   });
 
@@ -51,7 +51,7 @@ describe('An idle user of an executor', () => {
       withdraw();
       b.clock.after(10, () => b.pool.keep(idle));
     });
-    const refused = Promise.resolve(b.pool.acquire('exclusive', 'a')).catch((error: unknown) => error);
+    const refused = b.acquire('function').catch((error: unknown) => error);
     await b.clock.pass(1_000);
     expect(await refused).toMatchObject({ code: 'overloaded' });
   });
@@ -60,18 +60,18 @@ describe('An idle user of an executor', () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
     const busy = await b.run('shared', 1, 'actor 1');
     b.pool.offer(busy, () => undefined)();
-    await expect(b.run('exclusive', 2, 'a')).rejects.toMatchObject({ code: 'overloaded' });
+    await expect(b.run('function', 2, 'a')).rejects.toMatchObject({ code: 'overloaded' });
   });
 });
 
 it("Muster's own actors share one executor, which leaves the last one to jobs and ends with them", async () => {
   const b = await PoolBench.open({ limits: { executors: 1, shared: 4 }, spares: 1 });
-  const acquire = async () => b.pool.acquire('shared', 'actors runs', { aside: true });
+  const acquire = async () => b.pool.acquire({ kind: 'builtin', incarnation: 'actors runs', willOffer: () => false });
   const first = acquire();
   await b.clock.pass(1_000);
   const [one, two] = [await first, await acquire()];
   expect(two).toBe(one);
-  expect(await b.run('exclusive', 1, 'a')).not.toBe(one);
+  expect(await b.run('function', 1, 'a')).not.toBe(one);
   for (const executor of [one, two]) b.pool.release(executor);
   await b.clock.pass(1_000);
   expect(b.pool.size).toBe(1);
@@ -79,8 +79,11 @@ it("Muster's own actors share one executor, which leaves the last one to jobs an
 
 it("A job is not refused while one of Muster's own actors waits for its process", async () => {
   const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
-  const acquire = async (owner: string, aside: boolean) => b.pool.acquire('shared', owner, { aside, fresh: aside });
-  const all = Promise.allSettled([acquire('actor 1', true), acquire('actor 2', true), acquire('a', false)]);
+  const all = Promise.allSettled([
+    b.acquire('builtin', 'actor 1'),
+    b.acquire('builtin', 'actor 2'),
+    b.acquire('shared', 'a'),
+  ]);
   await b.clock.pass(5_000);
   expect((await all).map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'fulfilled']);
 });
@@ -91,7 +94,7 @@ describe("With more of Muster's own actors than there are places beside the maxi
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
     const asked: number[] = [];
     const start = async (n: number) => {
-      const acquired = b.pool.acquire('shared', `actor ${n}`, { aside: true });
+      const acquired = b.pool.acquire({ kind: 'builtin', incarnation: `actor ${n}`, willOffer: () => false });
       await b.clock.pass(1_000);
       const executor = await acquired;
       const rest = (): (() => void) => {
@@ -112,13 +115,14 @@ describe("With more of Muster's own actors than there are places beside the maxi
   it('busy ones leave the last executor to a job', async () => {
     const { b, start } = await eight();
     await start(9);
-    await b.run('exclusive', 1, 'a');
+    await b.run('function', 1, 'a');
     expect(b.pool.size).toBe(10);
   });
 
   it('one more may be busy or starting for each executor, and a further process is refused', async () => {
     const { b, start } = await eight();
-    const acquire = async (n: number) => b.pool.acquire('shared', `actor ${n}`, { aside: true });
+    const acquire = async (n: number) =>
+      b.pool.acquire({ kind: 'builtin', incarnation: `actor ${n}`, willOffer: () => false });
     const refusal = { code: 'overloaded', message: expect.stringContaining('9 busy processes') as string };
     const ninth = start(9);
     await expect(acquire(10)).rejects.toMatchObject(refusal);
@@ -134,7 +138,7 @@ describe("With more of Muster's own actors than there are places beside the maxi
     const { b, asked, start, first } = await eight();
     first.rest();
     await start(9);
-    await b.run('exclusive', 1, 'a');
+    await b.run('function', 1, 'a');
     expect([asked, b.pool.size]).toEqual([[1], 9]);
   });
 
@@ -142,7 +146,7 @@ describe("With more of Muster's own actors than there are places beside the maxi
     const { b, asked, start, first } = await eight();
     await start(9);
     first.rest();
-    await b.run('exclusive', 1, 'a');
+    await b.run('function', 1, 'a');
     expect(asked).toEqual([1]);
   });
 
@@ -151,7 +155,7 @@ describe("With more of Muster's own actors than there are places beside the maxi
     const wake = (await start(9)).rest();
     first.rest();
     wake();
-    await b.run('exclusive', 1, 'a');
+    await b.run('function', 1, 'a');
     expect(asked).toEqual([1]);
   });
 
@@ -160,7 +164,7 @@ describe("With more of Muster's own actors than there are places beside the maxi
     await start(9);
     first.end();
     await b.clock.pass(1_000);
-    await b.run('exclusive', 1, 'a');
+    await b.run('function', 1, 'a');
     expect([asked, b.pool.size]).toEqual([[], 9]);
   });
 });

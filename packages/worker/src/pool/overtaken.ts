@@ -1,4 +1,5 @@
 import type { Clock } from '@muster/rexi';
+import { isForActor } from './requests.ts';
 import type { Waiter } from './waiters.ts';
 
 /** How long a turn lasts at most after its first call, in ms. An actor that waited for many long calls could not start in time. */
@@ -20,7 +21,7 @@ export class StarvationGuard {
 
   /** An actor has gone before these. */
   passed(waiters: Iterable<Waiter>): void {
-    this.#calls = [...waiters].filter(({ request }) => request.fresh !== true);
+    this.#calls = [...waiters].filter(({ request }) => !isForActor(request));
     this.#until = Infinity;
   }
 

@@ -1,5 +1,6 @@
 import type { PoolEntry } from './pool-slot.ts';
-import type { ExecutorRequest, Limits } from './slots.ts';
+import type { PoolRequest } from './requests.ts';
+import type { Limits } from './slots.ts';
 
 /** Up to this number of executors of Muster's own actors, the idle ones do not count either. */
 const uncounted = 8;
@@ -32,8 +33,8 @@ export class BuiltinActorQuota {
   }
 
   /** Whether this owner may have an executor, beside the other owners that are busy or wait for one. */
-  admits(owner: string, waiting: readonly ExecutorRequest[], limits: Limits): boolean {
-    const owners = new Set(waiting.filter(({ aside }) => aside).map(({ incarnation }) => incarnation));
+  admits(owner: string, waiting: readonly PoolRequest[], limits: Limits): boolean {
+    const owners = new Set(waiting.filter(({ kind }) => kind === 'builtin').map(({ incarnation }) => incarnation));
     for (const { state, rests } of this.#entries)
       if (state.is === 'shared' && (!rests || state.incarnation === owner)) owners.add(state.incarnation);
     return owners.has(owner) || owners.size < maxBusy(limits);

@@ -112,7 +112,7 @@ export class PoolEntry implements Entry {
   suspended = 0;
   /** Callbacks of idle users, which give the executor back on request. */
   readonly offers: Set<() => void> = new Set();
-  yields: Entry['yields'];
+  willOffer: Entry['willOffer'];
   /** These callbacks were called. */
   returning = false;
   executor: PooledExecutor | undefined;

@@ -187,13 +187,10 @@ class World {
   /** Like Placing: gives back an executor that ends before it is used, and requests another one. */
   async #use(user: User): Promise<void> {
     const { task, isolation, incarnation: owner, parks, spawnLimits, withdrawal } = user;
+    const kind = isolation === 'shared' ? 'shared' : parks ? 'generator' : 'function';
     try {
       for (;;) {
-        const executor = await this.bench.acquire(isolation, owner, {
-          left: () => withdrawal.signal,
-          parks,
-          spawnLimits,
-        });
+        const executor = await this.bench.acquire(kind, owner, { getSignal: () => withdrawal.signal, spawnLimits });
         if (withdrawal.signal.aborted) {
           user.told = 'withdrawn';
           return this.bench.pool.release(executor);
@@ -276,15 +273,12 @@ it('However actors, feeds and calls come and go, no call is refused, and actors 
         b.pool.retire(`actor ${task}`);
       };
       const start = async (task: number): Promise<void> => {
-        const request = { fresh: true, yields: () => false };
-        const executor = await b
-          .acquire('shared', `actor ${task}`, request)
-          .catch(() => b.acquire('shared', 'actors', { ...request, aside: true }));
+        const executor = await b.acquire('actor', `actor ${task}`).catch(() => b.acquire('builtin', 'actors'));
         executor.put(task);
         actors.set(task, { executor });
       };
       const call = async (task: number): Promise<void> => {
-        const executor = await b.acquire('exclusive', 'a', { parks: false });
+        const executor = await b.acquire('function');
         executor.put(task);
         b.clock.after(100, () => b.finish(executor, task));
       };

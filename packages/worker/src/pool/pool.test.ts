@@ -23,12 +23,12 @@ describe('a pool', () => {
 
   it('starts no replacement for an executor whose job ended before that could matter', async () => {
     const b = await PoolBench.open();
-    const short = await b.run('exclusive', 1);
+    const short = await b.run('function', 1);
     await b.clock.pass(5);
     b.finish(short, 1);
     await b.clock.pass(100);
     expect(b.all).toHaveLength(1);
-    await b.run('exclusive', 2);
+    await b.run('function', 2);
     await b.clock.pass(100);
     expect(b.all).toHaveLength(2);
   });
@@ -38,8 +38,8 @@ describe('a pool', () => {
     expect(idle.all).toHaveLength(1);
     await idle.clock.pass(200);
     expect(idle.all).toHaveLength(2);
-    await asked.acquire('exclusive');
-    const waiting = asked.acquire('exclusive');
+    await asked.acquire('function');
+    const waiting = asked.acquire('function');
     await asked.clock.pass(1);
     expect(asked.pool.size).toBeGreaterThan(1);
     await asked.during(waiting);
@@ -48,14 +48,14 @@ describe('a pool', () => {
   it('does not count a kill as a failed start', async () => {
     const b = await PoolBench.open({ spares: 0 });
     for (let task = 1; task < 10; task += 1) {
-      const executor = await b.run(task % 2 === 0 ? 'shared' : 'exclusive', task);
+      const executor = await b.run(task % 2 === 0 ? 'shared' : 'function', task);
       void executor.kill('grace of its job');
       b.pool.release(executor);
     }
     expect(b.warnings).toEqual([]);
     // Without waiting for the consequences.
     const since = b.clock.now();
-    await b.run('exclusive', 10);
+    await b.run('function', 10);
     expect(b.clock.now() - since).toBeLessThan(150);
   });
 
@@ -77,9 +77,9 @@ describe('a pool', () => {
 
   it('starts a few executors at a time, so that the first ones can complete all waiting short jobs', async () => {
     const b = await PoolBench.open({ limits: { executors: 1_000, shared: 2 }, spares: 0 });
-    await b.run('exclusive', 0); // It never ends.
+    await b.run('generator', 0); // It never ends.
     const jobs = Array.from({ length: 3 * capacity.starts }, async (_, at) => {
-      const executor = await b.run('exclusive', at + 1, 'a', { parks: false });
+      const executor = await b.run('function', at + 1, 'a');
       b.finish(executor, at + 1);
     });
     await b.during(Promise.all(jobs));
@@ -89,7 +89,7 @@ describe('a pool', () => {
   it('starts all needed executors at once if the jobs module only waits for something', async () => {
     const b = await PoolBench.open({ limits: { executors: 1_000, shared: 2 }, spares: 0 });
     b.habits.loads = 5_000;
-    const jobs = Array.from({ length: 3 * capacity.starts }, () => b.acquire('exclusive'));
+    const jobs = Array.from({ length: 3 * capacity.starts }, () => b.acquire('function'));
     await b.clock.pass(900);
     expect(b.all.length).toBeLessThanOrEqual(1 + capacity.starts);
     await b.clock.pass(1_500);
@@ -100,7 +100,7 @@ describe('a pool', () => {
   it('starts no more executors while others still use the processor, however slow the machine is', async () => {
     const b = await PoolBench.open({ limits: { executors: 1_000, shared: 2 }, spares: 0 });
     Object.assign(b.habits, { loads: 5_000, computes: true });
-    const jobs = Array.from({ length: 3 * capacity.starts }, () => b.acquire('exclusive'));
+    const jobs = Array.from({ length: 3 * capacity.starts }, () => b.acquire('function'));
     await b.clock.pass(4_900);
     expect(b.all.length).toBeLessThanOrEqual(1 + capacity.starts);
     await b.during(Promise.all(jobs), 20_000);
@@ -110,25 +110,25 @@ describe('a pool', () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
     b.habits.loads = 1_000;
     void b.alive[0]?.kill('away with it');
-    await expect(b.acquire('exclusive', 'a', { left: () => AbortSignal.abort(new Error('at once')) })).rejects.toThrow(
-      'at once',
-    );
+    await expect(
+      b.acquire('function', 'a', { getSignal: () => AbortSignal.abort(new Error('at once')) }),
+    ).rejects.toThrow('at once');
     const request = new AbortController();
-    const given = b.acquire('exclusive', 'a', { left: () => request.signal });
+    const given = b.acquire('generator', 'a', { getSignal: () => request.signal });
     given.catch(() => undefined);
-    await expect(b.acquire('exclusive')).rejects.toMatchObject({ code: 'overloaded' });
+    await expect(b.acquire('function')).rejects.toMatchObject({ code: 'overloaded' });
     request.abort(new Error('killed'));
     await expect(given).rejects.toThrow('killed');
-    expect(await b.run('exclusive', 2)).toMatchObject({ ending: false });
+    expect(await b.run('function', 2)).toMatchObject({ ending: false });
   });
 
   it('lets a burst wait in order for tasks that never park, and refuses requests that could only wait for one that parks', async () => {
     const b = await PoolBench.open({ limits: { executors: 2, shared: 2 } });
     const stream = await b.run('shared', 1);
-    const first = await b.run('exclusive', 2, 'a', { parks: false });
-    const second = b.acquire('exclusive', 'b', { parks: false });
-    const third = b.acquire('exclusive', 'a');
-    const fourth = b.acquire('exclusive', 'b');
+    const first = await b.run('function', 2, 'a');
+    const second = b.acquire('function', 'b');
+    const third = b.acquire('generator', 'a');
+    const fourth = b.acquire('function', 'b');
     fourth.catch(() => undefined);
     b.finish(first, 2);
     const again = await b.during(second);
@@ -139,13 +139,13 @@ describe('a pool', () => {
     expect(stream.ending).toBe(false);
   });
 
-  it.each(['exclusive', 'shared'] as const)(
+  it.each(['function', 'shared'] as const)(
     'has a spare again at once if the %s executor was not used',
     async (kind) => {
       const b = await PoolBench.open({ limits: { executors: 1, shared: 1 } });
       const executor = await b.acquire(kind);
       b.pool.release(executor);
-      expect(await b.acquire('exclusive', 'b')).toBe(executor);
+      expect(await b.acquire('function', 'b')).toBe(executor);
       await b.clock.pass(5_000);
       expect(executor.ending).toBe(false);
     },
@@ -154,7 +154,7 @@ describe('a pool', () => {
   it('ends executors beyond its spares after 5 s without use', async () => {
     const b = await PoolBench.open({ limits: { executors: 20, shared: 2 }, spares: 2 });
     const executors = [];
-    for (let task = 0; task < 18; task += 1) executors.push(await b.run('exclusive', task));
+    for (let task = 0; task < 18; task += 1) executors.push(await b.run('function', task));
     executors.forEach((executor, task) => b.finish(executor, task));
     expect(b.alive.length).toBeGreaterThanOrEqual(18);
     await b.clock.pass(4_000);
@@ -168,7 +168,7 @@ describe('a pool', () => {
 
   it('spares an unneeded executor until the timers of its jobs have fired, but for a minute at most', async () => {
     const b = await PoolBench.open({ limits: { executors: 20, shared: 2 }, spares: 0 });
-    const executors = [await b.run('exclusive', 0), await b.run('exclusive', 1)] as const;
+    const executors = [await b.run('function', 0), await b.run('function', 1)] as const;
     executors.forEach((executor, task) => ((executor.hasUnfinished = true), b.finish(executor, task)));
     await b.clock.pass(20_000);
     expect(executors.map(({ ending }) => ending)).toEqual([false, false]);
@@ -185,7 +185,7 @@ describe('a pool', () => {
   ])('keeps executors with values of ctx.local $how', async ({ used, after, ending }) => {
     const memory = { limit: 100 * 2 ** 20, nodes: 1, used: () => 0, of: () => 2 ** 20 };
     const b = await PoolBench.open({ spares: 0, memory });
-    const executors = [await b.run('exclusive', 0), await b.run('exclusive', 1)];
+    const executors = [await b.run('function', 0), await b.run('function', 1)];
     for (const [task, executor] of executors.entries()) {
       executor.warmMs = 30_000;
       b.finish(executor, task);
@@ -199,10 +199,10 @@ describe('a pool', () => {
 
   it('ends an executor with a value of ctx.local for a job that needs its place', async () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
-    const warm = await b.run('exclusive', 0);
+    const warm = await b.run('function', 0);
     warm.warmMs = 30_000;
     b.finish(warm, 0);
-    void b.pool.acquire('exclusive', 'other', { spawnLimits: { heap: 2 ** 26 } });
+    void b.pool.acquire({ kind: 'function', incarnation: 'other', spawnLimits: { heap: 2 ** 26 } });
     await b.clock.pass(1_000);
     expect(warm.ending).toBe(true);
   });
@@ -224,16 +224,16 @@ describe('a pool', () => {
 
   it('gives an executor a full second to settle after each job', async () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 } });
-    const executor = await b.run('exclusive', 1);
+    const executor = await b.run('function', 1);
     b.finish(executor, 1);
     await b.clock.pass(950);
-    expect(await b.run('exclusive', 2)).toBe(executor);
+    expect(await b.run('function', 2)).toBe(executor);
     executor.finish(2);
     b.pool.release(executor);
     await b.clock.pass(100);
     executor.listener.fit('clean', '');
     expect(executor.ending).toBe(false);
-    await b.run('exclusive', 3);
+    await b.run('function', 3);
     executor.finish(3);
     b.pool.release(executor);
     await b.clock.pass(1_000);
@@ -242,7 +242,7 @@ describe('a pool', () => {
 
   it('replaces an executor if its job left processes behind', async () => {
     const b = await PoolBench.open();
-    const executor = await b.run('exclusive', 1);
+    const executor = await b.run('function', 1);
     executor.company = true;
     executor.finish(1);
     b.pool.release(executor);
@@ -255,7 +255,7 @@ describe('a pool', () => {
     b.habits.watched = Infinity;
     void b.alive[0]?.kill('away with it');
     const since = b.clock.now();
-    await expect(b.during(b.acquire('exclusive'))).rejects.toMatchObject({
+    await expect(b.during(b.acquire('function'))).rejects.toMatchObject({
       code: 'unavailable',
       message: expect.stringContaining('the reaper did not answer within 2 s') as string,
     });
@@ -266,7 +266,7 @@ describe('a pool', () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 } });
     b.habits.launches = -10;
     void b.alive[0]?.kill('away with it');
-    const given = b.acquire('exclusive');
+    const given = b.acquire('function');
     await b.clock.pass(150);
     b.habits.launches = 10;
     expect((await b.during(given)).ending).toBe(false);

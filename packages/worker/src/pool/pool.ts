@@ -6,12 +6,13 @@ import type {
   Ticket,
   Executor,
   Executors,
-  Isolation,
   JobEntry,
   RoomForParents,
   Suspension,
-  AcquireOptions,
+  ExecutorRequest,
 } from '../contract/executor.ts';
+import type { Decision, Occasion, Refusal } from './decide.ts';
+import { decide } from './decide.ts';
 import { Demand, keyOf } from './demand.ts';
 import { JobPrefetch } from './hot-executors.ts';
 import { Launcher } from './launcher.ts';
@@ -28,20 +29,9 @@ import type { PoolOptions, PoolSettings } from './pool-options.ts';
 import { endSettings, growthSettings, poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolEntry } from './pool-slot.ts';
-import type { ExecutorRequest } from './slots.ts';
-import {
-  choose,
-  extraCapacity,
-  willBeFree,
-  isActor,
-  isIdle,
-  isStream,
-  isSuspended,
-  findEntry,
-  openTo,
-  freeCapacityOf,
-  tasksOf,
-} from './slots.ts';
+import type { PoolRequest } from './requests.ts';
+import { isExclusive, isForActor } from './requests.ts';
+import { extraCapacity, freeCapacityOf, isIdle, isSuspended, tasksOf, willBeFree } from './slots.ts';
 import { defaultSuspended, Suspensions } from './suspensions.ts';
 import { IdleEvictor } from './trim.ts';
 import { Waiter, Waiters } from './waiters.ts';
@@ -113,7 +103,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       changed: () => this.#serveSoon(),
       stuck: (entry) => this.#prefetch.stuck(entry),
       report: () => {
-        for (const request of this.#demand.waitingForProcessor()) request.waitsForProcessor?.();
+        for (const request of this.#demand.waitingForProcessor())
+          if (isExclusive(request)) request.waitsForProcessor?.();
       },
     });
     this.#prefetch = new JobPrefetch({
@@ -185,54 +176,23 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return this.#spawner.reload();
   }
 
-  acquire(
-    isolation: Isolation,
-    incarnation: string,
-    {
-      name,
-      left,
-      parks = true,
-      isRead,
-      fresh = false,
-      aside = false,
-      leavesRoom = false,
-      yields,
-      isPatient = false,
-      spawnLimits,
-      priority,
-      waitsForProcessor,
-    }: AcquireOptions = {},
-  ): Executor | Promise<Executor> {
-    const isFinite = name !== undefined && this.jobs.get(name)?.isFinite === true;
-    const request: ExecutorRequest = {
-      name,
-      isolation: isolation === 'exclusive' ? isolation : 'shared',
-      incarnation,
-      parks,
-      isRead: isFinite || isRead,
-      isFinite,
-      mayRequest: isFinite && isRead !== true,
-      fresh,
-      aside,
-      leavesRoom,
-      yields,
-      isPatient,
-      priority,
-      waitsForProcessor,
-      spawnKey: spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(spawnLimits),
-    };
-    const isHeld = isFinite && this.#holdsBack(this.#waiterFor(request, unheard));
-    const found = this.#admit(request) ?? (isHeld ? undefined : this.#find(request));
-    if (found instanceof Error) return Promise.reject(found);
-    if (found !== undefined) {
-      const wasSpare = found.state.is === 'spare';
+  acquire(wanted: ExecutorRequest, getSignal?: () => AbortSignal): Executor | Promise<Executor> {
+    const request = this.#complete(wanted);
+    if (!this.#admits(request)) return Promise.reject(this.#spawner.unavailable('The node is closing.'));
+    const measured = request.kind === 'generator' ? this.#waiterFor(request, unheard) : undefined;
+    const decision = this.#decide(request, 'arrival', measured);
+    if (decision.do === 'take') {
+      const { entry } = decision;
+      const wasSpare = entry.state.is === 'spare';
       this.#waiters.served(request);
-      const taken = this.#take(found, request);
-      if (name !== undefined) this.#cpu.began(found, this.#waiterFor(request, unheard));
+      const taken = this.#take(entry, request);
+      if (measured !== undefined) this.#cpu.began(entry, measured);
       if (wasSpare) this.#fill();
       return taken;
     }
-    const signal = left?.();
+    if (decision.evict !== undefined) this.#evict(decision.evict);
+    if (decision.do === 'refuse') return Promise.reject(this.#errorOf(decision));
+    const signal = getSignal?.();
     if (signal?.aborted === true) return Promise.reject(signal.reason as Error);
     return new Promise((resolve, reject) => {
       const unlisten = signal && onAbort(signal, () => (waiter.abort(), reject(signal.reason as Error)));
@@ -242,62 +202,94 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     });
   }
 
-  request(receiver: PendingJob): Ticket {
-    const { name, incarnation, priority, waitsForProcessor } = receiver;
-    const spawnKey = receiver.spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(receiver.spawnLimits);
-    const waiter = this.#waiterFor(
-      { name, isolation: 'exclusive', incarnation, parks: false, spawnKey, priority, waitsForProcessor },
-      receiver,
-    );
-    const refusal = this.#admit(waiter.request);
-    const isDecided = this.#prefetch.willTake(waiter);
-    const found = refusal ?? (isDecided || this.#holdsBack(waiter) ? undefined : this.#find(waiter.request));
-    if (found instanceof Error) receiver.refused(found);
-    else if (found !== undefined) {
-      this.#grant(found, waiter);
+  request(job: PendingJob): Ticket {
+    const { name, incarnation, priority, spawnLimits, waitsForProcessor } = job;
+    const spawnKey = spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(spawnLimits);
+    const request = { kind: 'function', name, incarnation, priority, spawnKey, waitsForProcessor } as const;
+    const waiter = this.#waiterFor(request, job);
+    if (!this.#admits(request)) {
+      job.refused(this.#spawner.unavailable('The node is closing.'));
+      return waiter;
+    }
+    const decision = this.#decide(request, 'arrival', waiter);
+    if (decision.do === 'take') {
+      this.#grant(decision.entry, waiter);
       this.#fill();
-    } else if (this.#prefetch.sendAhead(waiter)) this.#cpu.pressed();
-    else if (isDecided) {
+      return waiter;
+    }
+    if (decision.evict !== undefined) this.#evict(decision.evict);
+    if (decision.do === 'refuse') job.refused(this.#errorOf(decision));
+    else if (decision.prefetch === true && this.#prefetch.send(waiter, Infinity)) this.#cpu.pressed();
+    else if (decision.for === 'prefetch') {
       this.#enqueue(waiter);
       this.#prefetch.joined(waiter);
     } else this.#wait(waiter);
     return waiter;
   }
 
-  #holdsBack(waiter: Waiter): boolean {
-    return this.#cpu.holdsBack(waiter) || this.#demand.lacksMemory(waiter.request);
+  /** Adds the facts that only the pool knows. */
+  #complete(request: ExecutorRequest): PoolRequest {
+    const spawnLimits = 'spawnLimits' in request ? request.spawnLimits : undefined;
+    const spawnKey = spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(spawnLimits);
+    if (request.kind !== 'generator') return { spawnKey, ...request };
+    const { name, isRead } = request;
+    const isFinite = this.jobs.get(name)?.isFinite === true;
+    return { spawnKey, ...request, isFinite, isRead: isFinite || isRead, mayRequest: isFinite && !isRead };
   }
 
-  #waiterFor(request: ExecutorRequest, receiver: Waiter['receiver']): Waiter {
+  #waiterFor(request: PoolRequest, receiver: Waiter['receiver']): Waiter {
     const waiter = new Waiter(request, receiver, this.#withdraw);
     this.#cpu.classify(waiter);
     return waiter;
   }
 
-  /** Returns the reason if the request cannot even wait. */
-  #admit({ spawnKey, aside, incarnation }: ExecutorRequest): Error | undefined {
-    const { limits } = this.#settings;
+  /** Prepares the pool for a new request. False: the node is closing. */
+  #admits({ spawnKey }: PoolRequest): boolean {
     this.#demand.note(spawnKey);
-    if (this.#closing !== undefined) return this.#spawner.unavailable('The node is closing.');
+    if (this.#closing !== undefined) return false;
     if (this.#launcher.wasReplaced?.() === true) this.#leaveInstalledBuild();
-    if (aside !== true || this.#builtins.admits(incarnation, this.#waiters.requests, limits)) return undefined;
-    const text = `Runs and catalogs have ${maxBusy(limits)} busy processes on this node. Raise --executors, or add nodes.`;
-    return this.#overloaded(text);
+    return true;
   }
 
-  /** The executor to take now, or why none will come. Undefined: the request has to wait. */
-  #find(request: ExecutorRequest): PoolEntry | Error | undefined {
-    const choice = choose(this.#demand.usableBy(request), () => this.#waiters.requests, request, this.#settings.limits);
-    if (choice.do === 'refuse') return this.#overloaded();
-    const isPromised = this.#serving && this.#waiters.size > 0;
-    if (choice.do === 'take' && !(isPromised && choice.entry.state.is === 'spare')) return choice.entry;
-    if (choice.do === 'evict') this.#spawner.end(choice.entry, 'its slot is needed');
-    return this.#spawner.hopeless ? this.#spawner.unavailable('No executor can be started.') : undefined;
+  /** Calls `decide` with the present state. `waiter` gives the request's flow, and `before` replaces the waiting requests. */
+  #decide(
+    request: PoolRequest,
+    occasion: Occasion,
+    waiter?: Waiter,
+    before?: readonly PoolRequest[],
+  ): Decision<PoolEntry> {
+    const { limits } = this.#settings;
+    return decide(request, {
+      occasion,
+      limits,
+      entries: this.#entries,
+      areSparesPromised: this.#serving && this.#waiters.size > 0,
+      prefetch: occasion === 'arrival' && waiter !== undefined ? this.#prefetch.stateFor(waiter) : undefined,
+      waiting: () => before ?? this.#waiters.requests,
+      areProcessorsTaken: () => waiter !== undefined && this.#cpu.areProcessorsTaken(waiter),
+      entriesWithMemory: () => this.#demand.usableBy(request),
+      freeCapacity: () => this.#demand.freeCapacity,
+      exceedsQuota: () => !this.#builtins.admits(request.incarnation, this.#waiters.requests, limits),
+      cannotStart: () => this.#spawner.hopeless,
+    });
+  }
+
+  #errorOf({ because }: Refusal<PoolEntry>): Error {
+    if (because === 'full') return this.#overloaded();
+    if (because === 'cannotStart') return this.#spawner.unavailable('No executor can be started.');
+    const busy = maxBusy(this.#settings.limits);
+    return this.#overloaded(
+      `Runs and catalogs have ${busy} busy processes on this node. Raise --executors, or add nodes.`,
+    );
+  }
+
+  #evict(entry: PoolEntry): void {
+    this.#spawner.end(entry, 'its slot is needed');
   }
 
   #wait(waiter: Waiter): void {
     this.#enqueue(waiter);
-    this.#makeRoomForFresh(waiter.request);
+    this.#attempt(waiter, 'unblock');
     this.#prefetch.feed();
     this.#fill();
   }
@@ -422,7 +414,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   retire(incarnation: string): void {
     const error = this.#spawner.unavailable('The incarnation has ended.');
-    this.#waiters.refuse(error, (request) => request.isolation === 'shared' && request.incarnation === incarnation);
+    this.#waiters.refuse(error, (request) => !isExclusive(request) && request.incarnation === incarnation);
     this.#stopReusing([...this.#entries].filter(({ clients }) => clients.has(incarnation)));
     for (const entry of this.#entries) {
       const { state } = entry;
@@ -446,23 +438,26 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     await this.#launcher.close();
   }
 
-  #take(entry: PoolEntry, request: ExecutorRequest): Executor {
-    const { isolation, incarnation, parks, isRead, aside, yields } = request;
+  #take(entry: PoolEntry, request: PoolRequest): Executor {
+    const { kind, incarnation } = request;
     const executor = entry.executor as PooledExecutor;
     const { state } = entry;
-    // A job that was sent ahead may have begun just before its executor died.
+    // A prefetched job may have begun just before its executor died.
     if (state.is === 'ending') return executor;
-    if (state.is !== 'shared') executor.lend(isolation);
+    const isAlone = kind === 'function' || kind === 'generator';
+    if (state.is !== 'shared') executor.lend(isAlone ? 'exclusive' : 'shared');
     entry.verdict = undefined;
-    entry.job = request.name;
-    if (request.isFinite === true) entry.warmFor = request.name;
-    entry.yields = yields;
+    entry.job = isAlone ? request.name : undefined;
+    entry.willOffer = kind === 'actor' || kind === 'builtin' ? request.willOffer : undefined;
     if (this.#settings.leftovers === 'keep' && this.#settings.outlivesClients === true) entry.clients.add(incarnation);
-    if (isolation === 'exclusive') entry.state = { is: 'exclusive', parks, isRead };
-    else if (state.is === 'shared') state.tasks += 1;
+    if (kind === 'function') entry.state = { is: 'exclusive', parks: false };
+    else if (kind === 'generator') {
+      if (request.isFinite) entry.warmFor = request.name;
+      if (request.isRead) entry.state = { is: 'exclusive', parks: true, isRead: true };
+      else this.#awaitEnd(entry);
+    } else if (state.is === 'shared') state.tasks += 1;
     else entry.state = { is: 'shared', incarnation, tasks: 1, retired: false };
-    if (isStream(request) && isRead !== true) this.#awaitEnd(entry);
-    if (aside === true) this.#builtins.add(entry);
+    if (kind === 'builtin') this.#builtins.add(entry);
     this.#priorities.lent(entry);
     return executor;
   }
@@ -491,44 +486,44 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Gives free executors to waiting jobs, in order. */
   #serve(): void {
     this.#suspensions.serve();
-    this.#waiters.serve(
-      (waiter) => this.#executorFor(waiter),
-      (waiter) => this.#holdsBack(waiter),
-    );
+    this.#serveRound('serve');
     this.#prefetch.feed();
     this.#refuseHopeless();
     this.#fill();
   }
 
-  /** Actors go before calls, since a steady load of those would use every new executor first. Then the calls have a turn. */
-  #serveFresh(): void {
+  /** Actors go before calls, since a steady load of calls would use every new executor first. Then the overtaken calls go first. */
+  #serveActors(): void {
     const waiters = this.#waiters;
-    if (waiters.others === 0 || !waiters.requests.some(({ fresh }) => fresh)) return;
+    if (waiters.others === 0 || !waiters.requests.some(isForActor)) return;
     // An executor may have started beyond the maximum for these.
-    waiters.serve((waiter) => (waiter.request.aside === true ? this.#executorFor(waiter) : undefined));
+    this.#serveRound('builtins');
     const { size } = waiters;
     if (this.#starvation.callsGoFirst) {
-      waiters.serve(
-        (waiter) => (waiter.request.fresh === true ? undefined : this.#executorFor(waiter)),
-        (waiter) => this.#holdsBack(waiter),
-      );
+      this.#serveRound('calls');
       if (waiters.size < size) return this.#starvation.served();
     }
-    waiters.serve((waiter) => (waiter.request.fresh === true ? this.#executorFor(waiter) : undefined));
+    this.#serveRound('actors');
     if (waiters.size < size) this.#starvation.passed(waiters.all);
   }
 
-  #executorFor(waiter: Waiter): Executor | undefined {
-    const { request } = waiter;
-    const { limits } = this.#settings;
-    const entry = findEntry(openTo([...this.#demand.usableBy(request)], request, limits), request, limits);
-    if (entry === undefined) {
-      this.#makeRoomForFresh(request);
-      return undefined;
+  #serveRound(occasion: Occasion): void {
+    this.#waiters.serve(
+      (waiter) => this.#attempt(waiter, occasion),
+      (waiter) => isHeld(this.#decide(waiter.request, occasion, waiter)),
+    );
+  }
+
+  /** Performs the decision for a waiting request. Returns its executor, or `held` if it waits for processors or memory. */
+  #attempt(waiter: Waiter, occasion: Occasion): Executor | 'held' | undefined {
+    const decision = this.#decide(waiter.request, occasion, waiter);
+    if (decision.do === 'take') {
+      const executor = this.#take(decision.entry, waiter.request);
+      this.#began(decision.entry, waiter);
+      return executor;
     }
-    const executor = this.#take(entry, request);
-    this.#began(entry, waiter);
-    return executor;
+    if (decision.evict !== undefined) this.#evict(decision.evict);
+    return isHeld(decision) ? 'held' : undefined;
   }
 
   #began(entry: PoolEntry, waiter: Waiter): void {
@@ -537,25 +532,16 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#prefetch.began(entry, waiter);
   }
 
-  /** On a full node, a used spare gives its place to a new one. */
-  #makeRoomForFresh({ fresh }: ExecutorRequest): void {
-    if (fresh !== true || this.#demand.freeCapacity > 0) return;
-    const entries = [...this.#entries];
-    if (entries.some(({ state }) => state.is === 'starting' || state.is === 'ending')) return;
-    const used = entries.find((entry) => entry.hasRunJobs && entry.state.is === 'spare');
-    if (used !== undefined) this.#spawner.end(used, 'its slot is needed');
-  }
-
   /** Refuses jobs that could only wait for an executor that may never be released. */
   #refuseHopeless(): void {
     if (this.#waiters.size === 0) return;
     if ([...this.#entries].some(willBeFree) && !this.#hasWaitingActor) return;
-    const left: ExecutorRequest[] = [];
+    const before: PoolRequest[] = [];
     this.#waiters.refuse(this.#overloaded(), (request) => {
-      const choice = choose(this.#entries, () => left, request, this.#settings.limits);
-      if (choice.do === 'refuse') return true;
-      if (choice.do === 'evict') this.#spawner.end(choice.entry, 'its slot is needed');
-      left.push(request);
+      const decision = this.#decide(request, 'review', undefined, before);
+      if (decision.do === 'refuse') return true;
+      if (decision.do === 'wait' && decision.evict !== undefined) this.#evict(decision.evict);
+      before.push(request);
       return false;
     });
   }
@@ -568,7 +554,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (!this.#mayExceed) return;
     // The newest, since the others have loaded more.
     const unused = [...this.#entries].findLast((entry) => entry.state.is === 'spare' || isIdle(entry));
-    if (unused !== undefined) this.#spawner.end(unused, 'its slot is needed');
+    if (unused !== undefined) this.#evict(unused);
   }
 
   #fill(): void {
@@ -721,7 +707,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       this.#prefetch.spread();
       return this.#fill();
     }
-    this.#serveFresh();
+    this.#serveActors();
     // The end of a job also frees a slot in its lane. The next job there may need this executor, and may come before
     // those that wait here.
     this.#serveSoon();
@@ -753,7 +739,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#cleaned(entry);
     this.#launcher.clear(executor).catch((error: unknown) => this.#settings.warn(String(error)));
     for (const other of this.#entries) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
-    for (const request of this.#waiters.requests) this.#makeRoomForFresh(request);
+    for (const waiter of Array.from(this.#waiters.all)) this.#attempt(waiter, 'unblock');
     this.#fill();
     this.#reviewActors();
   }
@@ -764,10 +750,14 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   get #hasWaitingActor(): boolean {
-    return this.#waiters.others > 0 && this.#waiters.requests.some(isActor);
+    return this.#waiters.others > 0 && this.#waiters.requests.some(({ kind }) => kind === 'actor');
   }
 
   #overloaded(message: string = `All ${this.#settings.limits.executors} executors are in use.`): ClusterError {
     return new ClusterError('overloaded', message, { node: this.#settings.node, detail: 'executors' });
   }
+}
+
+function isHeld(decision: Decision<PoolEntry>): boolean {
+  return decision.do === 'wait' && decision.for === 'resources';
 }

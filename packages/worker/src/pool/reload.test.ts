@@ -8,14 +8,14 @@ const names = ({ pool }: PoolBench): string[] => [...pool.jobs.keys()];
 describe('a pool that reloads its jobs module', () => {
   it('uses executors with the new version, and ends the others after their running jobs', async () => {
     const b = await PoolBench.open({ spares: 2 });
-    const [busy, shared] = [await b.run('exclusive', 1), await b.run('shared', 2)];
+    const [busy, shared] = [await b.run('function', 1), await b.run('shared', 2)];
     const before = new Set(b.all);
     b.habits.jobs = ['added'];
     await b.during(b.pool.reload());
     expect(names(b)).toEqual(['added']);
     await b.clock.pass(1_000);
     expect(b.alive.filter((one) => before.has(one))).toEqual([busy, shared]);
-    expect([before.has(await b.run('exclusive', 3)), before.has(await b.run('shared', 4))]).toEqual([false, false]);
+    expect([before.has(await b.run('function', 3)), before.has(await b.run('shared', 4))]).toEqual([false, false]);
     for (const one of [busy, shared]) {
       one.finish([...one.tasks][0] ?? 0);
       b.pool.release(one);
@@ -34,7 +34,7 @@ describe('a pool that reloads its jobs module', () => {
     expect(failed).toMatch(/The jobs module jobs\.mjs cannot be loaded: it throws/);
     await b.clock.pass(1_000);
     expect(b.alive).toEqual(before);
-    expect(before).toContain(await b.run('exclusive', 1));
+    expect(before).toContain(await b.run('function', 1));
     expect(b.pool.trouble).toBeUndefined();
     b.habits.loads = 90;
     b.habits.jobs = ['mended'];
@@ -71,8 +71,8 @@ describe('a pool that reloads its jobs module', () => {
 
   it('exceeds the maximum by one until an executor is free, and waiting jobs get a new one', async () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
-    const busy = await b.run('exclusive', 1, 'a', { parks: false });
-    const waiting = b.acquire('exclusive', 'a', { parks: false });
+    const busy = await b.run('function', 1, 'a');
+    const waiting = b.acquire('function', 'a');
     await b.during(b.pool.reload());
     expect(b.alive.length).toBeLessThanOrEqual(2);
     expect(await b.during(waiting)).not.toBe(busy);
@@ -82,7 +82,7 @@ describe('a pool that reloads its jobs module', () => {
     const b = await PoolBench.open({ spares: 2 });
     b.habits.jobs = ['added'];
     const reloaded = b.pool.reload();
-    const busy = await Promise.all([b.acquire('exclusive'), b.acquire('exclusive')]);
+    const busy = await Promise.all([b.acquire('function'), b.acquire('function')]);
     await b.clock.pass(30);
     await b.during(reloaded);
     await b.clock.pass(1_000);
@@ -100,7 +100,7 @@ describe('a pool that reloads its jobs module', () => {
   it('does not wait for executors that are still loading the old version, which may never end', async () => {
     const b = await PoolBench.open({ limits: { executors: 64, shared: 2 }, spares: 0 });
     Object.assign(b.habits, { loads: Infinity, computes: true });
-    const waiting = Array.from({ length: 2 * capacity.starts }, () => b.acquire('exclusive'));
+    const waiting = Array.from({ length: 2 * capacity.starts }, () => b.acquire('function'));
     await b.clock.pass(100);
     b.habits.loads = 90;
     await b.during(b.pool.reload());

@@ -92,7 +92,7 @@ export class JobCpuUsage {
   /** Whether it will end without any other job: a function, or a finite stream that is being read. */
   get endsAlone(): boolean {
     const { state, suspended } = this.entry;
-    const isRead = this.waiter.request.isFinite === true && state.is === 'exclusive' && state.isRead === true;
+    const isRead = this.waiter.isFinite && state.is === 'exclusive' && state.isRead === true;
     return (this.waiter.job !== undefined || isRead) && suspended === 0;
   }
 
@@ -156,7 +156,7 @@ export class JobCpuUsage {
 
   #hasRunLong(age: number, { isStalled, areFewLong }: Peers): boolean {
     // The reader of a stream may need a row of every other part first.
-    if (this.waiter.job === undefined && this.waiter.request.isFinite !== true) return age >= longMs.computed;
+    if (this.waiter.job === undefined && !this.waiter.isFinite) return age >= longMs.computed;
     const { ends, averageMs, shortestMs } = this.stats;
     if (isStalled && age >= longMs.stalled) return true;
     if (areFewLong && ends > 0 && this.#computedMs >= 15 + 5 * averageMs) return true;

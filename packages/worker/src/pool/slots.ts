@@ -1,5 +1,5 @@
-import type { Isolation } from '../contract/executor.ts';
 import type { Verdict } from '../wire/messages.ts';
+import type { PoolRequest } from './requests.ts';
 
 /**
  * The states of an executor:
@@ -54,39 +54,8 @@ export interface Entry {
   readonly offered: boolean;
   /** They were asked to. Default: no. */
   readonly returning?: boolean;
-  /** That of its latest request. Only actors have one. */
-  readonly yields?: ExecutorRequest['yields'];
-}
-
-/** A request for an executor. */
-export interface ExecutorRequest {
-  /** The name of its job, if the rule of growth applies to it. */
-  readonly name?: string | undefined;
-  readonly priority?: number | undefined;
-  readonly isolation: Isolation;
-  readonly incarnation: string;
-  /** The task may keep its executor for an unlimited time, so others cannot wait for its end. */
-  readonly parks: boolean;
-  /** As in `AcquireOptions`. */
-  readonly isRead?: boolean | undefined;
-  /** See `JobEntry`. Default: no. */
-  readonly isFinite?: boolean;
-  /** It is finite, and no job of its kind waits for it. Default: no. */
-  readonly mayRequest?: boolean;
-  /** It takes no spare that has run jobs. Default: no. */
-  readonly fresh?: boolean;
-  /** See `AcquireOptions`. Default: no. */
-  readonly aside?: boolean;
-  /** See `AcquireOptions`. Default: no. */
-  readonly leavesRoom?: boolean;
-  /** See `AcquireOptions`. */
-  readonly yields?: (() => boolean) | undefined;
-  /** See `AcquireOptions`. Default: no. */
-  readonly isPatient?: boolean;
-  /** See `AcquireOptions`. */
-  readonly waitsForProcessor?: (() => void) | undefined;
-  /** The required start options. */
-  readonly spawnKey: string;
+  /** See `ActorRequest`. Undefined: its latest request was not for an actor. */
+  readonly willOffer?: (() => boolean) | undefined;
 }
 
 export interface Limits {
@@ -98,131 +67,22 @@ export interface Limits {
   readonly suspended?: number;
 }
 
-/** `evict` ends an idle shared executor, to wait for a new one in its place. */
-export type Choice<S extends Entry> =
-  | { readonly do: 'take'; readonly entry: S }
-  | { readonly do: 'wait' }
-  | { readonly do: 'evict'; readonly entry: S }
-  | { readonly do: 'refuse' };
-
-/**
- * Chooses an executor. A shared executor of the same incarnation is used at once, the least loaded one first. If all of
- * them are busy and more are allowed, a spare is added; but nobody waits for a new process if a shared one exists,
- * because one more task there costs less than the start. No job is added next to an aborted one, because both would be
- * killed if that does not end. Jobs wait only for executors that will certainly be free: a starting one, or one whose
- * job never parks or is being read. Waiting for a parked job could be a deadlock.
- */
-export function choose<S extends Entry>(
-  entries: Iterable<S>,
-  waiting: () => readonly ExecutorRequest[],
-  request: ExecutorRequest,
-  limits: Limits,
-): Choice<S> {
-  const every = [...entries];
-  const all = openTo(every, request, limits);
-  const entry = findEntry(all, request, limits);
-  if (entry !== undefined) return { do: 'take', entry };
-  const idle = all.find(isIdle);
-  // This is the usual case under load, and the other checks get slower with each waiting job.
-  if (idle === undefined && all.some(willBeFree)) return { do: 'wait' };
-  if (idle === undefined && request.isPatient === true && takesTurns(all, waiting)) return { do: 'wait' };
-  if (idle === undefined && isStream(request) && (all.some(hasNewStream) || waiting().some(isStream)))
-    return { do: 'wait' };
-  // Muster's own actors leave their place as soon as they have their executor.
-  const before = waiting().filter(({ aside }) => aside !== true);
-  if (all.filter(isWorking).length + executorsFor([...before, request]) <= limits.executors) return { do: 'wait' };
-  if (request.isolation === 'shared' && all.some((own) => canShare(own, request))) return { do: 'wait' };
-  if (idle !== undefined) return { do: 'evict', entry: idle };
-  if (isActor(request)) return { do: all === every && waiting().some(willRelease) ? 'wait' : 'refuse' };
-  const mayWait =
-    request.aside === true || waiting().some(willRelease) || getsExtraCapacity(all, [...before, request], limits);
-  return { do: mayWait ? 'wait' : 'refuse' };
-}
-
-/** Whether `extraCapacity` will have a place for the last of these requests, after those before it have got theirs. */
-function getsExtraCapacity(all: readonly Entry[], requests: readonly ExecutorRequest[], limits: Limits): boolean {
-  if (!all.some(hasActors) && !requests.some(isActor)) return false;
-  const others = all.filter((entry) => isWorking(entry) && !hasActors(entry));
-  const needed = executorsFor(requests.filter((request) => !isActor(request)));
-  return others.every(({ state }) => state.is === 'shared') && others.length + needed <= limits.shared + 1;
-}
-
-/** The executors that count for this request. Once actors have the maximum, a further actor gets none that is meant for calls. */
-export function openTo<S extends Entry>(all: readonly S[], request: ExecutorRequest, limits: Limits): readonly S[] {
-  if (!isActor(request) || all.filter(hasActors).length < limits.executors) return all;
-  return all.filter((entry) => hasActors(entry) || canShare(entry, request));
-}
-
 /**
  * Places beyond the maximum. Calls get one while actors that cannot be stopped have all others, or leave them to shared jobs, which
  * may never end either. An executor that will not count anyway gets one to start in, unless it can wait for a place.
  */
-export function extraCapacity(entries: Iterable<Entry>, waiting: readonly ExecutorRequest[], limits: Limits): number {
+export function extraCapacity(entries: Iterable<Entry>, waiting: readonly PoolRequest[], limits: Limits): number {
   const all = [...entries];
   const kept = all.filter((entry) => tasksOf(entry) > 0 && !isBeyondLimit(entry) && !willBeFree(entry));
   const ofActors = kept.filter(hasActors).length;
   const ofJobs = Math.min(kept.length - ofActors, limits.shared);
   const forCalls = ofActors === 0 ? 0 : Math.max(0, ofActors + ofJobs + 1 - limits.executors);
-  return waiting.some(({ aside }) => aside) && !all.some(willBeFree) ? forCalls + 1 : forCalls;
+  return waiting.some(({ kind }) => kind === 'builtin') && !all.some(willBeFree) ? forCalls + 1 : forCalls;
 }
 
-/** Whether it is for an actor whose executor counts towards the maximum. */
-export function isActor({ yields, aside }: ExecutorRequest): boolean {
-  return yields !== undefined && aside !== true;
-}
-
-function hasActors(entry: Entry): boolean {
-  return entry.yields !== undefined && tasksOf(entry) > 0 && !isBeyondLimit(entry);
-}
-
-/**
- * The executor to use now, if any. Because of aborted jobs, there may be more shared executors than allowed. The
- * additional ones stay idle; otherwise the next mass abort would affect them all.
- */
-export function findEntry<S extends Entry>(all: readonly S[], request: ExecutorRequest, limits: Limits): S | undefined {
-  if (request.isolation === 'exclusive') return findSpare(all, request);
-  let idle: S | undefined;
-  let leastLoaded: S | undefined;
-  let busy = 0;
-  for (const entry of all) {
-    if (!canShare(entry, request) || entry.aborted > 0 || (isSuspended(entry) && !mayResume(all, limits))) continue;
-    const tasks = tasksOf(entry);
-    if (tasks === 0) idle ??= entry;
-    else busy += 1;
-    if (tasks > 0 && (leastLoaded === undefined || tasks < tasksOf(leastLoaded))) leastLoaded = entry;
-  }
-  if (busy >= maxShared(request, limits)) return leastLoaded;
-  const spare = idle ?? findSpare(all, request);
-  // A spare beyond the maximum is for those who have no other.
-  const isExtra = spare !== idle && leastLoaded !== undefined && all.filter(isWorking).length >= limits.executors;
-  return isExtra ? leastLoaded : (spare ?? leastLoaded);
-}
-
-/** The oldest spare that fits, if possible one with the normal priority, and one that this finite stream has warmed up. */
-function findSpare<S extends Entry>(
-  all: readonly S[],
-  { spawnKey, fresh, isFinite, name }: ExecutorRequest,
-): S | undefined {
-  let cold: S | undefined;
-  let lowered: S | undefined;
-  for (const entry of all) {
-    if (
-      entry.state.is !== 'spare' ||
-      !entry.acceptsJobs ||
-      entry.spawnKey !== spawnKey ||
-      (fresh === true && entry.hasRunJobs === true)
-    )
-      continue;
-    if (entry.isLowered === true) lowered ??= entry;
-    else if (isFinite === true && entry.warmFor !== name) cold ??= entry;
-    else return entry;
-  }
-  return cold ?? lowered;
-}
-
-function maxShared({ aside, leavesRoom }: ExecutorRequest, { shared, executors }: Limits): number {
-  if (aside === true) return 1;
-  return leavesRoom === true ? Math.max(1, Math.min(shared, executors - 1)) : shared;
+/** Whether it runs actors, and counts towards the maximum. */
+export function hasActors(entry: Entry): boolean {
+  return entry.willOffer !== undefined && tasksOf(entry) > 0 && !isBeyondLimit(entry);
 }
 
 /** Executors that can end: spares and idle shared executors beyond their limits. Of equal ones, the longest idle come first. */
@@ -252,13 +112,6 @@ export function unneeded<S extends Entry>(
 /** Spares with the normal priority stay, and among them those that jobs have warmed up: their code, caches and `ctx.local`. */
 function worthOf({ isLowered, hasRunJobs }: Entry): number {
   return (isLowered === true ? 0 : 2) + (hasRunJobs === true ? 1 : 0);
-}
-
-/** The number of executors for these requests. Requests of one incarnation can share one. */
-export function executorsFor(requests: readonly ExecutorRequest[]): number {
-  const exclusive = requests.filter(({ isolation }) => isolation === 'exclusive').length;
-  const shared = requests.filter(({ isolation }) => isolation === 'shared');
-  return exclusive + new Set(shared.map(({ incarnation, spawnKey }) => `${incarnation} ${spawnKey}`)).size;
 }
 
 /**
@@ -294,37 +147,13 @@ export function mayResume(entries: Iterable<Entry>, limits: Limits): boolean {
   return working.length < limits.executors || !working.some(endsByItself);
 }
 
-/** Whether an executor is with a task that yields, or on its way to one. */
-function takesTurns(all: readonly Entry[], waiting: () => readonly ExecutorRequest[]): boolean {
-  const yields = (user: Entry | ExecutorRequest): boolean => user.yields?.() === true;
-  return all.some((entry) => isWorking(entry) && yields(entry)) || waiting().some(yields);
-}
-
-/** Whether it is for an exclusive stream. */
-export function isStream({ name, parks }: ExecutorRequest): boolean {
-  return name !== undefined && parks;
-}
-
-/** Whether it is for a function, or waits for memory like one. */
-export function waitsForMemory(request: ExecutorRequest): request is ExecutorRequest & { readonly name: string } {
-  return request.name !== undefined && (!request.parks || request.isFinite === true);
-}
-
-function hasNewStream({ state, suspended }: Entry): boolean {
-  return state.is === 'exclusive' && state.isNew === true && suspended === 0;
-}
-
-/** Whether it will certainly release its executor. */
-function willRelease({ isolation, parks, isRead }: ExecutorRequest): boolean {
-  return isolation === 'exclusive' && (!parks || isRead === true);
-}
-
 /** Whether it is in use. */
 function isTaken({ state }: Entry): boolean {
   return state.is === 'exclusive' || state.is === 'shared';
 }
 
-function isWorking(entry: Entry): boolean {
+/** Whether it is in use, and counts towards the maximum. */
+export function isWorking(entry: Entry): boolean {
   return isTaken(entry) && !isBeyondLimit(entry);
 }
 
@@ -340,11 +169,6 @@ export function freeCapacityOf(entries: ReadonlySet<Entry>, { executors }: Limit
 
 export function tasksOf({ state }: Entry): number {
   return state.is === 'shared' ? state.tasks : 0;
-}
-
-function canShare({ state, acceptsJobs, returning, spawnKey }: Entry, request: ExecutorRequest): boolean {
-  if (!acceptsJobs || returning === true || spawnKey !== request.spawnKey) return false;
-  return state.is === 'shared' && state.incarnation === request.incarnation && !state.retired;
 }
 
 function ownerOf({ state }: Entry): string | undefined {

@@ -1,14 +1,20 @@
 import { FairJobQueue } from './turns.ts';
 import type { PendingJob, Executor, Ticket } from '../contract/executor.ts';
 import type { JobStats, Pace } from './habit.ts';
-import type { ExecutorRequest } from './slots.ts';
+import type { PoolRequest } from './requests.ts';
+import { isExclusive } from './requests.ts';
 
 /** That of a cast which names none. Actors wait with it. */
 const defaultPriority = 128;
 
 /** A request for an executor, until it is granted, refused or withdrawn. */
 export class Waiter implements Ticket {
-  readonly request: ExecutorRequest;
+  readonly request: PoolRequest;
+  /** The name of its job. Undefined: the pool does not measure it. */
+  readonly name: string | undefined;
+  readonly priority: number;
+  /** Whether it is for a finite generator. */
+  readonly isFinite: boolean;
   readonly receiver: PendingJob | Pick<PendingJob, 'granted' | 'refused'>;
   /** Undefined: it has come through `acquire`. */
   readonly job: PendingJob | undefined;
@@ -25,8 +31,11 @@ export class Waiter implements Ticket {
   isWithdrawn = false;
   readonly #withdraw: (waiter: Waiter) => void;
 
-  constructor(request: ExecutorRequest, receiver: Waiter['receiver'], withdraw: (waiter: Waiter) => void) {
+  constructor(request: PoolRequest, receiver: Waiter['receiver'], withdraw: (waiter: Waiter) => void) {
     this.request = request;
+    this.name = 'name' in request ? request.name : undefined;
+    this.priority = ('priority' in request ? request.priority : undefined) ?? defaultPriority;
+    this.isFinite = request.kind === 'generator' && request.isFinite;
     this.receiver = receiver;
     this.job = 'name' in receiver ? receiver : undefined;
     this.#withdraw = withdraw;
@@ -58,17 +67,17 @@ export class Waiters {
   others = 0;
   /** Each with its id in `FairJobQueue`. */
   readonly #waiters: Map<Waiter, string> = new Map();
-  /** Grouped by kind. If one request cannot be served, the others of its kind cannot either. */
-  readonly #kinds: Map<string, FairJobQueue<Waiter>> = new Map();
+  /** Grouped by the executors that they can use. If one request cannot be served, the others of its group cannot either. */
+  readonly #groups: Map<string, FairJobQueue<Waiter>> = new Map();
   /** Cached until a request is added or removed. */
-  #requests: readonly ExecutorRequest[] | undefined;
+  #requests: readonly PoolRequest[] | undefined;
   #ids = 0;
 
   get all(): Iterable<Waiter> {
     return this.#waiters.keys();
   }
 
-  get requests(): readonly ExecutorRequest[] {
+  get requests(): readonly PoolRequest[] {
     return (this.#requests ??= Array.from(this.all, ({ request }) => request));
   }
 
@@ -79,11 +88,7 @@ export class Waiters {
     waiter.isWaiting = true;
     this.size += 1;
     if (waiter.job === undefined) this.others += 1;
-    this.#queueOf(request).enqueue(waiter, {
-      id,
-      client: request.incarnation,
-      priority: request.priority ?? defaultPriority,
-    });
+    this.#queueOf(request).enqueue(waiter, { id, client: request.incarnation, priority: waiter.priority });
     this.#requests = undefined;
     this.#list(waiter);
   }
@@ -98,19 +103,23 @@ export class Waiters {
   }
 
   /** A request was served without waiting. */
-  served(request: ExecutorRequest): void {
-    if (request.isolation === 'exclusive') this.#queueOf(request).served(request.incarnation);
+  served(request: PoolRequest): void {
+    if (isExclusive(request)) this.#queueOf(request).served(request.incarnation);
   }
 
-  /** Serves requests while `give` returns executors, one of each kind in turn. Those that are held back let other flows pass. */
-  serve(give: (waiter: Waiter) => Executor | undefined, isHeld: (waiter: Waiter) => boolean = () => false): void {
-    const open = new Set(this.#kinds.values());
+  /**
+   * Serves requests while `give` returns executors, one of each group in rotation. A request that is `held` for processors or memory lets
+   * other flows pass.
+   */
+  serve(give: (waiter: Waiter) => Executor | 'held' | undefined, isHeld: (waiter: Waiter) => boolean): void {
+    const open = new Set(this.#groups.values());
     while (open.size > 0) {
       for (const queue of open) {
         const first = queue.peek();
-        const waiter = first !== undefined && isHeld(first) ? this.#passing(first, isHeld) : first;
-        const executor = waiter && give(waiter);
-        if (waiter === undefined || executor === undefined) {
+        const given = first && give(first);
+        const waiter = given === 'held' ? this.#passing(first as Waiter, isHeld) : first;
+        const executor = waiter === first ? given : waiter && give(waiter);
+        if (waiter === undefined || executor === undefined || executor === 'held') {
           open.delete(queue);
           continue;
         }
@@ -122,16 +131,15 @@ export class Waiters {
     }
   }
 
-  /** The request of the same kind that may pass this one: of the highest priority, and then the oldest. */
+  /** The request of the same group that may pass this one: of the highest priority, and then the oldest. */
   #passing({ request: { spawnKey }, flow: held }: Waiter, isHeld: (waiter: Waiter) => boolean): Waiter | undefined {
     const rank = (a: Waiter, b: Waiter): number =>
-      (b.request.priority ?? defaultPriority) - (a.request.priority ?? defaultPriority) ||
-      Number(this.#waiters.get(a)) - Number(this.#waiters.get(b));
+      b.priority - a.priority || Number(this.#waiters.get(a)) - Number(this.#waiters.get(b));
     let best: Waiter | undefined;
     for (const [flow, waiters] of this.flows) {
       if (flow === held) continue;
       for (const waiter of waiters) {
-        if (waiter.request.isolation !== 'exclusive' || waiter.request.spawnKey !== spawnKey) continue;
+        if (!isExclusive(waiter.request) || waiter.request.spawnKey !== spawnKey) continue;
         if ((best === undefined || rank(waiter, best) < 0) && !isHeld(waiter)) best = waiter;
         break;
       }
@@ -140,7 +148,7 @@ export class Waiters {
   }
 
   /** Refuses matching requests. Default: all. */
-  refuse(error: Error, matches: (request: ExecutorRequest) => boolean = () => true): void {
+  refuse(error: Error, matches: (request: PoolRequest) => boolean = () => true): void {
     const refused = [...this.all].filter(({ request }) => matches(request));
     for (const waiter of refused) this.remove(waiter);
     for (const waiter of refused) waiter.receiver.refused(error);
@@ -156,12 +164,12 @@ export class Waiters {
     if (others?.delete(waiter) === true && others.size === 0) this.flows.delete(flow);
   }
 
-  #queueOf(request: ExecutorRequest): FairJobQueue<Waiter> {
-    const kind = kindOf(request);
-    const known = this.#kinds.get(kind);
+  #queueOf(request: PoolRequest): FairJobQueue<Waiter> {
+    const group = groupOf(request);
+    const known = this.#groups.get(group);
     if (known !== undefined) return known;
     const queue = new FairJobQueue<Waiter>();
-    this.#kinds.set(kind, queue);
+    this.#groups.set(group, queue);
     return queue;
   }
 
@@ -174,14 +182,14 @@ export class Waiters {
     this.size -= 1;
     if (waiter.job === undefined) this.others -= 1;
     this.#requests = undefined;
-    const kind = kindOf(waiter.request);
-    const queue = this.#kinds.get(kind);
+    const group = groupOf(waiter.request);
+    const queue = this.#groups.get(group);
     queue?.remove(id);
     // Queues for exclusive executors are kept, because they remember the order of clients.
-    if (queue?.size === 0 && waiter.request.isolation === 'shared') this.#kinds.delete(kind);
+    if (queue?.size === 0 && !isExclusive(waiter.request)) this.#groups.delete(group);
   }
 }
 
-function kindOf({ isolation, spawnKey, incarnation }: ExecutorRequest): string {
-  return isolation === 'exclusive' ? `exclusive ${spawnKey}` : `shared ${spawnKey} ${incarnation}`;
+function groupOf({ kind, spawnKey, incarnation }: PoolRequest): string {
+  return kind === 'function' || kind === 'generator' ? `exclusive ${spawnKey}` : `shared ${spawnKey} ${incarnation}`;
 }

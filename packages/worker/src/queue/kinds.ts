@@ -6,7 +6,7 @@ import type { Gate, Job, JobKind } from '../node/jobs/job.ts';
 
 /** A job that descends from a queued one. It needs a process that can be killed, and the next attempt must not meet its late work. */
 const descendant: JobKind = {
-  leavesRoom: true,
+  leavesOneFree: true,
   isolationOf: ({ isolation }) => (isolation === 'inline' ? 'shared' : undefined),
   repliesWhenClean: (_job, goesOn) => goesOn,
 };
@@ -15,7 +15,7 @@ const descendant: JobKind = {
 export function queueKinds(gate?: Gate): Extension['kindOf'] {
   const queued: JobKind = {
     isBackground: true,
-    leavesRoom: true,
+    leavesOneFree: true,
     gate,
     isolationOf: ({ isolation }, { shard }) => (isolation === 'exclusive' || runsAlone(shard) ? 'exclusive' : 'shared'),
     // The reply lets the next job of its key start.

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import type { Executor, Executors, Isolation, AcquireOptions } from '../contract/executor.ts';
+import type { Executor, Executors, ExecutorRequest } from '../contract/executor.ts';
 import { InlineExecutor } from '../inline/inline-executor.ts';
 import { WithInline } from '../inline/with-inline.ts';
 import { loadJobs } from '../start/load-jobs.ts';
@@ -15,8 +15,8 @@ export function scriptsOf(module: object): Record<string, Script> {
 
 /** Also runs actors inline, whatever they request. */
 class AllInline extends WithInline {
-  override acquire(_isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor> {
-    return super.acquire('inline', incarnation, waiting);
+  override acquire({ incarnation }: ExecutorRequest, getSignal?: () => AbortSignal): Executor | Promise<Executor> {
+    return super.acquire({ kind: 'shared', incarnation, prefersInline: true }, getSignal);
   }
 }
 

@@ -11,7 +11,7 @@ import type {
   Task,
   Totals,
   Usage,
-  AcquireOptions,
+  ExecutorRequest,
 } from '../contract/executor.ts';
 import type { Script, StoreAnswer } from './script.ts';
 import type { ScriptedRunOptions } from './scripted-run.ts';
@@ -77,8 +77,9 @@ export class ScriptedExecutors implements Executors {
     return this.#waiters.size;
   }
 
-  acquire(isolation: Isolation, incarnation: string, waiting: AcquireOptions = {}): Promise<Executor> {
-    const { left } = waiting;
+  acquire(request: ExecutorRequest, getSignal?: () => AbortSignal): Promise<Executor> {
+    const { incarnation } = request;
+    const isolation = isolationOf(request);
     const known = this.executors.find(
       (one) => one.isolation === 'shared' && one.incarnation === incarnation && !one.ending,
     );
@@ -86,24 +87,24 @@ export class ScriptedExecutors implements Executors {
     if (this.#alive.size >= (this.options.most ?? 64)) {
       const [offer] = this.#offers;
       if (offer === undefined && this.executors.some((one) => this.#read.has(one)))
-        return this.#whenFree(left?.()).then(() => this.acquire(isolation, incarnation, waiting));
+        return this.#whenFree(getSignal?.()).then(() => this.acquire(request, getSignal));
       if (offer === undefined)
         return Promise.reject(new ClusterError('overloaded', `All ${this.#alive.size} executors are in use.`));
       const [executor, give] = offer;
       this.#offers.delete(executor);
-      const isFree = this.#whenFree(left?.());
+      const isFree = this.#whenFree(getSignal?.());
       give();
-      return isFree.then(() => this.acquire(isolation, incarnation, waiting));
+      return isFree.then(() => this.acquire(request, getSignal));
     }
     const executor = new ScriptedExecutor((this.#ids += 1), isolation, incarnation, this);
     this.#alive.add(executor);
-    if (waiting.isRead === true) this.#read.add(executor);
+    if (request.kind === 'generator' && request.isRead) this.#read.add(executor);
     const { starts, clock } = this.options;
     return starts === undefined
       ? Promise.resolve(executor)
       : new Promise((resolve, reject) => {
           const timer = clock.after(starts, () => resolve(executor));
-          const signal = left?.();
+          const signal = getSignal?.();
           signal?.addEventListener('abort', () => {
             timer.cancel();
             this.gone(executor);
@@ -309,4 +310,9 @@ function entryOf(name: string, script: Script): JobEntry {
   const { stream = false, isolation = stream ? 'shared' : 'exclusive', lane = 'default' } = script;
   const { limits, actor, idempotent, resumable, ranged, writes } = script;
   return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged, writes };
+}
+
+function isolationOf(request: ExecutorRequest): Isolation {
+  if (request.kind === 'function' || request.kind === 'generator') return 'exclusive';
+  return request.kind === 'shared' && request.prefersInline === true ? 'inline' : 'shared';
 }

@@ -51,7 +51,7 @@ export interface JobKind {
   /** Muster runs it again until it has succeeded, and no caller waits for it. */
   readonly isBackground?: boolean;
   /** Whether it leaves an executor to others. A backlog keeps all its shared executors busy, and no job waits for those. */
-  readonly leavesRoom?: boolean;
+  readonly leavesOneFree?: boolean;
   /** Holds it back, with its executor, until it may begin. */
   readonly gate?: Gate | undefined;
   /** It runs inside a task that outlasts it. That task has the executor, and the job takes no slot of a lane. */

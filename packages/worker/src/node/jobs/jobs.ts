@@ -1,7 +1,14 @@
 import type { Cast, CastArgs, Clock, Constants, Recast } from '@muster/rexi';
 import { ClusterError, formatRef, largeMemory, mapCallsPerNode, spill } from '@muster/rexi';
 import { Crash } from '../../contract/crash.ts';
-import type { PendingJob, Executor, ExecutorEvents, Executors, Task } from '../../contract/executor.ts';
+import type {
+  PendingJob,
+  Executor,
+  ExecutorEvents,
+  ExecutorRequest,
+  Executors,
+  Task,
+} from '../../contract/executor.ts';
 import { isSampled } from '../../contract/limits.ts';
 import type { Log } from '../../log/log.ts';
 import { noLog } from '../../log/log.ts';
@@ -246,6 +253,27 @@ export class Jobs implements JobsContext {
     };
   }
 
+  #requestOf(job: Job): ExecutorRequest {
+    const { isolation, entry, priority } = job;
+    const { incarnation } = job.session;
+    const spawnLimits = this.limiter.spawnLimitsFor(job);
+    if (isolation !== 'exclusive') {
+      const prefersInline = isolation === 'inline';
+      const leavesOneFree = job.kind.leavesOneFree === true;
+      return { kind: 'shared', incarnation, priority, spawnLimits, prefersInline, leavesOneFree };
+    }
+    if (!entry.stream) return { kind: 'function', incarnation, priority, spawnLimits };
+    return {
+      kind: 'generator',
+      name: entry.name,
+      incarnation,
+      priority,
+      spawnLimits,
+      isRead: takesTurns(job),
+      waitsForProcessor: () => this.#ping(job),
+    };
+  }
+
   /** A wait for a processor is no silence for the caller's `messageTimeout`. A stalled link gets one ping at a time. */
   #ping(job: Job): void {
     if (job.isPinging || job.kind.isBackground) return;
@@ -279,16 +307,7 @@ export class Jobs implements JobsContext {
       if (ticket.isWaiting === true) this.#offerSlot(job);
       return;
     }
-    const executor = this.executors.acquire(job.isolation, job.session.incarnation, {
-      name: job.isolation === 'exclusive' && job.entry.stream ? job.entry.name : undefined,
-      left: () => slotSignal(job),
-      waitsForProcessor: () => this.#ping(job),
-      parks: job.entry.stream,
-      isRead: takesTurns(job),
-      leavesRoom: job.kind.leavesRoom === true,
-      priority: job.priority,
-      spawnLimits: this.limiter.spawnLimitsFor(job),
-    });
+    const executor = this.executors.acquire(this.#requestOf(job), () => slotSignal(job));
     if (!(executor instanceof Promise)) return this.#withExecutor(job, executor);
     let asksAgain = false;
     this.#offerSlot(job, () => (asksAgain = true));

@@ -153,12 +153,8 @@ describe('a job that waits for an executor', () => {
 
   it('withdraws its request when it is parked or ends', async () => {
     const wishes: AbortSignal[] = [];
-    const acquire = (
-      _isolation: string,
-      _incarnation: string,
-      { left }: { left: () => AbortSignal },
-    ): Promise<Executor> => {
-      const signal = left();
+    const acquire = (_request: unknown, getSignal: () => AbortSignal): Promise<Executor> => {
+      const signal = getSignal();
       wishes.push(signal);
       return new Promise((_resolve, reject) => {
         signal.addEventListener('abort', () => reject(signal.reason as Error));

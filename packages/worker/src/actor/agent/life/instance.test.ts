@@ -19,6 +19,7 @@ function optionsIn(executor: Executor, own: Pick<ActivationOptions, 'rules' | 'c
     kind: 'a',
     task: 1,
     args: () => Promise.resolve(Buffer.alloc(0)),
+    yields: () => false,
     up: none,
     down: none,
     checked: none,

@@ -25,7 +25,7 @@ export interface ActivationOptions {
   /** A task number that no other task of the agent has. */
   readonly task: number;
   /** Whether it will give its executor back once its present messages are handled. Default: no. */
-  readonly yields?: () => boolean;
+  readonly yields: () => boolean;
   /** The packed arguments of `init`. */
   readonly args: (signal: AbortSignal) => Promise<Uint8Array>;
   /** Stores a snapshot of its state. */
@@ -454,12 +454,8 @@ async function findHome(options: ActivationOptions, signal: AbortSignal): Promis
   } catch (error) {
     // It retries while other actors keep getting processes.
     if (!isOverloaded(error) || rules.mayShare !== true || evictor.processStarts > processStarts) throw error;
-    const executor = await executors.acquire('shared', ownerOf(options, true), {
-      left: () => signal,
-      fresh: true,
-      aside: true,
-      yields: options.yields,
-    });
+    const request = { kind: 'builtin', incarnation: ownerOf(options, true), willOffer: options.yields } as const;
+    const executor = await executors.acquire(request, () => signal);
     if (!isShared && !evictor.extraProcesses.has(kind)) said('actors-share', { kind });
     evictor.extraProcesses.set(kind, executor);
     return { executor, isShared: true };
@@ -476,7 +472,7 @@ async function acquire(
   owner: string,
   signal: AbortSignal,
 ): Promise<Executor> {
-  const request = { left: () => signal, fresh: true, aside: rules.isOwn === true, yields };
+  const request = { kind: rules.isOwn === true ? 'builtin' : 'actor', incarnation: owner, willOffer: yields } as const;
   const until = clock.now() + rules.startMs / 2;
   const { processStarts } = evictor;
   let timer: Timer | undefined;
@@ -491,14 +487,13 @@ async function acquire(
   };
   try {
     const mayAskAgain = rules.mayShare === true && rules.isolation === 'exclusive';
-    return await executors.acquire('shared', owner, mayAskAgain ? { ...request, left: whileSlow } : request);
+    return await executors.acquire(request, mayAskAgain ? whileSlow : () => signal);
   } catch (error) {
     timer?.cancel();
     if (!isOverloaded(error) || evictor.extraProcesses.get(kind)?.ending === false) throw error;
     const over = new AbortController();
     timer = clock.after(Math.max(0, until - clock.now()), () => over.abort(error));
-    const left = (): AbortSignal => AbortSignal.any([signal, over.signal]);
-    return await executors.acquire('shared', owner, { ...request, left, isPatient: true });
+    return await executors.acquire({ ...request, waitsForOffers: true }, () => AbortSignal.any([signal, over.signal]));
   } finally {
     timer?.cancel();
   }
