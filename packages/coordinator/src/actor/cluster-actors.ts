@@ -21,7 +21,7 @@ import type { Rosters, RostersOptions } from './placement/rosters.ts';
 import { SnapshotMoves } from './placement/snapshot-moves.ts';
 import type { ActorHandle, PlainActor } from './typed-actor.ts';
 
-export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience' | 'advisesGiveUp'> {
+export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'giveUpAfter' | 'advisesGiveUp'> {
   /** Default: the system's. */
   readonly clock?: Clock;
   readonly nodes: () => ActorHosts;
@@ -96,7 +96,7 @@ export class ClusterActors {
     this.#options = options;
     this.#snapshots = new SnapshotMoves({
       clock: options.clock ?? systemClock,
-      patience: options.patience,
+      giveUpAfter: options.giveUpAfter,
       isComplete: () => this.rosters.isComplete,
       nodes: () => options.nodes().all,
       ask: async ({ name: node }, name, order) => {

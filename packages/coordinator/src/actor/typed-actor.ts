@@ -77,7 +77,10 @@ export interface PlainActor extends ActorHandle {
 
 export type ActorOf<A> = unknown extends A ? PlainActor : TypedActor<A>;
 
-/** What a subscriber reads: a message, or how many it has missed at this point. `Infinity`: an actor that is not durable has started again, so the number is unknown. */
+/**
+ * One item of a subscription: a message, or how many were missed at this point. `Infinity`: an actor that is not
+ * durable has started again, so the number is unknown.
+ */
 export type Published<Message> =
   | { readonly message: Message; readonly missed?: undefined }
   | { readonly missed: number; readonly message?: undefined };

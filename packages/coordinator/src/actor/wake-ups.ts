@@ -30,7 +30,7 @@ const closingMs = 10_000;
 const maxReceivers = 8;
 /** Milliseconds for which they count as waking. Receivers that hang must not stop all others. */
 const carryingMs = 250;
-/** A sender that starts or ends is offered a receipt so often, with pauses of so many ms. */
+/** How often a receipt is offered to a sender that is starting or ending, and the pause between offers in ms. */
 const [maxOffers, offerMs] = [300, 100];
 const maxErrorLength = 500;
 
@@ -90,7 +90,7 @@ export class WakeUps {
     watch.timer = this.#options.clock.after(ms, () => void this.#poll(node, watch));
   }
 
-  /** Whatever fails here stays in the index, and is named again. */
+  /** An actor whose wake-up fails here stays in the index, and is named again. */
   async #poll(node: ActorHost, watch: Watch): Promise<void> {
     watch.timer = undefined;
     if (this.#stopping.signal.aborted) return;

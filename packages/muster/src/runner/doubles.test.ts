@@ -3,11 +3,11 @@ import { DuplicateQueues } from './doubles.ts';
 
 it('A queue that two nodes keep is a trouble from when that was first seen, until only one is left', async () => {
   let now = 0;
-  const doubles = new DuplicateQueues({ now: () => now });
+  const duplicates = new DuplicateQueues({ now: () => now });
   const after = async (ms: number, nodes: string[]): Promise<unknown> => {
     now += ms;
-    await doubles.check('uploads', async () => nodes);
-    return doubles.troubleOf('uploads');
+    await duplicates.check('uploads', async () => nodes);
+    return duplicates.troubleOf('uploads');
   };
   expect(await after(0, [])).toBeUndefined();
   expect(await after(100, ['a', 'b'])).toBeUndefined();

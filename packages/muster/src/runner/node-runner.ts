@@ -23,9 +23,9 @@ const pollMs = 100;
 /** The extra options of a runner that runs in the same process as its node. */
 export interface Inside {
   readonly seams: NonNullable<ConnectOptions['seams']>;
-  /** While that process is blocked, its jobs may go on for so many ms beyond a lease. */
+  /** While that process is blocked, its jobs may go on for this many ms beyond a lease. */
   readonly extraMs: number;
-  /** What queues call this copy of a service, since the nodes of all copies have one name. */
+  /** The name under which queues know this copy of a service, since the nodes of all copies have the same name. */
   readonly copy: string | undefined;
   /** The service's shard map, which queued jobs use too. The runner sets `changed`. */
   readonly map: { shards: ConnectOptions['shards']; changed?: Cluster['reshard'] };

@@ -21,7 +21,7 @@ export interface StorageOptions {
     readonly plainActors?: 'shared' | 'separate' | undefined;
     /** Hears that a node of any copy has ended. */
     readonly left?: () => void;
-    /** Lets plain actors run for so many more ms, after which they are suspended. */
+    /** Lets plain actors run for this many more ms, after which they are suspended. */
     readonly renewed?: ((ms: number) => void) | undefined;
   };
 }

@@ -85,7 +85,7 @@ export function homeOf({ kind, key, node }: ActorName, nodes: readonly ActorHost
   return rendezvous(names, `${kind}\0${key}`)[0] as string;
 }
 
-/** Nodes that came within so many milliseconds count as having come together. */
+/** Nodes that came within this many milliseconds count as having come together. */
 const togetherMs = 250;
 
 /**
@@ -147,7 +147,7 @@ export function kindsOf(jobs: ReadonlyMap<string, unknown>): ReadonlySet<string>
   return found;
 }
 
-/** The same target for a message with an idempotency key, which travels in its address. */
+/** Adds an idempotency key to a target. The key travels in the address. */
 export function withKey(
   target: RequestTarget,
   name: ActorName,

@@ -87,7 +87,7 @@ describe('The copy of a log that a node has kept although the log has arrived el
       keys.map(() => expect.stringMatching(/^unavailable: .*a, b each have a copy.*give-up/) as unknown),
     );
     await scene.stop('a');
-    await scene.operate('bz', (keepers) => keepers.giveUp(['a']));
+    await scene.operate('bz', (admin) => admin.giveUp(['a']));
     expect(await scene.deposit(await scene.array('bz'))).toEqual(all(3));
     await scene.start('a');
     expect(await scene.deposit(await scene.listing('abz'))).toEqual(all(4));

@@ -56,11 +56,11 @@ describe('A durable actor whose node is missing from a source of node lists', ()
     expectSome(first, 2, /b has come back without its logs.*give-up b/);
     const asked = cluster.actor('account', 'new').call('deposit', 1);
     await expect(scene.world.run(asked)).rejects.toMatchObject({ detail: 'keeper' });
-    await scene.operate('ab', (keepers) => keepers.giveUp(['b']));
+    await scene.operate('ab', (admin) => admin.giveUp(['b']));
     expect(await scene.deposit(cluster)).toEqual(first.map((each) => (each === 2 ? 3 : 1)));
     // Its new logs count like any others.
     expectSome(await scene.deposit(await scene.listing('a')), 4, /may be on b|^2$/);
-    expect(await scene.operate('a', (keepers) => keepers.list())).toContainEqual(
+    expect(await scene.operate('a', (admin) => admin.list())).toContainEqual(
       expect.objectContaining({ node: 'b', state: 'missing' }),
     );
   });
@@ -107,7 +107,7 @@ describe('An array of nodes', () => {
   it('lets the actors of a node that it leaves out begin anew once an operator has given that up', async () => {
     const scene = await DiskScene.with('ab');
     await scene.stop('b');
-    await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+    await scene.operate('a', (admin) => admin.giveUp(['b']));
     expect(new Set(await scene.deposit(await scene.array('a')))).toEqual(new Set([1, 2]));
   });
 
@@ -141,7 +141,7 @@ describe('An array of nodes', () => {
     expectSome(await scene.deposit(await scene.array('a'), 'runs'), 2, /^unavailable: .* add it to the list/);
     const asked = (await scene.array('a')).actor('runs', 'new').call('runs');
     await expect(scene.world.run(asked)).rejects.toMatchObject({ detail: 'keeper' });
-    await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+    await scene.operate('a', (admin) => admin.giveUp(['b']));
     expect(new Set(await scene.deposit(await scene.array('a'), 'runs'))).toEqual(new Set([1, 3]));
   });
 
@@ -151,7 +151,7 @@ describe('An array of nodes', () => {
     const alone = await scene.array('b');
     for (const key of ['k0', 'other']) await scene.world.run(alone.actor('account', key).call('deposit', 1));
     const rivalsFor = (key: string): Promise<string[]> =>
-      scene.operate('ab', async (keepers) => (await keepers.list(), keepers.rivalsFor({ kind: 'account', key })));
+      scene.operate('ab', async (admin) => (await admin.list(), admin.rivalsFor({ kind: 'account', key })));
     expect([await rivalsFor('k0'), await rivalsFor('k1'), await rivalsFor('other')]).toEqual([['a', 'b'], [], []]);
   });
 
@@ -260,7 +260,7 @@ describe.each(['listing', 'array'] as const)('With nodes in a %s,', (nodes) => {
   it('a node that returns after it was given up serves none of its actors', async () => {
     const scene = await DiskScene.with('ab');
     await scene.stop('b');
-    await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+    await scene.operate('a', (admin) => admin.giveUp(['b']));
     const service = await scene[nodes]('a');
     await scene.deposit(service);
     await scene.deposit(service);
@@ -282,9 +282,10 @@ describe.each(['listing', 'array'] as const)('With nodes in a %s,', (nodes) => {
       keys.map(() => expect.stringMatching(/^unavailable.*muster actors accept a/) as unknown),
     );
     expect(await scene.world.run(cluster.call('ping'))).toBe(1);
-    expect(await scene.operate('a', async (keepers) => [await keepers.accept('a'), await keepers.accept('a')])).toEqual(
-      [true, false],
-    );
+    expect(await scene.operate('a', async (admin) => [await admin.accept('a'), await admin.accept('a')])).toEqual([
+      true,
+      false,
+    ]);
     expect(await scene.deposit(cluster)).toEqual(all(1));
   });
 
@@ -339,7 +340,7 @@ it('A shared store that has lost its data begins no actor anew until an operator
   expect(await scene.deposit(cluster)).toEqual(
     keys.map(() => expect.stringMatching(/^unavailable.*muster actors accept a/) as unknown),
   );
-  await scene.operate('a', (keepers) => keepers.accept('a'));
+  await scene.operate('a', (admin) => admin.accept('a'));
   // An actor that could not start rests for a while.
   await scene.world.clock.pass(2_000);
   expect(await scene.deposit(cluster)).toEqual(all(1));
@@ -374,7 +375,7 @@ describe('A running actor whose log has left a shared store', () => {
     await store.remove('account/ada');
     expect(await deposit()).toMatch(/^maintenance.*its log has 0 of 2 entries/);
     expect(await deposit()).toMatch(/^unavailable.*has vanished.*muster actors accept a/);
-    expect(await scene.operate('a', (keepers) => keepers.accept('a'))).toBe(true);
+    expect(await scene.operate('a', (admin) => admin.accept('a'))).toBe(true);
     expect(await deposit()).toBe(1);
   });
 
@@ -406,7 +407,7 @@ it('A service that stays connected tells a returning node at once that it was gi
   const cluster = await scene.listing('ab');
   await scene.deposit(cluster);
   await scene.stop('b');
-  await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+  await scene.operate('a', (admin) => admin.giveUp(['b']));
   await scene.start('b');
   await scene.world.run(cluster.whenUp(2));
   const since = scene.world.clock.now();
@@ -449,7 +450,7 @@ it('The first messages of a session keep their order while the node waits for th
 
 it('An operator cannot give up a node that answers, nor one that nobody knows', async () => {
   const scene = await DiskScene.with('ab');
-  const giveUp = (name: string) => scene.operate('ab', (keepers) => keepers.giveUp([name]).catch(told));
+  const giveUp = (name: string) => scene.operate('ab', (admin) => admin.giveUp([name]).catch(told));
   expect(await giveUp('b')).toMatch(/^bad_options.*muster drain b/);
   expect(await giveUp('x')).toMatch(/^bad_options.*these do: a, b/);
   await scene.expectBalances('ab', 2);

@@ -71,11 +71,11 @@ describe('A node with a restored backup', () => {
     await scene.deposit(cluster);
     await restore();
     await scene.expectBalances('ab', 3);
-    expect(await scene.operate('ab', (keepers) => keepers.list())).toMatchObject([
+    expect(await scene.operate('ab', (admin) => admin.list())).toMatchObject([
       { state: 'present' },
       { state: 'restored' },
     ]);
-    expect(await scene.operate('ab', (keepers) => keepers.accept('b'))).toBe(true);
+    expect(await scene.operate('ab', (admin) => admin.accept('b'))).toBe(true);
     await scene.expectBalances('ab', 4);
   });
 
@@ -100,7 +100,7 @@ describe('A node with a restored backup', () => {
     await scene.stop('a');
     await scene.start('b').then(restore);
     expect(await scene.deposit(await scene.array('ab'))).toEqual(refusals('muster actors accept a'));
-    await scene.operate('ab', (keepers) => keepers.accept('a'));
+    await scene.operate('ab', (admin) => admin.accept('a'));
     expect(new Set(await scene.deposit(await scene.array('ab')))).toEqual(new Set([1, 2]));
   });
 });
@@ -166,7 +166,7 @@ it('An operator spreads idle actors over a new node, also those with large logs'
     await scene.world.run(cluster.actor('account', key).call('deposit', ' '.repeat(40_000)));
   await scene.start('b');
   const moved = await countOn(await DiskScene.with('ab'), 'b');
-  expect(await scene.operate('ab', (keepers) => keepers.rebalance())).toEqual({ moved, stayed: [] });
+  expect(await scene.operate('ab', (admin) => admin.rebalance())).toEqual({ moved, stayed: [] });
   expect(await countOn(scene, 'b')).toBe(moved);
 });
 
@@ -182,7 +182,7 @@ it('No caller sees an error in a rolling restart, a rebalancing, and the move to
   };
   const wrong = await underLoad(scene, services, async () => {
     await roll((id) => scene.start(id));
-    expect((await scene.operate('ab', (keepers) => keepers.rebalance())).moved).toBeGreaterThan(0);
+    expect((await scene.operate('ab', (admin) => admin.rebalance())).moved).toBeGreaterThan(0);
     await roll((id) => startWith(scene, id, store));
     await scene.world.clock.pass(200);
   });

@@ -15,7 +15,7 @@ export interface Doubt {
   readonly why: 'silent' | 'unlisted' | 'replaced';
   /** The store, if the roster names it. */
   readonly store?: string | undefined;
-  /** What the node said. */
+  /** The reason that the node gave. */
   readonly cause?: string | undefined;
   /** The node has an older copy of its logs. */
   readonly isRestored?: boolean | undefined;
@@ -78,18 +78,18 @@ export function reasonOf({ node, why, cause }: Doubt): string {
 interface Circumstances {
   /** Whether the nodes are an array, so that an unlisted one cannot join. */
   readonly isFixed?: boolean;
-  readonly patience?: unknown;
+  readonly giveUpAfter?: unknown;
   readonly advisesGiveUp?: boolean | undefined;
 }
 
 /**
  * The error for an actor whose log may be on a missing node. The detail `keeper` says that an operator must act, so
- * waiting does not help. With `patience`, the service gives the node up by itself after a while.
+ * waiting does not help. With `giveUpAfter`, the service gives the node up by itself after a while.
  */
 export function inDoubt(
   actor: string,
   doubts: readonly Doubt[],
-  { isFixed = true, patience, advisesGiveUp = true }: Circumstances = {},
+  { isFixed = true, giveUpAfter, advisesGiveUp = true }: Circumstances = {},
 ): ClusterError {
   const nodesOf = (some: readonly Doubt[]): string[] => [...new Set(some.map(({ node }) => node))];
   const reasons = doubts.map(reasonOf);
@@ -109,7 +109,7 @@ export function inDoubt(
     ...(steps.length > 0 ? [`Bring the logs back, or, to give up their actors, ${steps.join(', and ')}`] : []),
   ];
   const isLasting = doubts.every(({ why, isRestored }) =>
-    why === 'silent' ? isRestored : patience === undefined && (why === 'replaced' || isFixed),
+    why === 'silent' ? isRestored : giveUpAfter === undefined && (why === 'replaced' || isFixed),
   );
   return new ClusterError('unavailable', text.join(' '), { detail: isLasting ? 'keeper' : 'log' });
 }

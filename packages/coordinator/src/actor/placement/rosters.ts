@@ -16,7 +16,7 @@ export interface RostersOptions {
   /** Whether the nodes are an array. Default: true. */
   readonly isFixed?: boolean;
   /** When the actors of a missing node are given up without an operator. Default: never. */
-  readonly patience?: { readonly ms: number; readonly now: () => number } | undefined;
+  readonly giveUpAfter?: { readonly ms: number; readonly now: () => number } | undefined;
   /** See `NodeOwner`. */
   readonly advisesGiveUp?: boolean | undefined;
 }
@@ -179,20 +179,20 @@ export class Rosters {
   }
 
   /**
-   * The stores that may have logs and that these answers do not cover. With `patience`, gives up those that have been
+   * The stores that may have logs and that these answers do not cover. With `giveUpAfter`, gives up those that have been
    * missing for too long.
    */
   doubts(kind: string, heard: readonly Heard[]): Doubt[] {
-    const { patience } = this.#options;
+    const { giveUpAfter } = this.#options;
     const counts = ({ why }: Doubt): boolean => why !== 'unlisted' || !this.knowsAllFor(kind);
     const find = (): Doubt[] => doubtsOf({ kind, heard, roster: this.#roster }).filter(counts);
     // A node that has never answered has no name yet, and may be the one that seems unlisted.
-    if (patience === undefined || heard.some(({ node }) => node.name === node.address)) return find();
+    if (giveUpAfter === undefined || heard.some(({ node }) => node.name === node.address)) return find();
     for (const { node, store, why } of find()) {
       if (store === undefined || why === 'silent') continue;
-      const since = this.#missing.get(store) ?? patience.now();
+      const since = this.#missing.get(store) ?? giveUpAfter.now();
       this.#missing.set(store, since);
-      if (patience.now() - since >= patience.ms) this.giveUp({ node, store });
+      if (giveUpAfter.now() - since >= giveUpAfter.ms) this.giveUp({ node, store });
     }
     return find();
   }
@@ -219,7 +219,7 @@ function isUp({ state }: ActorHost): boolean {
   return state === 'up';
 }
 
-/** Nobody waits for a node that is known to be away. The jobs of a node are only known once it is up. */
+/** A node that is known to be down is not waited for. The jobs of a node are only known once it is up. */
 function mayWitness(node: ActorHost): boolean {
   if (node.state === 'up' || node.state === 'draining') return hasActors(node);
   return (

@@ -51,13 +51,13 @@ it.each([
 });
 
 describe('While a node is away', () => {
-  function withLostNode(store: string, patience?: { ms: number; now: () => number }) {
+  function withLostNode(store: string, giveUpAfter?: { ms: number; now: () => number }) {
     const home = { name: 'a', address: 'a', state: 'up', jobs };
     const other = { name: 'b', address: 'b', state: 'dialling', jobs };
     let released: readonly string[] = [];
     const moves = new SnapshotMoves({
       clock: systemClock,
-      patience,
+      giveUpAfter,
       nodes: () => [home, other],
       async ask({ name }, _actor, order) {
         if (order.do === 'release') released = order.nodes;
@@ -128,7 +128,7 @@ describe('Nodes remember who has snapshots:', () => {
 
   it('one that is missing for longer than giveUpActorsAfter is given up for all services', async () => {
     let now = 0;
-    const { told, start } = among({ a: { holders: ['a', 'b'] } }, { patience: { ms: 1_000, now: () => now } });
+    const { told, start } = among({ a: { holders: ['a', 'b'] } }, { giveUpAfter: { ms: 1_000, now: () => now } });
     await expect(start()).rejects.toMatchObject({ code: 'unavailable' });
     now = 1_000;
     await start();

@@ -6,7 +6,7 @@ import type { ActorHost, ActorName } from './actor-place.ts';
 import { noActor } from './log-answer.ts';
 import type { RostersOptions } from './rosters.ts';
 
-export interface SnapshotMovesOptions extends Pick<RostersOptions, 'patience'> {
+export interface SnapshotMovesOptions extends Pick<RostersOptions, 'giveUpAfter'> {
   readonly clock: Clock;
   readonly nodes: () => readonly ActorHost[];
   /** Whether the nodes are known to be all that exist. Default: no. */
@@ -217,7 +217,7 @@ export class SnapshotMoves {
 
   /** The nodes that are away, and may hold snapshots which the store of `own` lacks. */
   #missing(own: Heard, unlisted: readonly string[], released: readonly string[]): string[] {
-    const { nodes, patience } = this.#options;
+    const { nodes, giveUpAfter } = this.#options;
     // A node that was never reached has no name yet.
     const strangers = nodes().filter(({ jobs, state }) => jobs.size === 0 && !reachable.has(state));
     const away = new Map([...this.#lost, ...strangers.map(({ name, address }) => [name, address] as const)]);
@@ -226,10 +226,10 @@ export class SnapshotMoves {
       const store = this.#stores.get(name);
       if (store === undefined ? !isOwnDisk(own.store) : store === own.store) return [];
       if (released.includes(name) || released.includes(address)) return [];
-      if (patience === undefined) return name;
-      const since = this.#missedSince.get(name) ?? patience.now();
+      if (giveUpAfter === undefined) return name;
+      const since = this.#missedSince.get(name) ?? giveUpAfter.now();
       this.#missedSince.set(name, since);
-      return patience.now() - since < patience.ms ? name : [];
+      return giveUpAfter.now() - since < giveUpAfter.ms ? name : [];
     });
   }
 

@@ -236,7 +236,7 @@ export class Actors implements HandOver {
     return answer?.resolved ?? 0;
   }
 
-  /** The same as `close` when the node ends, so that no log will move any more. */
+  /** Like `close`, when the node ends and no log will move any more. */
   async shutDown(): Promise<void> {
     await this.close();
     await this.#lifecycle.sweeper.close();

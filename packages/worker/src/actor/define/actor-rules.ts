@@ -120,7 +120,7 @@ const known = {
 
 /** Finds unknown options, e.g. typos. @throws ClusterError `bad_options` */
 function checkNames(kind: string, options: object, within: keyof typeof known): void {
-  if (Object.keys(options).length === 0) return; // Each order to a log has such options.
+  if (Object.keys(options).length === 0) return; // Each command about a log has such options.
   const rules = Object.fromEntries(known[within].map((name) => [name, anything]));
   checkOptions({ ...options }, rules, { of: `the actor "${kind}"`, within, context: (detail) => ({ detail }) });
 }

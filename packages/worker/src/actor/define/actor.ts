@@ -64,7 +64,7 @@ export interface ActorContext {
   warn?(what: 'failed' | 'trouble', fields: { readonly queue: string }): void;
 }
 
-/** What `init` and `restore` get. Tests write `ActorContext` by hand, so that cannot grow. */
+/** The context of `init` and `restore`. Tests write `ActorContext` by hand, so that cannot grow. */
 export interface InitContext extends ActorContext {
   /**
    * Sets a reminder, like `remind` in a handler. In `init`, it only counts when the actor has stored nothing yet. So a later start neither
@@ -114,7 +114,7 @@ export interface Recorder<Event> {
   delete(): void;
 }
 
-/** What the handlers of every actor have. */
+/** The context members that the handlers of every actor have. */
 interface OfActor {
   /** The name of the actor within its kind. */
   readonly key: string;
@@ -223,7 +223,7 @@ export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown, E
   readonly '~handlers'?: Handlers;
   /** The same for the callers' arguments if a schema transforms them. */
   readonly '~args'?: Schemas;
-  /** What `actor` was given. Unit tests call `init`, `apply` and the `handlers` here. */
+  /** The options that were passed to `actor`. Unit tests call `init`, `apply` and the `handlers` here. */
   readonly options: Testable<State, Handlers, Event, Snapshot> &
     ActorOptions<State, Handlers, Schemas, Event, Snapshot>;
 }

@@ -39,7 +39,7 @@ class Bench {
       jobs: loadJobs({ a: kind }),
       quiet: { check: () => undefined },
       lazyValues: undefined,
-      send: (word) => void this.said.push(word),
+      send: (message) => void this.said.push(message),
       congested: () => false,
     });
   }
@@ -63,15 +63,15 @@ class Bench {
 
   /** The agent answers the last request. */
   async answer(payload: Uint8Array): Promise<void> {
-    const asked = this.said.findLast((word) => word.type === 'request' && word.request > 0);
+    const asked = this.said.findLast((message) => message.type === 'request' && message.request > 0);
     if (asked?.type === 'request') this.#runtime.handle({ type: 'answer', request: asked.request, ok: true, payload });
     await this.clock.settle();
   }
 
   /** What was written to the log of a durable actor as parts of snapshots. */
   get parts(): JournalEntry[] {
-    return this.said.flatMap((word) =>
-      word.type === 'request' && word.operation === 'append' ? (readEntry(word.payload) ?? []) : [],
+    return this.said.flatMap((message) =>
+      message.type === 'request' && message.operation === 'append' ? (readEntry(message.payload) ?? []) : [],
     );
   }
 
@@ -83,23 +83,23 @@ class Bench {
 
   /** The snapshots that were sent. */
   get snapshots(): unknown[] {
-    return this.said.flatMap((word) =>
-      word.type === 'request' && word.operation === 'snapshot' ? [codec.unpack(word.payload)] : [],
+    return this.said.flatMap((message) =>
+      message.type === 'request' && message.operation === 'snapshot' ? [codec.unpack(message.payload)] : [],
     );
   }
 
   /** Whether the process accepts no new jobs. */
   get isSpoiled(): boolean {
-    return this.said.some((word) => word.type === 'fit' && word.verdict === 'spoiled');
+    return this.said.some((message) => message.type === 'fit' && message.verdict === 'spoiled');
   }
 
   /** The messages about a task as text. */
   of(task: number): string[] {
-    return this.said.flatMap((word) => {
-      if (!('task' in word) || word.task !== task) return [];
-      if (word.type === 'request' && word.operation === 'watching') return [];
-      if (word.type === 'reply') return `reply ${JSON.stringify(codec.unpack(word.value))}`;
-      return word.type === 'failed' ? `failed ${word.code} ${word.detail}` : word.type;
+    return this.said.flatMap((message) => {
+      if (!('task' in message) || message.task !== task) return [];
+      if (message.type === 'request' && message.operation === 'watching') return [];
+      if (message.type === 'reply') return `reply ${JSON.stringify(codec.unpack(message.value))}`;
+      return message.type === 'failed' ? `failed ${message.code} ${message.detail}` : message.type;
     });
   }
 }
@@ -121,7 +121,7 @@ describe('State that an earlier build wrote without the names of its fields', ()
     packEntry(entryKinds.snapshotPiece, damaged),
     packEntry(entryKinds.snapshotEnd),
   ];
-  const failureOf = ({ said }: Bench): unknown => said.find((word) => word.type === 'failed')?.message;
+  const failureOf = ({ said }: Bench): unknown => said.find((message) => message.type === 'failed')?.message;
 
   async function replayed(first: number, entries: readonly Uint8Array[]): Promise<Bench> {
     const bench = new Bench(counter);
@@ -215,8 +215,8 @@ describe('an actor in its executor', () => {
     expect(b.of(life)).toEqual(['taken']);
     await b.tell('a.$trap', 3, { kind: 'b', key: '1', reason: 'moved' });
     await b.clock.pass(10);
-    const own = b.said.flatMap((word) =>
-      word.type === 'request' && word.operation === 'own' ? word.payload.length : [],
+    const own = b.said.flatMap((message) =>
+      message.type === 'request' && message.operation === 'own' ? message.payload.length : [],
     );
     expect(own).toEqual([1, 0, 1, 0]);
   });
@@ -321,8 +321,8 @@ describe('a snapshot that is larger than a value', () => {
     const [first, second] = [new Bench(kind), new Bench(kind)];
     await first.tell('a', life, { key: 'k' });
     await first.end('idle');
-    const [snapshot] = first.said.flatMap((word) =>
-      word.type === 'request' && word.operation === 'snapshot' ? [word.payload] : [],
+    const [snapshot] = first.said.flatMap((message) =>
+      message.type === 'request' && message.operation === 'snapshot' ? [message.payload] : [],
     );
     const snapshots = { of: () => ({ read: async () => snapshot, write: async () => {} }), close: async () => {} };
     const keeping = new SnapshotWriter({ snapshots, note: () => {}, clock: first.clock, name: 'a/k', key: 'k' });
@@ -415,7 +415,7 @@ describe('a durable actor', () => {
     const bench = new Bench(plain);
     await bench.tell('a', life, { key: 'k' });
     await bench.tell('a.one', 2);
-    const failed = bench.said.find((word) => word.type === 'failed');
+    const failed = bench.said.find((message) => message.type === 'failed');
     expect(failed).toMatchObject({ message: expect.stringContaining('it is not durable') as string });
     expect(() =>
       loadJobs({ a: actor({ apply: () => undefined, init: () => 0, handlers: { async one() {} } }) }),

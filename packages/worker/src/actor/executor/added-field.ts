@@ -16,7 +16,10 @@ export function addedNaN(codec: ValueCodec, before: Uint8Array, after: Uint8Arra
   return withoutAddedNaN(codec, before, after)?.path;
 }
 
-/** The same path, and `after` unpacked without all such fields. Entries of a Map stay, since they may be meant. */
+/**
+ * Like `addedNaN`, and also returns `after` unpacked without all such fields. Entries of a Map stay, since they may be
+ * intended.
+ */
 export function withoutAddedNaN(
   codec: ValueCodec,
   before: Uint8Array,
@@ -55,7 +58,7 @@ export function lackedField(path: string): ClusterError {
   return new ClusterError('not_serializable', text, { detail: path });
 }
 
-/** The same in an actor that has begun with `init`, so that no older state is the cause. */
+/** Like `lackedField`, for an actor that has begun with `init`, so that no older state is the cause. */
 export function fieldWithoutFirstValue(path: string): ClusterError {
   const text = `${path} cannot be saved: it is NaN, and had no value before, as after undefined + 1. Give the field a first value, for example in init. Then it may become NaN too.`;
   return new ClusterError('not_serializable', text, { detail: path });

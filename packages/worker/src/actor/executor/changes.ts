@@ -110,7 +110,7 @@ export class DirtyCheckScheduler {
     }
   }
 
-  /** The same after `terminate`, when no message is left that could fail. */
+  /** Like `capture`, after `terminate`, when no message is left that could fail. */
   captureLast(failed: (error: unknown) => void): void {
     const { actor, durable } = this.#options;
     try {
@@ -120,14 +120,17 @@ export class DirtyCheckScheduler {
     }
   }
 
-  /** The same before a request or a row. A handler that is refused there would wait for ever, so the actor crashes. */
+  /**
+   * Like `capture`, before a request or a row. A handler that is refused there would wait for ever, so the actor
+   * crashes.
+   */
   mayShow(by: HostedTask | undefined): boolean {
     if (this.capture(by)) return true;
     this.#crashIfRefused();
     return false;
   }
 
-  /** The same for a handler that can be told. @throws why its changes cannot be saved */
+  /** Like `capture`, for a handler that can get the error. @throws why its changes cannot be saved */
   expectCaptured(by: HostedTask): void {
     if (!this.capture(by)) throw this.#refusal?.error;
   }

@@ -88,7 +88,10 @@ function refuse(): never {
  * end before `snapshotMs`.
  */
 const overdueEntries = 32;
-/** Events are undone in place in a state of up to so many values. To copy a larger one would slow each reminder and sent message down. */
+/**
+ * Events are undone in place in a state of up to this many values. To copy a larger one would slow each reminder and
+ * sent message down.
+ */
 const maxUndoneValues = 10_000;
 
 /**
@@ -129,7 +132,7 @@ export class DurableState {
   #canBeCopied = true;
   /** Number of event lists since the last snapshot. */
   #recorded = 0;
-  /** The same for replies and sent messages. They make the log longer, but do not change the state. */
+  /** Number of replies and sent messages since then. They make the log longer, but do not change the state. */
   #replies = 0;
   /** Whether the log was too long at the start of this activation, and no snapshot was taken since. */
   isOverdue = false;
@@ -310,7 +313,7 @@ export class DurableState {
     this.#beforeEvents = { of: by, checkpoint: this.#canBeCopied ? checkpoint : undefined };
   }
 
-  /** The actor has published so many messages in all its activations. */
+  /** The actor has published `count` messages in all its activations. */
   published(by: HostedTask, count: number): void {
     if (this.#isDeleted) return;
     this.#replies += 1;

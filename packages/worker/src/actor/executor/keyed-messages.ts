@@ -78,7 +78,7 @@ export class KeyedMessages {
   readonly #running: Map<HostedTask, Running> = new Map();
   readonly #byId: Map<string, Running> = new Map();
   #effects: WeakMap<HostedTask, Effects> | undefined;
-  /** Of one message at a time, since events must keep their order. */
+  /** The unsent effects of one message at a time, since events must keep their order. */
   #unsent: Unsent | undefined;
   /** Replies of the snapshot from which a replay begins, as far as it was read. */
   #kept: Reply[] = [];

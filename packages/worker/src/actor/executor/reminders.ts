@@ -39,7 +39,7 @@ function timeOf(when: unknown): object {
   return isDate(when) ? { at: time } : { ms: time };
 }
 
-/** The agent counts a delay from when it gets the reminder, which may have been kept back for so many ms. */
+/** The agent counts a delay from when it gets the reminder, which may have been kept back for `keptMs`. */
 export function sooner(payload: Uint8Array, keptMs: number): Uint8Array {
   const request = readChange(payload) as { readonly ms?: number };
   return request.ms === undefined ? payload : packChange({ ...request, ms: request.ms - keptMs });

@@ -30,7 +30,7 @@ export class IdempotencyCache {
     return reply !== undefined && now - reply.at < maxKeyAgeMs ? reply : undefined;
   }
 
-  /** Those that have not expired, the oldest first. */
+  /** The replies that have not expired, the oldest first. */
   list(now: number): Reply[] {
     for (const { id } of this.#all.values()) if (this.get(id, now) === undefined) this.#delete(id);
     return [...this.#all.values()];

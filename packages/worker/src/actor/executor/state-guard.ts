@@ -12,10 +12,16 @@ import { isObject } from './state-picture.ts';
 
 /** A part with more keys and values is large. */
 const maxSmall = 1_000;
-/** Each `ctx.record` compares and copies the loan again. That may cost so many values in all, and `creditPerValue` for each that is lent. */
+/**
+ * Each `ctx.record` compares and copies the loan again. That may cost this many values in all, and `creditPerValue` for
+ * each that is lent.
+ */
 const firstCredit = 100_000;
 const creditPerValue = 4;
-/** Without credit, only so many parts stay in the loan: those that were read last. A loop would be quadratic otherwise. */
+/**
+ * Without credit, only this many parts stay in the loan: those that were read last. A loop would be quadratic
+ * otherwise.
+ */
 const recentParts = 8;
 
 const targets: WeakMap<object, object> = new WeakMap();

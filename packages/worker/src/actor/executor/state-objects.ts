@@ -57,7 +57,7 @@ export function childrenOf(object: object, sort: Sort = sortOf(object)): Iterabl
   return sort === 'map' ? Map.prototype.values.call(object) : none;
 }
 
-/** The same values with their keys. Those of a Set are positions. */
+/** Like `childrenOf`, with keys. The keys of a Set are positions. */
 export function entriesOf(object: object): [key: unknown, value: unknown][] {
   const sort = sortOf(object);
   if (sort === 'record' || sort === 'instance') return Object.entries(object);

@@ -32,7 +32,7 @@ function world() {
   return { store, cut, claimOf: leaseOf, pass };
 }
 
-describe('The claim of a queue', () => {
+describe('The lease of a queue', () => {
   it('stays with the first of two copies that start together, in a log that stays short', async () => {
     const { store, claimOf: leaseOf, pass } = world();
     const [a, b] = [leaseOf('a'), leaseOf('b')];

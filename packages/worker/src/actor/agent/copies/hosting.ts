@@ -21,7 +21,10 @@ export interface OwnershipOptions
   readonly plainActors: 'shared' | 'separate' | undefined;
   /** Called when a node has left the directory, or was removed from it. */
   readonly left: (() => void) | undefined;
-  /** Lets plain actors run for so many more ms, after which they are suspended. Undefined: the node cannot suspend them. */
+  /**
+   * Lets plain actors run for this many more ms, after which they are suspended. Undefined: the node cannot suspend
+   * them.
+   */
   readonly renewed: MembershipOptions['renewed'];
   /** Called when the destination of a message may have changed. */
   readonly changed: () => void;

@@ -18,7 +18,7 @@ export interface MembershipOptions {
   readonly waits: () => Claims['waits'];
   /** Called after each entry. `hasMoved`: actors may have other homes. */
   readonly changed: (hasMoved: boolean) => void;
-  /** The lease holds for so many more ms. Called before `changed`. */
+  /** The lease holds for this many more ms. Called before `changed`. */
   readonly renewed?: ((ms: number) => void) | undefined;
   /**
    * Called when the lease has expired. `isStruckOff`: the node was removed from the directory, so others may have run

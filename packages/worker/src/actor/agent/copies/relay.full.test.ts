@@ -58,7 +58,7 @@ describe.skipIf(lacksPgBouncer())('The relay', () => {
     return { a, b, schema };
   }
 
-  it('carries letters in both directions although no timer fires, and then rests', async () => {
+  it('carries messages in both directions although no timer fires, and then rests', async () => {
     const { a, b } = await pair();
     a.send('b', 1);
     await expect.poll(() => b.ids, patience).toEqual([1]);
@@ -78,10 +78,10 @@ describe.skipIf(lacksPgBouncer())('The relay', () => {
     await expect.poll(() => b.ids, patience).toEqual([1, 2]);
   });
 
-  it('finds a letter of release 0.4, which notifies nobody, and polls for the next ones', async () => {
+  it('finds a message of release 0.4, which notifies nobody, and polls for the next ones', async () => {
     const { a, schema } = await pair();
-    const letter = `1, 'a', '{"is":"reply","id":7}', ''`;
-    await sql(server, `insert into ${schema}.relay (version, recipient, head, body) values (${letter})`);
+    const message = `1, 'a', '{"is":"reply","id":7}', ''`;
+    await sql(server, `insert into ${schema}.relay (version, recipient, head, body) values (${message})`);
     a.fireUpTo(1_000);
     await expect.poll(() => [a.ids, a.pauses()], patience).toEqual([[7], [2, 4_000]]);
   });

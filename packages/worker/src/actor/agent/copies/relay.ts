@@ -78,7 +78,7 @@ const sweepMs = 60_000;
 const maxPerExchange = { messages: 1_000, bytes: 4 * 2 ** 20 };
 /** Milliseconds until the next poll after an error. */
 const backoffMs = { failed: 500, denied: 60_000 };
-/** The log store reports a server that is away. After so many failures in a row, the relay does so too. */
+/** The log store reports a server that is away. After this many failures in a row, the relay does so too. */
 const maxQuietFailures = 20;
 const empty = new Uint8Array(0);
 

@@ -1,5 +1,5 @@
-// Copies of a service under virtual time. Router, post, numbering, hosting and roll are the real ones. The actors are scripted, and so is
-// the database, which is slow, fails, and loses letters in silence. MUSTER_SEED=N repeats one run.
+// Copies of a service under virtual time. Router, channel, sequence, ownership and directory are the real ones. The actors are scripted, and so is
+// the database, which is slow, fails, and loses relay messages in silence. MUSTER_SEED=N repeats one run.
 import type { VirtualClock } from '@muster/base/testing';
 import { numbersFrom, virtualClock } from '@muster/base/testing';
 import type { Log } from '@muster/log';
@@ -128,7 +128,7 @@ class Copy {
     const logs = { node: 'n', store: async () => ({ open: () => this.#slowLog() }) };
     const sequence = new PeerSequence({
       clock,
-      send: (letter) => void ((bug !== 'sends-no-probe' || letter.head.is !== 'probe') && this.#unsent.push(letter)),
+      send: (row) => void ((bug !== 'sends-no-probe' || row.head.is !== 'probe') && this.#unsent.push(row)),
       deliver: (head, body) => channel.received(head as never, body),
       broke: (other, why, read) => this.#router.broke(other, why, false, bug === 'repeats-what-was-read' ? 0 : read),
     });
@@ -137,7 +137,7 @@ class Copy {
       sequence,
       beforeSending: (collect) => this.#collectors.push(collect),
       others: () => this.#ownership.others,
-      heard: (from, word) => this.#router.heard(from, word),
+      heard: (from, relayCall) => this.#router.heard(from, relayCall),
       broke: (...news) => this.#router.broke(...news),
     });
     this.#ownership = new ActorOwnership({
@@ -267,10 +267,10 @@ class Copy {
     const rest = (ms: number): Promise<void> => new Promise((done) => clock.after(ms, done));
     for (; !this.isKilled; await rest(Math.max(40, this.sleepsUntil - clock.now()))) {
       for (const collect of this.#collectors.splice(0)) collect();
-      const letters = this.#unsent.splice(0).filter(({ head }) => !isOld || head.id >= 0);
+      const rows = this.#unsent.splice(0).filter(({ head }) => !isOld || head.id >= 0);
       await world.delay();
       const isFailing = clock.now() < this.failsUntil;
-      const taken = isFailing && random() < 0.5 ? [] : this.#exchange(letters, isOld);
+      const taken = isFailing && random() < 0.5 ? [] : this.#exchange(rows, isOld);
       await world.delay();
       if (isFailing) {
         this.#unsent.length = 0;
@@ -282,23 +282,23 @@ class Copy {
     }
   }
 
-  #exchange(letters: readonly RelayMessage[], isOld: boolean): RelayMessage[] {
+  #exchange(rows: readonly RelayMessage[], isOld: boolean): RelayMessage[] {
     const world = this.#world;
     const plain = (head: Head): Head => ({ ...head, numbers: undefined as never });
-    for (const { head, ...letter } of letters) {
+    for (const { head, ...row } of rows) {
       const isPlain = isOld || (world.bug === 'breaks-for-each-outage' && head.is === 'break');
-      world.rows.push({ ...letter, head: { ...(isPlain ? plain(head) : head), notifier: this.address } });
+      world.rows.push({ ...row, head: { ...(isPlain ? plain(head) : head), notifier: this.address } });
     }
     const taken = world.rows.filter(({ to }) => to === this.address);
     world.rows = world.rows.filter(({ to }) => to !== this.address);
-    return isOld ? taken.map((letter) => ({ ...letter, head: plain(letter.head) })) : taken;
+    return isOld ? taken.map((row) => ({ ...row, head: plain(row.head) })) : taken;
   }
 }
 
 const faults: Record<string, (world: World) => void> = {
   switchover: (world) => (world.rows = []),
-  'lost letter': (world) => world.rows.splice(Math.floor(world.random() * world.rows.length), 1),
-  'late letters': (world) => (world.pick(world.living).sleepsUntil = world.clock.now() + world.random() * 4_000),
+  'lost message': (world) => world.rows.splice(Math.floor(world.random() * world.rows.length), 1),
+  'late messages': (world) => (world.pick(world.living).sleepsUntil = world.clock.now() + world.random() * 4_000),
   'slow database': (world) => (world.delayMs = world.pick([2, 2, 75, 150])),
   'broken connection': (world) => (world.pick(world.living).failsUntil = world.clock.now() + world.random() * 1_500),
   outage: (world) => world.living.forEach((copy) => (copy.failsUntil = world.clock.now() + world.random() * 2_000)),
@@ -306,7 +306,7 @@ const faults: Record<string, (world: World) => void> = {
   kill: (world) => world.living.length > 2 && (world.pick(world.living).isKilled = true),
 };
 
-/** Returns the promises that were broken. Beside a copy of 0.5, no letter is lost in silence. */
+/** Returns the promises that were broken. Beside a copy of 0.5, no relay message is lost in silence. */
 async function simulate(
   seed: number,
   { bug, hasOld = false }: { bug?: Bug; hasOld?: boolean } = {},
@@ -355,7 +355,7 @@ async function afterOutage(bug?: Bug): Promise<(string | undefined)[]> {
   slow.failsUntil = slow.sleepsUntil + 100;
   const calls = Array.from({ length: 24 }, () => world.send(false)).filter(({ caller }) => caller === quick.address);
   await clock.pass(100);
-  // The failing exchange must not take the letters, or their loss would be a reason to fail.
+  // The failing exchange must not take the relay messages, or their loss would be a reason to fail.
   const waiting = world.rows.splice(0);
   await clock.pass(1_600);
   world.rows.unshift(...waiting);
@@ -367,7 +367,7 @@ const seed = Number(process.env['MUSTER_SEED'] ?? NaN);
 const seeds = Number.isNaN(seed) ? Array.from({ length: rounds(20) }, (_, at) => at + 1) : [seed];
 
 describe('The router of actors', { timeout: 120_000 }, () => {
-  it.each(seeds)('keeps its promises with lost and late letters, and a slow database: seed %i', async (each) => {
+  it.each(seeds)('keeps its promises with lost and late relay messages, and a slow database: seed %i', async (each) => {
     expect(await simulate(each)).toEqual([]);
   });
 
@@ -386,8 +386,12 @@ describe('The router of actors', { timeout: 120_000 }, () => {
     for (let count = 0; count < 2; count += 1) world.add();
     await world.clock.pass(1_000);
     const heard = Reflect.get(Router.prototype, 'heard');
-    using _ = vi.spyOn(Router.prototype, 'heard').mockImplementation(function (this: Router, from, word) {
-      heard.call(this, from, word.say === 'message' ? { ...word, args: word.args.slice(0, 1) } : word);
+    using _ = vi.spyOn(Router.prototype, 'heard').mockImplementation(function (this: Router, from, relayCall) {
+      heard.call(
+        this,
+        from,
+        relayCall.say === 'message' ? { ...relayCall, args: relayCall.args.slice(0, 1) } : relayCall,
+      );
     });
     const calls = Array.from({ length: 12 }, () => world.send(false));
     await world.clock.pass(2_000);

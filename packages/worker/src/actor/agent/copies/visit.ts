@@ -22,7 +22,7 @@ interface InboundCallOptions extends Pick<JobView, 'session' | 'entry' | 'task'>
 
 /** How long a handler may ignore that it was aborted, in ms, unless its kind allows more. */
 const abortGraceMs = 5_000;
-/** The caller's node fails the requests of a handler that is out of time. They need so many ms to get here. */
+/** The caller's node fails the requests of a handler that is out of time. They need this many ms to get here. */
 const lastAnswersMs = 1_000;
 /** The abort reasons after which a handler gets its `finishMs`. */
 const callerReasons: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);

@@ -196,7 +196,7 @@ export class ActorLogs {
     await this.#retireCopied(await this.store());
   }
 
-  /** Nobody should miss a store whose logs were copied to this one. */
+  /** Retires the stores whose logs were copied to this one, so that no node waits for them. */
   async #retireCopied(store: LogStore): Promise<void> {
     for (const entry of this.roster.entries)
       if (entry.kinds.length > 0 && entry.store !== this.roster.id && (await hasLogsOf(store, entry.store)))

@@ -19,7 +19,7 @@ export async function blankEndOf(log: Log): Promise<number | undefined> {
   if (newest === undefined || newest.value[0] === entryKinds.deleted) return newest?.position ?? 0;
   if (newest.value[0] !== entryKinds.life) return undefined;
   let end = 0;
-  // Whatever was trimmed from a log without a `deleted` entry may have been state.
+  // The entries that were trimmed from a log without a `deleted` entry may have been state.
   for await (const { position, value } of log.read()) {
     const isBlank = value[0] === entryKinds.life ? position === end + 1 : value[0] === entryKinds.deleted;
     if (!isBlank) return undefined;

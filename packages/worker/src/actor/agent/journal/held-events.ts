@@ -28,7 +28,7 @@ export interface MessageLife {
   change(operation: 'remind' | 'delete', payload: Uint8Array): Error | void;
   /** The handler has returned a value. */
   returned(): void;
-  /** The same, before its last events. No value follows if its caller has left. */
+  /** The handler has returned, and its last events are still to come. No value follows if its caller has left. */
   handled(): void;
   /** It is over without a value. `why`: its error, if it has one. */
   ended(why?: string): void;

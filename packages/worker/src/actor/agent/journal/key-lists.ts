@@ -19,7 +19,7 @@ interface Cursor {
 const keysPerPage = 256;
 /** The number of logs that are read at a time. Each answer may have a megabyte. */
 const maxReads = 32;
-/** The names of so many lists are kept for so many ms after a page. Without them, the store is searched again. */
+/** How many lists are cached, and for how many ms after a page. Without the cache, the store is searched again. */
 const [maxLists, keptMs] = [8, 60_000];
 
 /** Lists the keys of a kind's durable actors that have recorded something, page by page. */

@@ -51,7 +51,7 @@ class World {
   forgotten = false;
   held = false;
   checking = false;
-  /** Whether the instance that is up has offered to move, and whether it was told to prepare. */
+  /** Whether the activation that is up has offered to move, and whether it was told to prepare. */
   offered = false;
   preparing = false;
   readonly running: Message[] = [];
@@ -87,7 +87,7 @@ class World {
         this.checking = false;
         return this.perform(this.core.checked(next.fails ? 'it fails' : undefined, this.now));
       case 'move':
-        // The offer of an instance may take effect after its crash.
+        // The offer of an activation may take effect after its crash.
         this.offered ||= this.up;
         return this.perform(this.supervised ? this.core.move(this.now) : []);
       case 'prepared':

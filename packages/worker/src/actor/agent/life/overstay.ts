@@ -15,7 +15,7 @@ export interface StopDeadlineOptions extends Pick<ActorsOptions, 'clock' | 'fail
 
 /** How long a concurrent stream may go on while others wait for the end of its actor, in ms. */
 const streamMs = 1_000;
-/** The same for other messages, before they count as stuck. */
+/** How long other messages may go on before they count as stuck, in ms. */
 const stuckMs = 30_000;
 /** How long a handler may ignore the command to end, in ms. */
 const killMs = 500;

@@ -15,9 +15,9 @@ const times: WeakMap<Executor, HangDetector> = new WeakMap();
 export class HangDetector {
   /** Its actors. */
   readonly residents: Set<object> = new Set();
-  /** Those that end for a reload, a move or the end of the node, and have not sent their last snapshot yet. */
+  /** The actors that end for a reload, a move or the end of the node, and have not sent their last snapshot yet. */
   readonly savers: Set<object> = new Set();
-  /** Those that were stopped for a handler which may still have effects. */
+  /** The actors that were stopped for a handler which may still have effects. */
   readonly halted: Set<object> = new Set();
   /**
    * A shared process enforces the deadlines of stops and snapshot probes itself. It has announced that it may be silent

@@ -4,8 +4,8 @@ import type { SessionView } from '../../../contract/views.ts';
 /** Milliseconds after which messages go on if their coordinator has begun no introduction, as with a node that drains. */
 const unannouncedMs = 5_000;
 /**
- * The same once it has begun: longer than its three rounds of requests can take. An actor that starts sooner may get an
- * outdated log.
+ * The limit once an introduction has begun: longer than its three rounds of requests can take. An actor that starts
+ * sooner may get an outdated log.
  */
 const announcedMs = 35_000;
 

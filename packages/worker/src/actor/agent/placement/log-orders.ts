@@ -53,7 +53,7 @@ interface Args extends Partial<LogPart> {
   readonly address?: string;
   readonly ifIdle?: boolean;
   readonly step?: 'expect' | 'give' | 'take' | 'gone' | 'drop';
-  /** Of `where`: an imported log stays in doubt. */
+  /** For the command `where`: an imported log stays in doubt. */
   readonly doubtsImport?: boolean;
   readonly logs?: readonly (Args & { readonly actor: string })[];
 }

@@ -12,7 +12,7 @@ export interface Reminder {
   readonly attempts: number;
   /** When the next delivery is due. */
   readonly dueAt: number;
-  /** It recurs after so many ms. */
+  /** It recurs after this many ms. */
   readonly every?: number;
   /** The name that its handler gets, if a later reminder had taken that when an operator repeated it. */
   readonly formerName?: string;
@@ -66,7 +66,7 @@ export class PendingWork {
   #failedBytes = 0;
   /** No message has run later. Undefined: the kind had no expiry. */
   usedUntil: number | undefined;
-  /** Of the messages of all reminders. */
+  /** The size of the messages of all reminders. */
   bytes = 0;
 
   apply(change: PendingWorkChange): void {

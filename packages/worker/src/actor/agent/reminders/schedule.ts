@@ -69,7 +69,7 @@ interface ReminderRequest {
 const codec = new ValueCodec();
 /** Milliseconds until a reminder whose delivery has begun, or a message that has failed, is due again. */
 const backoff = { first: 1_000, max: 600_000 };
-/** The same for a message whose coordinator has not come back. */
+/** The backoff for a message whose coordinator has not come back. */
 const afterSilence = { first: 5_000, max: 60_000 };
 /** Fewer failures of a message are usual in a deployment. */
 const quietAttempts = 2;
