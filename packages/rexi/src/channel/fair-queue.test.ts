@@ -10,7 +10,7 @@ interface Item {
 }
 
 /** Numbers the items that are pushed, and serves them to the end. */
-class Line {
+class Rig {
   readonly #queue: FairQueue<Item>;
   #number = 0;
 
@@ -51,7 +51,7 @@ const flows = (items: readonly Item[]): number[] => items.map(({ flow }) => flow
 
 describe('A fair queue', () => {
   it('serves something small before the backlog of others', () => {
-    const line = new Line(100);
+    const line = new Rig(100);
     for (const flow of [1, 2, 3, 4]) line.push(flow, 100, 50);
     line.take(20);
     line.push(9, 10);
@@ -59,7 +59,7 @@ describe('A fair queue', () => {
   });
 
   it('gives busy flows turns of the same number of bytes', () => {
-    const line = new Line(100);
+    const line = new Rig(100);
     line.push(1, 100, 50);
     line.push(2, 10, 500);
     const bytes = new Map<number, number>();
@@ -68,7 +68,7 @@ describe('A fair queue', () => {
   });
 
   it('does not let a flow push in whose entries come one by one', () => {
-    const line = new Line(100);
+    const line = new Rig(100);
     line.push(1, 100, 50);
     const served: number[] = [];
     for (let i = 0; i < 40; i += 1) {
@@ -79,7 +79,7 @@ describe('A fair queue', () => {
   });
 
   it('removes entries of one flow, and keeps the order of the others', () => {
-    const line = new Line(100);
+    const line = new Rig(100);
     line.push(1, 10, 4);
     line.push(2, 10, 1);
     expect(line.remove(1, ({ number }) => number > 1).map(({ number }) => number)).toEqual([2, 3, 4]);
@@ -89,7 +89,7 @@ describe('A fair queue', () => {
   });
 
   it('lets what arrives at an empty queue share one turn, and no more', () => {
-    const line = new Line(100);
+    const line = new Rig(100);
     line.push(1, 30, 10);
     line.push(2, 10);
     // Three entries share the turn, and four more are the first turn of their flow.
@@ -97,7 +97,7 @@ describe('A fair queue', () => {
   });
 
   it('removes entries of one flow from the shared turn and from behind it', () => {
-    const line = new Line(100);
+    const line = new Rig(100);
     line.push(1, 40);
     line.push(2, 40);
     line.push(1, 40, 2);
@@ -112,7 +112,7 @@ describe('A fair queue', () => {
     );
     fc.assert(
       fc.property(fc.array(step, { maxLength: 100 }), fc.integer({ min: 1, max: 200 }), (steps, quantum) => {
-        const line = new Line(quantum);
+        const line = new Rig(quantum);
         const served: Item[] = [];
         let pushed = 0;
         for (const one of steps) {
