@@ -11,7 +11,7 @@ export const shownBy = {
   'the queue does not recognise a repeated add': 26,
   'answers do not wait for the log': 1,
   'a replaced activation can write': 2,
-  'a replaced activation answers as long as it writes nothing': 32,
+  'a replaced activation answers as long as it writes nothing': 62,
   'a new activation does not wait for old leases': 3,
   'a new activation forgets how far its schedules were': 3,
   'the runner counts its lease from the answer': 119,
