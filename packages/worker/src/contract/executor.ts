@@ -1,6 +1,6 @@
 /**
- * The interface between the agent, which owns links, leases and kills but runs no user code, and the places where jobs
- * run: a pool of child processes in production, scripted executors in tests and simulation.
+ * The interface between the agent, which owns links, leases and kills but runs no user code, and the executors that run
+ * jobs: a pool of child processes in production, scripted executors in tests and simulation.
  */
 
 import type { TreeUsage } from '../reaper/processes.ts';
@@ -121,7 +121,7 @@ export interface Failure {
     | 'not_serializable'
     | 'unknown_job'
     | 'limit'
-    /** The node has no room to store the value. */
+    /** The node has no capacity to store the value. */
     | 'overloaded'
     | 'protocol_error'
     /** The actor crashed while it handled this message, or a leftover that the job waited for did. */
@@ -159,7 +159,7 @@ export interface ExecutorEvents {
   aborting?(task: number): void;
   /** The task has ended, but the event that says how is delayed. Optional. */
   returned?(): void;
-  /** What the end of the task will not show. Optional. */
+  /** A failure that the end of the task will not show. Optional. */
   report?(task: number, report: Report & Failure): void;
   /** The task has printed this number of additional lines. */
   printed(task: number, lines: number): void;
@@ -172,7 +172,7 @@ export interface ExecutorEvents {
   exited(cause: string, fault: Fault): void;
 }
 
-/** A place where jobs run. */
+/** Runs the tasks of an agent: a child process, the agent's own process, or a script in tests. */
 export interface Executor {
   readonly id: number;
   readonly exclusiveRefs?: ExclusiveRefs;
@@ -209,7 +209,7 @@ export interface Executor {
   /** A drain is about to kill the job. Its stages give their rows back. */
   drained?(task: number): void;
   answer(request: number, ok: boolean, payload: Uint8Array): void;
-  /** Confirms a notice. Not `taken`: there was no room for it, and it must be sent again. */
+  /** Confirms a notice. Not `taken`: it did not fit, and it must be sent again. */
   noted(task: number, taken: boolean): void;
   /** Pauses reading its rows, as backpressure of the agent. */
   pause(): void;
@@ -292,33 +292,33 @@ export interface PendingJob {
   readonly incarnation: string;
   readonly lane: string;
   readonly priority: number;
-  /** It is only sent behind jobs with the same value here, whose place in their map it takes. */
+  /** It is only sent behind jobs with the same value here, whose slot in their map it takes. */
   readonly map?: string | undefined;
   readonly spawnLimits: SpawnLimits | undefined;
-  /** Whether its process is measured for it. Then it is not sent ahead, and no job waits behind it. */
+  /** Whether its process is measured for it. Then it is not prefetched, and no job waits behind it. */
   readonly isMetered: boolean;
   /** Whether it will wait for a permission once it has its executor. No job is sent behind it then, nor it behind another. */
   readonly isHeld?: (() => boolean) | undefined;
   /** As in `GeneratorRequest`. */
   readonly waitsForProcessor?: (() => void) | undefined;
-  /** Its task, to be sent ahead. Undefined: it must not begin before `granted` has looked at it. */
+  /** Its task, to be prefetched. Undefined: it must not begin before `granted` has checked it. */
   task(executor: Executor): Task | undefined;
-  /** `wasSent`: the task was sent ahead and may have begun, so `run` must follow at once, even after a withdrawal. */
+  /** `wasSent`: the task was prefetched and may have begun, so `run` must follow at once, even after a withdrawal. */
   granted(executor: Executor, wasSent: boolean): void;
   refused(error: Error): void;
 }
 
-/** A place in a line. */
+/** A handle on a waiting request. */
 export interface Ticket {
-  /** Whether the task was sent ahead. After `abort`, its applicant then still hears whether it has begun. */
+  /** Whether the task was prefetched. After `abort`, its `PendingJob` then still hears whether it has begun. */
   readonly isSent?: boolean;
-  /** Whether it is still in the line: not granted, refused or sent ahead. Default: yes. */
+  /** Whether it still waits: not granted, refused or prefetched. Default: yes. */
   readonly isWaiting?: boolean;
-  /** Leaves the line. */
+  /** Withdraws the request. */
   abort(): void;
 }
 
-/** A job waits for jobs that it requested. */
+/** A job's wait for jobs that it requested. */
 export interface Suspension {
   /** The job stops waiting. It may continue at once, or after the returned promise resolves. */
   resume(): void | Promise<void>;
@@ -343,7 +343,7 @@ export interface ExecutorProcess {
   readonly since: number;
 }
 
-/** Provides executors. */
+/** Lends executors to the agent, and takes them back. */
 export interface Executors {
   readonly jobs: ReadonlyMap<string, JobEntry>;
   /** That of the executors for new jobs. */

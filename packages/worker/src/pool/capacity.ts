@@ -5,7 +5,7 @@ const mebi = 2 ** 20;
 
 /** The agent and its reaper. */
 const ofNode = { memory: 128 * mebi, pids: 64 };
-/** An executor whose job needs nothing worth mentioning. */
+/** An executor with a small job. */
 const ofExecutor = { memory: 64 * mebi, pids: 16 };
 const maxExecutors = 64;
 /** Node's default. */
@@ -25,7 +25,7 @@ export interface Capacity {
   readonly helpers: number;
 }
 
-/** Derives the defaults of a node from what its processes may use together. */
+/** Derives the defaults of a node from the resources of its processes. */
 export function capacityOf({ cpus, memory, pids }: Resources): Capacity {
   const processors = Math.max(1, Math.ceil(cpus));
   const fitting = Math.min((memory - ofNode.memory) / ofExecutor.memory, (pids - ofNode.pids) / ofExecutor.pids);

@@ -10,7 +10,7 @@ import type { PoolRequest } from './requests.ts';
 import { executorsFor, isForActor, isThrottled } from './requests.ts';
 import { extraCapacity, freeCapacityOf, isIdle } from './slots.ts';
 
-/** How many free executors a pool needs, for each set of start options. */
+/** Tells `ExecutorSpawner` how many free executors the pool needs for each spawn key, within the processors and the memory. */
 export class Demand {
   readonly defaultSpawnKey: string;
   readonly #settings: PoolSettings;
@@ -18,7 +18,7 @@ export class Demand {
   readonly #cpu: CpuAdmission;
   readonly #waiters: Waiters;
   readonly #budget: MemoryBudget | undefined;
-  /** Other start options in use. One spare executor is kept for each. */
+  /** Other spawn limits in use. One spare executor is kept for each. */
   readonly #spawnKeys: Set<string> = new Set();
 
   constructor(settings: PoolSettings, entries: ReadonlySet<PoolEntry>, cpu: CpuAdmission, waiters: Waiters) {
@@ -52,7 +52,7 @@ export class Demand {
     return this.#spawnKeys.size === 0 && !this.#cpu.isUnserved && this.#sparesNow(spawnKey) <= this.coming(spawnKey);
   }
 
-  /** Whether the memory has no room for another executor with a job. */
+  /** Whether another executor with a job would exceed the memory. */
   get isMemoryShort(): boolean {
     return this.#budget !== undefined && this.#budget.freeCapacity([], false) <= 0;
   }
@@ -70,7 +70,7 @@ export class Demand {
     this.#budget?.loaded(entry);
   }
 
-  /** A job has asked for these start options. */
+  /** A job has asked for these spawn limits. */
   note(spawnKey: string): void {
     if (spawnKey !== this.defaultSpawnKey) this.#spawnKeys.add(spawnKey);
   }
@@ -82,7 +82,7 @@ export class Demand {
     return Math.max(0, spares - brief, brief > 0 ? this.#cpu.lacking : 0);
   }
 
-  /** Number of executors per start options, beginning with those that jobs wait for. */
+  /** Number of executors per spawn key, beginning with those that jobs wait for. */
   wanted(): ReadonlyMap<string, number> {
     const requests = this.#cpu.unserved;
     const spawnKeys = [
@@ -169,7 +169,7 @@ export class Demand {
     return Math.max(spares, lowered.length + normal);
   }
 
-  /** Returns a spare with other start options, or an idle shared executor, that must end for waiting jobs. Without one, it asks idle users to give back theirs. */
+  /** Returns a spare with other spawn limits, or an idle shared executor, that must end for waiting jobs. Without one, it asks idle users to give back theirs. */
   evictFor(spawnKey: string): PoolEntry | undefined {
     const requests = this.#cpu.unserved;
     const waited = new Set(requests.map((request) => request.spawnKey));
@@ -192,12 +192,12 @@ export class Demand {
   }
 }
 
-/** A string that identifies these start options. */
+/** The spawn key: a string that identifies these limits. */
 export function keyOf({ heap, files }: SpawnLimits): string {
   return JSON.stringify({ heap, files });
 }
 
-/** The start options for such a string. */
+/** The spawn limits that a key identifies. */
 export function spawnLimitsOf(key: string): SpawnLimits {
   return JSON.parse(key) as SpawnLimits;
 }

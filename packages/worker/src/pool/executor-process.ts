@@ -68,7 +68,7 @@ const strayChecks = { count: 3, ms: 1_000 };
 /** The exit code of a Node that aborts on Windows, which has no signal for that. */
 const aborted = 134;
 
-/** An executor, as seen by its agent: its process, its socket, and the listeners of its tasks. */
+/** The agent's handle on one executor process. It sends tasks over the socket, dispatches their events, and kills the process. */
 export class ExecutorProcess implements PooledExecutor {
   readonly id: number;
   readonly exclusiveRefs: ExclusiveRefs = new ExclusiveRefs();
@@ -111,7 +111,7 @@ export class ExecutorProcess implements PooledExecutor {
   /** It was told to exit. */
   #isExiting = false;
   #why = '';
-  /** Who caused its end. Until the agent kills it, that is the executor itself. */
+  /** The cause of its end. Until the agent kills it, that is the executor itself. */
   #fault: Fault = 'died';
   /** Whether it has reported the result of loading the jobs. */
   #hasReported = false;
@@ -138,12 +138,12 @@ export class ExecutorProcess implements PooledExecutor {
     this.#sending = sending;
     this.lower = lower;
     const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
-    // An exclusive executor only waits for this message, so it is sent before the end of the turn.
+    // An exclusive executor only waits for this message, so it is sent before the end of the tick.
     this.#outbox = new Outbox(sinkOf(spawned.socket), (flush) =>
       this.isolation === 'exclusive' || this.#outbox.isCalm ? next(flush) : clock.soon(flush),
     );
     this.#requestOutbox = new Outbox(spawned.requestSocket, next);
-    this.#gone = this.#live();
+    this.#gone = this.#watch();
   }
 
   get scratch(): string {
@@ -193,7 +193,7 @@ export class ExecutorProcess implements PooledExecutor {
     }
     const alone = this.isolation === 'exclusive';
     this.#send(runOf(task, alone));
-    // The job starts while the agent is still busy in this turn, unless others will probably share the write.
+    // The job starts while the agent is still busy in this tick, unless others will probably share the write.
     if (alone || (this.#events.size === 1 && this.#outbox.isCalm)) this.#outbox.flush();
   }
 
@@ -213,7 +213,7 @@ export class ExecutorProcess implements PooledExecutor {
 
   flush(hooksMs?: number): void {
     if (this.ending) return;
-    // One of the tasks that were sent ahead may be running by now.
+    // One of the tasks that were prefetched may be running by now.
     const ms = (this.prefetched?.size ?? 0) === 0 ? hooksMs : undefined;
     this.#hooksMs = ms ?? Infinity;
     this.#send({ type: 'flush', hooksMs: ms });
@@ -223,7 +223,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#send({ type: 'drained', task });
   }
 
-  /** Idle actors do not count beside others. Where they make room, some are always ending, and new ones would start ever more processes. */
+  /** Idle actors do not count beside others. While actors are evicted, some are always ending, and new ones would start ever more processes. */
   get aborted(): number {
     if (this.#aborted.size === 0 || this.leaving) return this.#aborted.size;
     return [...this.#aborted.values()].filter((reason) => reason !== 'idle').length;
@@ -278,7 +278,7 @@ export class ExecutorProcess implements PooledExecutor {
     const needsExit = this.awaitsExit || this.hasUnfinished;
     if (!needsExit || this.#events.size + (this.prefetched?.size ?? 0) > 0) return this.kill(why);
     this.#isExiting = true;
-    // Nobody has checked what its aborted job has left behind.
+    // The leftovers of its aborted job were not checked.
     const ms = this.#isUnusable ? Math.min(exitMs, this.#hooksMs) : exitMs;
     this.#send({ type: 'exit', ms });
     this.resume();
@@ -323,7 +323,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   /** Reads the executor's messages. Resolves when nothing of it is left. */
-  async #live(): Promise<void> {
+  async #watch(): Promise<void> {
     const { child, socket, watchdogPipe } = this.#spawned;
     watchdogPipe.once('close', () => this.#watchdogClosed());
     const handle = (type: number, fields: Reader): void => this.#handle(this.#codecs.fromExecutor.read(type, fields));
@@ -350,7 +350,7 @@ export class ExecutorProcess implements PooledExecutor {
     const timeout = this.#clock.after(maxOutputMs, () => socket.destroy());
     await Promise.all([this.#killing, closed]);
     timeout.cancel();
-    this.#clock.soon(() => socket.destroy()); // What was not written would keep it open.
+    this.#clock.soon(() => socket.destroy()); // Unwritten bytes would keep it open.
     const why = typeof this.#fault === 'object' ? describeBreach(this.#fault) : this.#why;
     this.#end(why === '' ? cause : `${cause}: ${why}`);
   }
@@ -376,7 +376,7 @@ export class ExecutorProcess implements PooledExecutor {
       const message = this.#codecs.fromExecutor.read(type, fields);
       if (message.type !== 'request' || message.request < firstAside)
         throw new InvalidMessage(`"${message.type}" on the socket for requests`);
-      // The verdict that gives this task its turn may still wait in the other socket.
+      // The report that starts this prefetched task may still wait in the other socket.
       if (!this.#events.has(message.task) && (this.prefetched?.size ?? 0) > 0) this.#drain();
       this.#handle(message);
     });

@@ -1,10 +1,10 @@
-/* oxlint-disable no-restricted-globals -- this shell looks after the memory of its process */
+/* oxlint-disable no-restricted-globals -- this shell manages the memory of its process */
 import { orUndefined } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { getHeapStatistics } from 'node:v8';
 import { resources } from './resources.ts';
 
-/** Time between two looks in ms. */
+/** Time between two polls in ms. */
 const pollMs = { large: 100, small: 500 };
 
 /** To collect a larger heap would stop the process for too long. */
@@ -12,7 +12,7 @@ const maxHeapBytes = 256 * 2 ** 20;
 
 /**
  * V8 collects dead buffers late, such as the bodies of requests, and glibc then keeps their memory, which executors may need. So while this
- * process has over half of the container, it collects whenever its buffers have grown by much, and returns what was freed. The result stops that.
+ * process has over half of the container, it collects whenever its buffers have grown by much, and returns what was freed. The returned function stops that.
  */
 export function returnFreedMemory(clock: Clock, addon: string): () => void {
   let limit: number | undefined;
@@ -30,7 +30,7 @@ export function returnFreedMemory(clock: Clock, addon: string): () => void {
     lowest.rss = Math.min(lowest.rss, rss);
     const isLarge = rss > limit / 2;
     const collects = isLarge && buffers - lowest.buffers > limit / 16 && heap < maxHeapBytes;
-    // Another thread frees what was collected, so that is returned at the next look.
+    // Another thread frees what was collected, so that is returned at the next poll.
     if (collects || hasCollected || (isLarge && rss - lowest.rss > limit / 64)) {
       free ??= loadFree(addon);
       free(collects);

@@ -14,7 +14,7 @@ const minShare = 0.01;
 /** `untried`: it may be short, but has yet to show that. */
 export type Pace = 'short' | 'untried' | 'long';
 
-/** What the pool has learnt about the jobs of one name. */
+/** Statistics of the jobs of one name: their duration and processor use. The pool admits and prefetches jobs by them. */
 export class JobStats {
   /** This counts runs instead of adding up times, since a busy machine stretches some of them. */
   pace: Pace = 'untried';

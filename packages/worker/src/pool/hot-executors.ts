@@ -3,17 +3,7 @@ import type { CpuAdmission } from './load.ts';
 import type { PoolEntry } from './pool-slot.ts';
 import type { Waiter, Waiters } from './waiters.ts';
 
-// Short and steady jobs wait inside their executor, which then need not sleep between them.
-//
-// An executor is hot while it runs such a job. It takes the next one of its flow without a new decision of the pool, which only steady jobs
-// get again with each sample. A job only ever waits behind its own flow and map, and only while nobody else
-// waits for an executor. Otherwise all take turns in the pool's line.
-//
-//   send        puts a job into a hot executor, behind the running job
-//   began       a job has its executor, which is hot from now on
-//   cool        the executor is an ordinary one again, and the jobs behind its job are recalled
-
-/** The job of a hot executor. */
+/** The running job of a prefetching executor. */
 interface Leader {
   readonly flow: string;
   readonly map: string | undefined;
@@ -25,23 +15,34 @@ interface Leader {
 export interface JobPrefetchOptions {
   readonly cpu: CpuAdmission;
   readonly waiters: Waiters;
-  /** Whether an executor needs a place to resume, or one must end. */
+  /** Whether an executor waits to resume, or one must end. */
   readonly isCrowded: () => boolean;
   /** Jobs may need other executors now. */
   readonly changed: () => void;
 }
 
+/**
+ * Queues short and steady jobs inside busy executors, which then need not sleep between them.
+ *
+ * An executor prefetches while it runs such a job. It takes the next one of its flow without a new decision of the pool, which only steady
+ * jobs get again with each sample. A job only waits behind its own flow and map, and only while no other request waits for an executor.
+ * Otherwise all jobs wait in the pool's fair queue.
+ *
+ *     send     puts a job into a prefetching executor, behind the running job
+ *     began    a job has its executor, which prefetches from now on
+ *     recall   the executor stops prefetching, and the jobs that wait in it return to the pool
+ */
 export class JobPrefetch {
   readonly #options: JobPrefetchOptions;
   readonly #leaders: Map<PoolEntry, Leader> = new Map();
-  /** The hot executors of each flow, those with the normal priority first. */
+  /** The prefetching executors of each flow, those with the normal priority first. */
   readonly #flows: Map<string, PoolEntry[]> = new Map();
 
   constructor(options: JobPrefetchOptions) {
     this.#options = options;
   }
 
-  /** Whether anybody waits who has no hot executor to wait for. */
+  /** Whether a request waits whose flow has no prefetching executor. */
   get isContended(): boolean {
     const { waiters, isCrowded } = this.#options;
     let others = waiters.size;
@@ -63,7 +64,7 @@ export class JobPrefetch {
     if ((this.#options.waiters.flows.get(flow)?.size ?? 0) <= this.#leaders.size + 1) this.feed();
   }
 
-  /** Sends waiting jobs ahead while there is room, or recalls all if others wait. */
+  /** Prefetches waiting jobs while they fit, or recalls all if others wait. */
   feed(): void {
     const { waiters } = this.#options;
     if (waiters.size === 0 || this.#leaders.size === 0) return;
@@ -88,14 +89,14 @@ export class JobPrefetch {
     return !this.isContended && this.#usable(flow).includes(entry) ? next : undefined;
   }
 
-  /** An executor is free and the line is empty, so no steady job should wait behind another one. */
+  /** An executor is free and no job waits in the pool, so no steady job should wait behind another one. */
   spread(): void {
     for (const [entry, { isSteady }] of this.#leaders) if (isSteady && depthOf(entry) > 0) this.recall(entry);
   }
 
   began(entry: PoolEntry, { flow, job, pace, stats, isSent }: Waiter): void {
     const wasPrefetching = this.#leaders.has(entry);
-    // A job may get its turn during a recall, which must not undo the cooling.
+    // A job may begin during a recall, which must not restart the prefetching.
     if (job === undefined || entry.executor?.prefetched === undefined || (isSent && !wasPrefetching)) return;
     const isSteady = stats?.isSteady === true;
     if ((pace === 'long' && !isSteady) || job.isHeld?.() === true) return this.recall(entry);
@@ -118,7 +119,7 @@ export class JobPrefetch {
     this.#options.changed();
   }
 
-  /** Returns whether the executor was hot. */
+  /** Returns whether the executor was prefetching. */
   remove(entry: PoolEntry): boolean {
     const flow = this.#leaders.get(entry)?.flow;
     if (flow === undefined) return false;
@@ -136,12 +137,12 @@ export class JobPrefetch {
     return excess > 0 ? own.slice(0, Math.max(1, own.length - excess)) : own;
   }
 
-  /** Whether the decision for the long job before this one still holds. Other flows would lose their turns, even those with hot executors. */
+  /** Whether the decision for the long job before this one still holds. Other flows would be starved, even those with prefetching executors. */
   #isUnchanged({ stats }: Waiter): boolean {
     return stats !== undefined && !stats.isSampling && this.#options.waiters.flows.size === 1;
   }
 
-  /** How many may wait in an executor with this one. Of steady jobs, one for each executor stays in the line, since a recall costs more than it saves. */
+  /** How many may wait in an executor with this one. Of steady jobs, one for each executor stays in the pool, since a recall costs more than it saves. */
   #depthFor(waiter: Waiter, queued: number): number {
     if (waiter.pace === 'short') return Infinity;
     return queued > this.#leaders.size && this.#isUnchanged(waiter) ? (waiter.stats?.depth ?? 0) : 0;

@@ -49,9 +49,9 @@ export interface LaunchOptions extends ReuseOptions {
    * with two processors, three starts at once would delay the executor's.
    */
   readonly meanwhile?: () => void;
-  /** What jobs print goes to standard error, because standard output is for machines. @internal */
+  /** The output of jobs goes to standard error, because standard output is for machines. @internal */
   readonly keepsStdout?: boolean;
-  /** What jobs get as `ctx.dataDir`. Default: `dataDir`. @internal */
+  /** The value of `ctx.dataDir`. Default: `dataDir`. @internal */
   readonly filesDir?: string | undefined;
   /** The error when a job asks for that. @internal */
   readonly filesRefusal?: string | undefined;
@@ -77,7 +77,7 @@ export interface ServiceOptions {
   readonly suspension?: Suspension | undefined;
 }
 
-/** Executors of plain actors stand still while the copy's lease has lapsed. Mostly nobody takes over, and a kill would lose their state. @internal */
+/** Executors of plain actors stand still while the copy's lease has lapsed. Usually no other copy takes over, and a kill would lose their state. @internal */
 export interface Suspension {
   readonly concerns: (task: RunMessage) => boolean;
   /** The listener learns for how many more ms the lease holds. */
@@ -96,7 +96,7 @@ const startsPerCache = 64;
 /** Bounds the length of a warning and the number of their keys, since user code can write to an executor's socket. */
 const warningBound = 1_000;
 
-/** Starts executors, each with its directory, its process and its reaper. */
+/** Starts and cleans up the executor processes of a pool: their directories, their cgroups, and the reaper that watches them. */
 export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #options: LaunchOptions;
   readonly #tools: Tools;
@@ -153,7 +153,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   /**
-   * Locks the data directory, and ends what an earlier node has left there.
+   * Locks the data directory, and ends the processes that an earlier node has left there.
    * @throws ClusterError `bad_options` if a running node uses the directory.
    */
   static async open(options: LaunchOptions, tools: Tools): Promise<Launcher> {
@@ -231,7 +231,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const { dataDir, filesDir = dataDir, filesRefusal } = this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
-    // It may be gone already, and then nobody would tell the reaper to forget it.
+    // It may be gone already, and then the reaper would never be told to forget it.
     if (executor.ending) return;
     await this.#reaper().watch(executor.tree, this.#dir(executor.id));
     if (executor.ending) return;
@@ -269,7 +269,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#reaper().forget(pid);
     const imprint = this.#imprints.get(id);
     this.#imprints.delete(id);
-    // Whoever waits for the executor's end hears of it first.
+    // Callers that wait for the executor's end are notified first.
     await new Promise<void>((resolve) => this.#tools.clock.soon(resolve));
     await Promise.all([removeGroups(tree, this.#tools.clock), this.#remove(this.#dir(id)), this.#drop(imprint)]);
   }

@@ -27,11 +27,11 @@ export interface IncarnationOptions extends CleanUpTools {
 }
 
 /**
- * One run of a node in its data directory. It is locked while the scratch directory exists and its process lives. After
- * a crash, the directory remains, and its name tells the next run which processes to end.
+ * One lifetime of a node in its data directory. The directory is locked while the scratch directory exists and its process lives. After
+ * a crash, the directory remains, and its name tells the next incarnation which processes to end.
  */
 export interface Incarnation {
-  /** In the environment of all its processes: `<node>/<64 random bits>`, unique to this run. */
+  /** In the environment of all its processes: `<node>/<64 random bits>`, unique to this incarnation. */
   readonly mark: string;
   /** The working directory of its executors. */
   readonly scratch: string;
@@ -54,11 +54,11 @@ const killTimeoutMs = 5_000;
 /** A file in the scratch directory of a node that SIGHUP does not reload. Only a `muster-worker` listens for `muster:end`. */
 const embeddedMark = 'embedded';
 
-/** For a node that may give way, 50 ms apart. */
+/** How often a node checks whether a rival for its directory has given way, 50 ms apart. */
 const maxPolls = 10;
 
 /**
- * Locks the data directory, and ends the processes of previous runs.
+ * Locks the data directory, and ends the processes of previous incarnations.
  * @throws ClusterError `bad_options` if a running node uses the directory.
  */
 export async function beginIncarnation({
@@ -90,7 +90,7 @@ export async function beginIncarnation({
 
 /**
  * Each node first creates its own directory, then looks for others. If two start together, at least one sees the other. If both do, the
- * one with the later name gives way, and the other one looks again.
+ * one with the later name gives way, and the other one checks again.
  * @throws ClusterError `bad_options` if a running node uses the directory.
  */
 async function endedIncarnations(dataDir: string, name: string): Promise<ScratchName[]> {
@@ -155,7 +155,7 @@ async function findRunning(traces: readonly ScratchName[]): Promise<ScratchName 
   return undefined;
 }
 
-/** Ends all processes of a previous run, and removes its scratch directory. */
+/** Ends all processes of a previous incarnation, and removes its scratch directory. */
 async function cleanUp(scratch: string, { name }: ScratchName, { treeKiller, warn }: CleanUpTools): Promise<void> {
   if (!(await isDoneWithin(killAll(name, treeKiller), { ms: killTimeoutMs, clock: systemClock, holdsProcess: true })))
     return warn(`Processes of a previous node in ${scratch} do not end; the next start tries again.`);

@@ -8,15 +8,10 @@ import { JobCpuUsage } from './run.ts';
 import { tuning } from './tuning.ts';
 import type { Waiter, Waiters } from './waiters.ts';
 
-// The rule of growth: a job waits while the running ones need all processors, unless its flow needs next to none.
-//
-// A flow is the jobs of one client, lane, priority and name. Short jobs of all names are one flow. `JobCpuUsage` says what a job needs: nothing
-// while it sleeps or waits for its children, and nothing once it has computed for long. So jobs that wait for each other all get to run.
-
 /** No process is worth starting for less than this part of a processor. */
 const slack = 0.3;
 
-/** Time between two looks in ms: at most while jobs wait, and while none does. */
+/** Time between two polls in ms: at most while jobs wait, and while none does. */
 const pauseMs = { pressed: 100, calm: 250 };
 
 const { pollMs, reportMs } = tuning;
@@ -37,13 +32,20 @@ export interface CpuAdmissionOptions {
   readonly report: () => void;
 }
 
-/** What running jobs use. */
+/** The total need of running jobs. */
 interface CpuUse {
   processors: number;
   /** Functions that count towards `maxWaitingPerProcessor`. */
   functions: number;
 }
 
+/**
+ * Tracks the processor use of exclusive jobs, and tells the pool which waiting jobs may start. A job waits while the running ones need all
+ * processors, unless its flow needs next to none.
+ *
+ * A flow is the jobs of one client, lane, priority and name. Short jobs of all names are one flow. `JobCpuUsage` says how much a job needs:
+ * nothing while it sleeps or waits for its children, and nothing once it has computed for long. So jobs that wait for each other all get to run.
+ */
 export class CpuAdmission {
   /** The processors that this node may use now. */
   processors: number;
@@ -52,7 +54,7 @@ export class CpuAdmission {
   readonly #stats: Map<string, JobStats> = new Map();
   readonly #usages: Map<PoolEntry, JobCpuUsage> = new Map();
   #next: { readonly at: number; readonly timer: Timer } | undefined;
-  /** Whether jobs have waited since the last look. */
+  /** Whether jobs have waited since the last poll. */
   #isPressed = false;
   #canPrefetch = false;
   #hasHinted = false;
@@ -127,7 +129,7 @@ export class CpuAdmission {
     return this.#options.waiters.requests.filter((request) => !unserved.has(request));
   }
 
-  /** Number of further executors for the jobs that wait inside others, beyond those for the line. */
+  /** Number of further executors for the jobs that wait inside others, beyond those for the pool's queue. */
   get lacking(): number {
     const prefetched = this.#prefetched;
     if (prefetched === 0) return 0;
@@ -210,7 +212,7 @@ export class CpuAdmission {
     return stats;
   }
 
-  /** The pace of this run's name has changed, and with it the flow. */
+  /** The pace of this job's name has changed, and with it the flow. */
   #reclassify({ waiter: { name } }: JobCpuUsage): void {
     const { waiters, changed } = this.#options;
     for (const { waiter } of this.#usages.values()) if (waiter.name === name) this.classify(waiter);

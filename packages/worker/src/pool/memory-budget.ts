@@ -8,16 +8,16 @@ export interface Memory {
   readonly nodes: number;
   /** Whether the number of spares was chosen. Then they are kept as long as they fit at all. */
   readonly keepsSpares?: boolean;
-  /** What these nodes, their executors and their service use. Undefined: that cannot be measured now. */
+  /** The memory use of these nodes, their executors and their service. Undefined: that cannot be measured now. */
   used(): number | undefined;
-  /** What an executor and its programs use. */
+  /** The memory use of an executor and its programs. */
   of(entry: PoolEntry): number | undefined;
 }
 
 /** The pool fills this part of the limit, since jobs need memory while they run. Up to `full`, it serves those that cannot wait for long. */
 const marks = { normal: 0.75, full: 0.9 };
 
-/** What a job has taken counts for this part at the next measurement, which may fall between its peaks. */
+/** A job's size decays by this factor with the next measurement, which may fall between its peaks. */
 const fading = 0.9;
 
 /** For how many ms a measurement may forbid a start, and allow one. */
@@ -26,14 +26,14 @@ const holdsMs = { forbids: 500, allows: 50 };
 interface Reading {
   readonly at: number;
   readonly used: number;
-  /** What running jobs may still grow. */
+  /** By how much running jobs may still grow. */
   readonly growth: number;
   /** The size of the largest job. */
   readonly largest: number;
   readonly entries: number;
 }
 
-/** Says how many more executors fit, by what the present ones really take. */
+/** Tells the pool how many more executors fit into the memory, by measuring the present ones. */
 export class MemoryBudget {
   readonly #clock: Clock;
   readonly #memory: Memory;
@@ -66,7 +66,7 @@ export class MemoryBudget {
     return this.#reading === undefined ? Infinity : this.#capacityBy(this.#reading, names, isUrgent);
   }
 
-  /** Whether any job may be too large for what was last found free. */
+  /** Whether any job may be too large for the memory that was last found free. */
   get isTight(): boolean {
     const reading = this.#reading;
     return reading !== undefined && reading.used + reading.growth + reading.largest > marks.full * this.#memory.limit;

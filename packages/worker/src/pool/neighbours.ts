@@ -6,17 +6,17 @@ export interface LocalNodes {
   /** The process of the service. */
   readonly service: number;
   readonly count: number;
-  /** This node's place among them, from 0. */
+  /** This node's position among them, from 0. */
   readonly index: number;
-  /** Where each says how many processors it needs. */
+  /** The file in which each says how many processors it needs. */
   readonly file: string;
 }
 
-/** What the nodes say to each other. */
+/** The processor needs that local nodes publish to each other. */
 export interface Board {
   /** Says how many processors this node needs. */
   write(need: number): void;
-  /** The sum of what the others have said within so many ms. */
+  /** The sum of the needs that the others have published within so many ms. */
   read(withinMs: number): number;
 }
 
@@ -24,7 +24,7 @@ export interface Board {
 const everyMs = 50;
 const holdsMs = 250;
 
-/** Divides the processors among local nodes. Each has an equal part, and may use what the others leave. */
+/** Divides the processors among local nodes. Each has an equal part, and may use the processors that the others leave. */
 export class CpuShares {
   /** The processors that this node may use. */
   share: number;

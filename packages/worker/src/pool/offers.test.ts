@@ -64,7 +64,7 @@ describe('An idle user of an executor', () => {
   });
 });
 
-it("Muster's own actors share one executor, which leaves the last one to jobs and ends with them", async () => {
+it('Built-in actors share one executor, which leaves the last one to jobs and ends with them', async () => {
   const b = await PoolBench.open({ limits: { executors: 1, shared: 4 }, spares: 1 });
   const acquire = async () => b.pool.acquire({ kind: 'builtin', incarnation: 'actors runs', willOffer: () => false });
   const first = acquire();
@@ -77,7 +77,7 @@ it("Muster's own actors share one executor, which leaves the last one to jobs an
   expect(b.pool.size).toBe(1);
 });
 
-it("A job is not refused while one of Muster's own actors waits for its process", async () => {
+it('A job is not refused while a built-in actor waits for its process', async () => {
   const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
   const all = Promise.allSettled([
     b.acquire('builtin', 'actor 1'),
@@ -88,7 +88,7 @@ it("A job is not refused while one of Muster's own actors waits for its process"
   expect((await all).map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'fulfilled']);
 });
 
-describe("With more of Muster's own actors than there are places beside the maximum,", () => {
+describe('With more built-in actors than may run beside the maximum,', () => {
   /** Eight busy ones on a node with one executor. An idle one ends 10 ms after a request. */
   async function eight() {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });

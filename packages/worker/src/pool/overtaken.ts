@@ -2,10 +2,10 @@ import type { Clock } from '@muster/rexi';
 import { isForActor } from './requests.ts';
 import type { Waiter } from './waiters.ts';
 
-/** How long a turn lasts at most after its first call, in ms. An actor that waited for many long calls could not start in time. */
+/** How long calls go first after the first of them was served, in ms. An actor that waited for many long calls could not start in time. */
 const precedenceMs = 1_000;
 
-/** The calls that waited when an actor last got a new executor. It is their turn now, or busy actors would take every new one. */
+/** Keeps actors from starving calls. The calls that waited when an actor last got a new executor go before the next actor. */
 export class StarvationGuard {
   readonly #clock: Clock;
   #calls: readonly Waiter[] = [];

@@ -10,11 +10,11 @@ import { keptFolder } from '../imprint/own-build.ts';
 /** Delay before a node copies its build, in ms, because other things are more urgent at its start. */
 const copyDelayMs = 1_000;
 
-/** The least time between two looks for a new installation, in ms. */
+/** The minimum time between two checks for a new installation, in ms. */
 const pollMs = 100;
 
 /**
- * The modules from which executors and reapers start: the installed ones, or a copy after another build was installed.
+ * Provides the module files from which executors and reapers start: the installed ones, or a copy after another build was installed.
  */
 export class RuntimeFiles {
   readonly #scratch: string;
@@ -26,7 +26,7 @@ export class RuntimeFiles {
   #root: string | undefined;
   readonly #beginning = installedBeginning();
   #polledAt = -Infinity;
-  #hasTold = false;
+  #wasReplaced = false;
 
   /** `dials`: the node may have peers. */
   constructor(scratch: string, clock: Clock, dials: boolean = true) {
@@ -57,14 +57,14 @@ export class RuntimeFiles {
     return this.#kept.pathIn(this.#root, module);
   }
 
-  /** True once, after another build was installed. It is asked for each job, so it looks at one file, which names its build. */
+  /** True once, after another build was installed. It is asked for each job, so it reads only one file, which names its build. */
   wasReplaced(): boolean {
     const now = this.#clock.now();
-    if (this.#hasTold || this.#kept === undefined || now - this.#polledAt < pollMs) return false;
+    if (this.#wasReplaced || this.#kept === undefined || now - this.#polledAt < pollMs) return false;
     this.#polledAt = now;
     // While the file is away or half written, the same build may come back, and executors that have loaded their packages can go on.
-    this.#hasTold = !this.#beginning.startsWith(installedBeginning());
-    return this.#hasTold;
+    this.#wasReplaced = !this.#beginning.startsWith(installedBeginning());
+    return this.#wasReplaced;
   }
 
   #write(kept: PinnedBuild): string {

@@ -2,17 +2,17 @@ import type { PoolEntry } from './pool-slot.ts';
 import type { PoolRequest } from './requests.ts';
 import type { Limits } from './slots.ts';
 
-/** Up to this number of executors of Muster's own actors, the idle ones do not count either. */
+/** Up to this number of executors of built-in actors, the idle ones do not count either. */
 const uncounted = 8;
 
-/** Number of busy executors of Muster's own actors at which no further one starts, so that memory stays bounded. */
+/** Number of busy executors of built-in actors at which no further one starts, so that memory stays bounded. */
 export function maxBusy({ executors }: Limits): number {
   return uncounted + executors;
 }
 
 /**
- * Decides which executors of Muster's own actors count towards the maximum. A busy one never does. An idle one that counts ends
- * when a job needs its place.
+ * Bounds the executors of built-in actors, and decides which of them count towards the maximum. A busy one never does. An idle one that counts ends
+ * when a job needs the capacity.
  */
 export class BuiltinActorQuota {
   readonly #entries: Set<PoolEntry> = new Set();

@@ -4,7 +4,7 @@ import type { Clock, ExecutorState } from '@muster/rexi';
 import type { PoolEntry } from './pool-slot.ts';
 import { stateOf } from './pool-slot.ts';
 
-/** Time between two looks at the memory of all executors, in ms. Each look reads several files for each process. */
+/** Time between two samples of the memory of all executors, in ms. Each sample reads several files for each process. */
 const memoryEveryMs = 5_000;
 
 const states: readonly ExecutorState[] = ['starting', 'free', 'idle', 'busy', 'ending'];
@@ -36,12 +36,12 @@ export class PoolMetrics {
     this.#starts.observe(this.#clock.now() - since);
   }
 
-  /** The executor accepts no more jobs. If the pool wanted that, its slot is ending already. */
+  /** The executor accepts no more jobs. If the pool wanted that, its entry is ending already. */
   ended({ state }: PoolEntry, killed: boolean): void {
     this.#ends.of(state.is === 'ending' ? 'unneeded' : killed ? 'killed' : 'died').add();
   }
 
-  /** An executor reports what its jobs have counted. It belongs to the metrics of this process. */
+  /** An executor reports the metrics of its jobs. They belong to the metrics of this process. */
   counted(entry: PoolEntry, growth: string): void {
     addGrowth(shared, growth, entry);
   }
@@ -57,7 +57,7 @@ export class PoolMetrics {
     let bytes = 0;
     for (const { executor } of entries) {
       bytes += executor?.usage()?.memory ?? 0;
-      executor?.count?.(); // Its answer is part of the next look.
+      executor?.count?.(); // Its answer is part of the next sample.
     }
     this.#memory = { at: now, bytes };
     return bytes;

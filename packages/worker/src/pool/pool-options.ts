@@ -23,14 +23,14 @@ export interface PoolOptions extends LaunchOptions {
   readonly localNodes?: LocalNodes | undefined;
   /** Unless `limits.executors` is given, so many functions run at once for each processor, however little they compute. @internal */
   readonly maxWaitingPerProcessor?: number | undefined;
-  /** The usual start options of executors. Default: no limits. */
+  /** The default spawn limits of executors. Default: no limits. */
   readonly spawnLimits?: SpawnLimits;
   /** How long the jobs module may take to load, in ms. Default: 30,000. */
   readonly loadTimeout?: number;
   readonly clock?: Clock;
   /** Receives warnings. Default: standard error. */
   readonly warn?: (line: string) => void;
-  /** Where the pool counts. Default: its own. */
+  /** The registry for the pool's metrics. Default: its own. */
   readonly metrics?: Registry;
 }
 
@@ -51,7 +51,7 @@ export interface PoolSettings extends Pick<ReuseOptions, 'leftovers'> {
   readonly maxWaitingPerProcessor?: number | undefined;
   /** Whether the service that has started this node has died. Default: no. */
   readonly isOrphaned?: (() => boolean) | undefined;
-  /** Whether it outlives its clients, so that what their jobs have left must be ended for them. Default: no. */
+  /** Whether it outlives its clients, so that their jobs' leftovers must be ended for them. Default: no. */
   readonly outlivesClients?: boolean;
   readonly spawnLimits?: SpawnLimits;
   readonly loadTimeout: number;
@@ -78,7 +78,7 @@ export function poolSettings({
   return { limits: { executors, shared, ...limits }, spares, loadTimeout, starts };
 }
 
-/** What decides when executors end. */
+/** The settings that decide when executors end. */
 export function endSettings({
   leftovers = startDefaults.leftovers,
   localNodes,
@@ -89,7 +89,7 @@ export function endSettings({
   return { leftovers, isOrphaned, outlivesClients: service === undefined };
 }
 
-/** What bounds the growth of a pool on this machine. A given number of executors replaces all but the processors. */
+/** The settings that bound the growth of a pool on this machine. A given number of executors replaces all but the processors. */
 export function growthSettings({
   limits,
   spares,

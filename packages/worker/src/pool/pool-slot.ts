@@ -15,7 +15,7 @@ export interface PooledExecutor extends Executor {
   readonly aborted: number;
   /** Whether it has tasks, and all of them were aborted. */
   readonly leaving: boolean;
-  /** The jobs that wait inside it. Undefined: it takes none ahead. */
+  /** The jobs that wait inside it. Undefined: it does not prefetch. */
   readonly prefetched?: Pick<PrefetchedTasks<Waiter>, 'size' | 'add' | 'recall'> | undefined;
   /** Whether a large value is on its way to it or from it. It may sleep meanwhile, although its job does not. */
   readonly isTransferring?: boolean;
@@ -30,7 +30,7 @@ export interface PooledExecutor extends Executor {
   times?(): ProcessorTimes | undefined;
   /** Lowers its priority for good. Undefined: all executors keep theirs. */
   readonly lower?: (() => void) | undefined;
-  /** Asks for what it counts, from now on. Absent: it counts nothing. */
+  /** Asks it to report its metrics from now on. Absent: it has none. */
   count?(): void;
 }
 
@@ -39,15 +39,15 @@ export interface ExecutorListener {
   /** `unkept`: why the module's files could not be copied, if that was requested. */
   loaded(jobs: readonly JobEntry[], unkept?: string): void;
   broken(message: string, stack: string): void;
-  /** `next`: the job that was sent ahead, and whose turn has come with this verdict. */
+  /** `next`: the prefetched job that begins with this report. */
   fit(verdict: Verdict, why: string, next?: Waiter): void;
   /** How long its job took. This comes before `fit`. */
   timed(fit: ReuseReport): void;
   /** No job should wait for this executor now: its job `asks` the agent for something, or the agent has `interrupted` it. */
   delayed(why: 'asks' | 'interrupted'): void;
-  /** These jobs were sent ahead, and will never begin there. */
+  /** These jobs were prefetched, and will never begin there. */
   returned(waiters: readonly Waiter[]): void;
-  /** These jobs were sent ahead. The executor is gone, and its output does not tell whether they have run. */
+  /** These jobs were prefetched. The executor is gone, and its output does not tell whether they have run. */
   lost(waiters: readonly Waiter[], cause: string): void;
   /** Stores, logs and streams of its jobs have counted something. Code of users may have sent this. */
   counted?(growth: string): void;
@@ -80,7 +80,7 @@ export interface ExecutorSource<E extends PooledExecutor = PooledExecutor> {
   close(): Promise<void>;
 }
 
-/** A place for one executor. */
+/** The pool's record of one executor, from before its process starts until it is gone. */
 export class PoolEntry implements Entry {
   state: Entry['state'] = { is: 'starting' };
   acceptsJobs = true;
@@ -89,12 +89,12 @@ export class PoolEntry implements Entry {
   /** It is to be replaced as soon as fewer others are. */
   awaitsReplacement = false;
   hasRunJobs = false;
-  /** Work goes on in it that must not, so it has little time for its exit. */
+  /** It has leaked work, so it gets a short exit timeout. */
   isUnclean = false;
   /** The clients whose jobs may have left something that stays. */
   readonly clients: Set<string> = new Set();
   isLowered = false;
-  /** Whether it computed when `Priorities` last looked at it. */
+  /** Whether it computed when `Priorities` last polled it. */
   wasComputing = false;
   /** The name of the exclusive job that it was last lent to. */
   job: string | undefined;
@@ -104,7 +104,7 @@ export class PoolEntry implements Entry {
   verdict: Verdict | undefined;
   /** The reason that came with it. */
   why = '';
-  /** Those who wait until nothing of its last job is left. */
+  /** Callbacks for when nothing of its last job is left. */
   awaited: (() => void)[] | undefined;
   idleSince = 0;
   /** When it must be idle after its latest job. Undefined: no timer watches that. */
@@ -133,7 +133,7 @@ export class PoolEntry implements Entry {
   }
 
   get offered(): boolean {
-    // To end one that does not count would make no room.
+    // Ending one that does not count would free no capacity.
     return !this.isBuiltin && this.rests;
   }
 

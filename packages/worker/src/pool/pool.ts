@@ -43,8 +43,8 @@ const settleTimeoutMs = 1_000;
 /** A stream without a shard may be a feed, which never ends. Other streams wait for its executor for so many ms. */
 const feedMs = 3_000;
 
-/** For a request that was served at once. */
-const unheard: Waiter['receiver'] = { granted: () => undefined, refused: () => undefined };
+/** For a request that does not wait. */
+const noReceiver: Waiter['receiver'] = { granted: () => undefined, refused: () => undefined };
 
 /**
  * Starts a pool of executors with its reaper. Resolves when the first executor has loaded the jobs module and reported its
@@ -68,7 +68,10 @@ export async function startPool(options: PoolOptions): Promise<Executors> {
   }
 }
 
-/** Assigns executors to jobs, and reuses or ends them afterwards. `ExecutorSpawner` adds as many as `Demand` asks for. */
+/**
+ * Lends executors to the jobs and actors of a node, and reuses or ends them afterwards. `decide` says which executor a request gets.
+ * `ExecutorSpawner` starts as many as `Demand` asks for.
+ */
 export class Pool<E extends PooledExecutor = PooledExecutor> implements Executors {
   readonly #settings: PoolSettings;
   readonly #launcher: ExecutorSource<E>;
@@ -179,7 +182,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   acquire(wanted: ExecutorRequest, getSignal?: () => AbortSignal): Executor | Promise<Executor> {
     const request = this.#complete(wanted);
     if (!this.#admits(request)) return Promise.reject(this.#spawner.unavailable('The node is closing.'));
-    const measured = request.kind === 'generator' ? this.#waiterFor(request, unheard) : undefined;
+    const measured = request.kind === 'generator' ? this.#waiterFor(request, noReceiver) : undefined;
     const decision = this.#decide(request, 'arrival', measured);
     if (decision.do === 'take') {
       const { entry } = decision;
@@ -306,7 +309,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     else this.#prefetch.recall(entry);
   };
 
-  /** Jobs that were sent ahead wait here again, before the later ones of their flow. */
+  /** Recalled jobs wait here again, before the later ones of their flow. */
   #returned(waiters: readonly Waiter[]): void {
     const later = [...(this.#waiters.flows.get(waiters[0]?.flow ?? '-') ?? [])];
     for (const waiter of later) this.#waiters.remove(waiter);
@@ -471,7 +474,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     });
   }
 
-  /** Gives the executor to a job without a turn in the line. */
+  /** Gives the executor to a job that bypasses the queue. */
   #grant(entry: PoolEntry, waiter: Waiter): void {
     const { request, receiver, isSent } = waiter;
     if (!isSent) this.#waiters.remove(waiter);
@@ -566,7 +569,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return {
       loaded: (table, unkept) => this.#loaded(entry, table, unkept),
       broken: (message, stack) => this.#spawner.broken(entry, message, stack),
-      fit: (verdict, why, next) => (next === undefined ? this.#fit(entry, verdict, why) : this.#goOn(entry, next)),
+      fit: (verdict, why, next) =>
+        next === undefined ? this.#fit(entry, verdict, why) : this.#grantPrefetched(entry, next),
       timed: (fit) => this.#cpu.timed(entry, fit),
       delayed: (why) => (why === 'asks' ? this.#prefetch.stuck(entry) : this.#prefetch.recall(entry)),
       returned: (waiters) => this.#returned(waiters),
@@ -597,7 +601,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** Executors could not load the parts of Muster that they have not used yet. New ones start from the kept files. */
   #leaveInstalledBuild(): void {
-    // Those of queues and runs never end, so they would leave no room to replace the others.
+    // Those of queues and runs never end, so they would leave no capacity to replace the others.
     const old = [...this.#entries].filter(({ isBuiltin }) => !isBuiltin);
     this.#stopReusing(old);
     for (const entry of old) if (entry.state.is === 'shared') this.#replace(entry);
@@ -611,8 +615,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     }
   }
 
-  /** Its job has left nothing behind, and the one that was sent behind it has its turn. */
-  #goOn(entry: PoolEntry, next: Waiter): void {
+  /** Its job has left nothing behind, and the next prefetched one begins. */
+  #grantPrefetched(entry: PoolEntry, next: Waiter): void {
     this.#cleaned(entry);
     this.#grant(entry, next);
   }
@@ -651,7 +655,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Its job has ended. It is reused if the job left nothing behind. */
   #settle(entry: PoolEntry): void {
     entry.state = { is: 'settling' };
-    // Even in a spoiled executor, a job that was sent ahead may have begun.
+    // Even in an executor that accepts no jobs, a prefetched one may have begun.
     const isDecided =
       entry.verdict !== undefined || (!entry.acceptsJobs && (entry.executor?.prefetched?.size ?? 0) === 0);
     if (isDecided) return this.#settled(entry);
@@ -744,7 +748,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#reviewActors();
   }
 
-  /** An actor may have waited for a place that is no longer offered, or was beyond the maximum. It must be refused, to look elsewhere. */
+  /** An actor may have waited for an executor that is no longer offered, or was beyond the maximum. It must be refused, so that it tries elsewhere. */
   #reviewActors(): void {
     if (this.#hasWaitingActor) this.#serveSoon();
   }

@@ -2,10 +2,10 @@ import type { Timer } from '@muster/rexi';
 import type { PoolSettings } from './pool-options.ts';
 import type { PoolEntry } from './pool-slot.ts';
 
-/** Time between looks in ms. They are rare while no job begins or computes, and where each of them starts a program. */
+/** Time between polls in ms. They are rare while no job begins or computes, and where each of them starts a program. */
 const pollMs = { often: 100, rarely: 1_000 };
 
-/** Where the system does not say whether a process is runnable, it computes if it uses so much processor time between looks. */
+/** Where the system does not say whether a process is runnable, it computes if it uses so much processor time between polls. */
 const computingSeconds = 0.03;
 
 /**
@@ -15,7 +15,7 @@ const computingSeconds = 0.03;
 export class Priorities {
   readonly #settings: PoolSettings;
   readonly #entries: ReadonlySet<PoolEntry>;
-  /** The processor time of each executor at its latest look. */
+  /** The processor time of each executor at its latest poll. */
   readonly #cpu: WeakMap<PoolEntry, number> = new WeakMap();
   #next: { readonly ms: number; readonly timer: Timer } | undefined;
   #soonMs: number = pollMs.often;
@@ -58,7 +58,7 @@ export class Priorities {
   #computes(entry: PoolEntry): boolean {
     const usage = entry.executor?.usage();
     if (usage === undefined) return false;
-    // Only Linux tells this, and only there is a look cheap.
+    // Only Linux tells this, and only there is a poll cheap.
     if (usage.isRunnable === undefined) this.#soonMs = pollMs.rarely;
     const used = usage.cpu - (this.#cpu.get(entry) ?? usage.cpu);
     this.#cpu.set(entry, usage.cpu);
@@ -66,7 +66,7 @@ export class Priorities {
   }
 }
 
-/** All nodes wait for Muster's own actors, so those keep their priority. */
+/** All nodes wait for built-in actors, so those keep their priority. */
 function mayLower({ executor, isLowered, isBuiltin }: PoolEntry): boolean {
   return executor?.lower !== undefined && !isLowered && !isBuiltin;
 }

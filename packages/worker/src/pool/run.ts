@@ -10,7 +10,7 @@ const { pollMs, sampleMs, firstSamples } = tuning;
 /** Where the system does not say what runs, a job is judged by its processor time in so many ms. */
 const coarseMs = 100;
 
-/** About what the start of an executor takes on a busy node, in ms. */
+/** About how long the start of an executor takes on a busy node, in ms. */
 const startMs = 250;
 
 /**
@@ -30,7 +30,7 @@ export interface Peers {
   readonly areFewLong: boolean;
 }
 
-/** A job in its own executor, and how much of a processor it needs. That is its name's share until it is late; then it is looked at. */
+/** Estimates how much of a processor one running exclusive job needs: its name's share until it is late, and then by polling its process. */
 export class JobCpuUsage {
   readonly entry: PoolEntry;
   readonly waiter: Waiter;
@@ -41,7 +41,7 @@ export class JobCpuUsage {
   isLong = false;
   /** It may be waiting for a job that has no executor. */
   isOverdue = false;
-  /** When it is worth the next look. */
+  /** When the next poll is due. */
   pollAt: number;
   readonly #since: number;
   readonly #endsBefore: number;
@@ -79,7 +79,7 @@ export class JobCpuUsage {
     return this.#seen?.sleeps === 0 ? 1 : this.stats.share;
   }
 
-  /** An executor also sleeps when its job has just ended, so one look is not enough. */
+  /** An executor also sleeps when its job has just ended, so one poll is not enough. */
   get isAsleep(): boolean {
     return this.#seen !== undefined && this.#seen.sleeps >= 2;
   }

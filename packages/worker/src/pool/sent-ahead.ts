@@ -9,7 +9,7 @@ const max = tuning.prefetch;
 export interface PrefetchedTasksOptions<Item> {
   readonly clock: Clock;
   readonly send: (message: ToExecutor) => void;
-  /** Writes what was sent. Returns whether the kernel has all of it. */
+  /** Writes the buffered messages. Returns whether the kernel has all of it. */
   readonly flush: () => boolean;
   /** Handles all that the executor has written so far. False: that cannot be done. */
   readonly drain: () => boolean;
@@ -18,7 +18,7 @@ export interface PrefetchedTasksOptions<Item> {
 }
 
 /**
- * The tasks that wait inside one executor, as its agent sees them. `Backlog` is the other side, and `test/models/recall.pml` the model.
+ * Keeps the agent's list of the tasks that wait inside one executor, and recalls them. `Backlog` is the other side, and `test/models/recall.pml` the model.
  *
  * The agent alone decides. A task belongs to the executor once the agent has read a clean verdict on the task before it. Until then it
  * can be recalled, even while a job blocks the executor:
@@ -32,10 +32,10 @@ export class PrefetchedTasks<Item> {
   readonly #options: PrefetchedTasksOptions<Item>;
   readonly #waiting: { readonly item: Item; readonly id: number; readonly bytes: number }[] = [];
   #bytes = 0;
-  /** The task whose turn has come last. */
+  /** The latest task that was allowed to begin. */
   #due: number | undefined;
   #isBehindLarge = false;
-  /** Those who wait for the running recall. Undefined: there is none. */
+  /** Callbacks for the end of the running recall. Undefined: there is none. */
   #recall: (() => void)[] | undefined;
 
   constructor(options: PrefetchedTasksOptions<Item>) {
@@ -46,7 +46,7 @@ export class PrefetchedTasks<Item> {
     return this.#waiting.length;
   }
 
-  /** Sends a task ahead. False: there is no room for it now. */
+  /** Sends a task to wait in the executor. False: it does not fit now. */
   add(task: Task, item: Item): boolean {
     const bytes = bytesOf(task);
     if (this.#recall !== undefined || this.#isBehindLarge || bytes > max.bytesOfOne) return false;
@@ -63,7 +63,7 @@ export class PrefetchedTasks<Item> {
     return task.id === this.#due;
   }
 
-  /** A verdict was read. Returns the task whose turn has come with it. */
+  /** A verdict was read. Returns the task that begins with it. */
   next(verdict: Verdict): Item | undefined {
     if (this.#waiting.length === 0) return undefined;
     // After any other verdict, the executor stops by itself.
@@ -77,7 +77,7 @@ export class PrefetchedTasks<Item> {
     return next.item;
   }
 
-  /** Takes back all tasks whose turn has not come. `then` follows in this turn or the next, even if the recall takes longer. */
+  /** Takes back all tasks that have not begun. `then` follows in this tick or the next, even if the recall takes longer. */
   recall(then?: () => void): void {
     const { clock, send, flush } = this.#options;
     if (this.#waiting.length === 0) return then?.();

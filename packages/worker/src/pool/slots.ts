@@ -23,16 +23,16 @@ export type EntryState =
   | { readonly is: 'shared'; readonly incarnation: string; tasks: number; readonly retired: boolean }
   | { readonly is: 'ending' };
 
-/** A place for one executor. */
+/** The facts about one executor on which the pool's rules depend. */
 export interface Entry {
   state: EntryState;
-  /** Its start options, as returned by `keyOf`. */
+  /** Its spawn limits, as returned by `keyOf`. */
   readonly spawnKey: string;
   /** False: it ends after its running jobs. */
   acceptsJobs: boolean;
-  /** It was spoiled while it had shared jobs, which may run for long. Another executor has its place. Default: no. */
+  /** It stopped accepting jobs while it had shared ones, which may run for long. It no longer counts. Default: no. */
   readonly isReplaced?: boolean;
-  /** It runs Muster's own actors, beside the maximum. Default: no. */
+  /** It runs built-in actors, beside the maximum. Default: no. */
   readonly isBuiltin?: boolean;
   /** Default: no. */
   readonly hasRunJobs?: boolean;
@@ -68,8 +68,8 @@ export interface Limits {
 }
 
 /**
- * Places beyond the maximum. Calls get one while actors that cannot be stopped have all others, or leave them to shared jobs, which
- * may never end either. An executor that will not count anyway gets one to start in, unless it can wait for a place.
+ * Number of executors that may start beyond the maximum. Calls get one while actors that cannot be stopped have all others, or leave them to shared jobs, which
+ * may never end either. A built-in actor, whose executor will not count anyway, gets one to start in, unless another will be free.
  */
 export function extraCapacity(entries: Iterable<Entry>, waiting: readonly PoolRequest[], limits: Limits): number {
   const all = [...entries];
@@ -129,8 +129,8 @@ function endsByItself({ state, suspended, leaving }: Entry): boolean {
 }
 
 /**
- * Whether all of its jobs wait for jobs that they requested. Then it uses no processor, and another one may run in its
- * place.
+ * Whether all of its jobs wait for jobs that they requested. Then it uses no processor, and another one may run
+ * instead.
  */
 export function isSuspended(entry: Entry): boolean {
   return (
@@ -139,7 +139,7 @@ export function isSuspended(entry: Entry): boolean {
 }
 
 /**
- * Whether a suspended executor may resume: if there is room, or if none of the active ones will be free by itself,
+ * Whether a suspended executor may resume: if there is capacity, or if none of the active ones will be free by itself,
  * because their jobs may wait for this one.
  */
 export function mayResume(entries: Iterable<Entry>, limits: Limits): boolean {

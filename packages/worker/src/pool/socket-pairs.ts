@@ -10,13 +10,13 @@ export interface SocketPair {
   readonly near: Socket;
   /** For the executor, which inherits it. */
   readonly far: Socket;
-  /** Gets what arrives at the near end, and must copy what it keeps. It must not throw. */
+  /** Gets the bytes that arrive at the near end, and must copy what it keeps. It must not throw. */
   take: (bytes: Buffer) => void;
   /** Passes all that has arrived to `take` now, even if the socket is paused. False: some of it may be missing. */
   readonly drain: () => boolean;
 }
 
-/** Node destroys a socket when a write fails, with all that is unread. But the last words of an executor say which jobs have begun. */
+/** Node destroys a socket when a write fails, with all that is unread. But the last messages of an executor say which jobs have begun. */
 class DrainingSocket extends Socket {
   receive: (bytes: Buffer) => void = () => undefined;
   #wasDrained = false;

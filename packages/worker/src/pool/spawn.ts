@@ -23,7 +23,7 @@ export interface SpawnOptions {
   readonly from?: string | undefined;
   /** The path of the executor's own module, `executorModule`, or of a copy. */
   readonly main: string;
-  /** `<node id>/<life>-<number>`, unique; see `Incarnation`. */
+  /** `<node id>/<incarnation>-<number>`, unique; see `Incarnation`. */
   readonly mark: string;
   /** Its scratch directory. */
   readonly cwd: string;
@@ -44,19 +44,19 @@ export interface SpawnOptions {
   readonly guard?: string | undefined;
 }
 
-/** An executor's process with its socket, and what names it for good. */
+/** An executor's process with its sockets, and the process tree that identifies it. */
 export interface Spawned {
   readonly child: ChildProcess;
   /** Its scratch directory. */
   readonly cwd: string;
   readonly socket: Socket;
-  /** Receives what the executor sends, and must copy what it keeps. */
+  /** `take` gets the bytes that the executor sends, and must copy those that it keeps. */
   receive(take: (bytes: Buffer) => void): void;
-  /** See `SocketPair`. Undefined: no jobs are sent ahead on this system. */
+  /** See `SocketPair`. Undefined: no jobs are prefetched on this system. */
   readonly drain: (() => boolean) | undefined;
-  /** Nothing is said there: its end is the executor's, or its watchdog's. */
+  /** Carries no data. It closes when the executor or its watchdog ends. */
   readonly watchdogPipe: Socket;
-  /** For what the executor's main thread asks and waits for. */
+  /** For the blocking requests of the executor's main thread. */
   readonly requestSocket: Socket;
   readonly tree: ProcessTree;
 }
@@ -68,15 +68,15 @@ const resolving = ['--experimental-import-meta-resolve'].filter((flag) =>
 
 const helpers = `--v8-pool-size=${capacity.helpers}`;
 
-/** The URL of what an executor runs. */
+/** The URL of an executor's main module. */
 export const executorModule: string = new URL('../executor/main.js', import.meta.url).href;
 
 /**
  * Starts the process of an executor, in a session and group of its own. It has nothing to run yet.
  *
- * `--disable-proto=throw` is not given: libraries of users still read and write `__proto__`, and would break. What comes
- * over the wire is guarded by the codec instead.
- * @throws the system's error where no process can be had.
+ * `--disable-proto=throw` is not given: libraries of users still read and write `__proto__`, and would break. The codec
+ * guards received values instead.
+ * @throws the system's error if no process can be started.
  */
 export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
   const {
@@ -105,9 +105,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
       ...withFirstPreload(environmentOfJobs(ofService ?? process.env, directory, env), guard),
       [markerName]: mark,
     },
-    // Behind the socket comes the watchdog's:
-    // nothing is said there, and its end, which nobody but the agent holds, is the agent's. The last is for
-    // questions whose answers its main thread waits for.
+    // After the socket come two pipes. The watchdog's carries no data, and closes when the agent ends. The last is for blocking requests.
     stdio: ['ignore', wanted.stdout, 2, pair?.far ?? 'overlapped', 'pipe', 'pipe'],
     ...processes.leading,
   });
@@ -122,7 +120,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     const socket = pair?.near ?? (child.stdio[3] as Socket);
     const receive: Spawned['receive'] = (take) =>
       void (pair === undefined ? socket.on('data', take) : (pair.take = take));
-    quiet(watchdogPipe);
+    ignoreData(watchdogPipe);
     if (ofService !== undefined) for (const held of [child, socket, watchdogPipe, requestSocket]) held.unref();
     try {
       const tree = processes.adopt(child as ChildProcess & { pid: number }, `${markerName}=${mark}`, cwd);
@@ -141,7 +139,7 @@ function heapLimit({ heap }: SpawnLimits): string[] {
   return heap === undefined ? [] : [`--max-old-space-size=${Math.ceil(heap / 2 ** 20)}`];
 }
 
-/** Descriptors beyond the limit, so that who passes it is seen to have done so, and can still be told. */
+/** Descriptors beyond the limit, so that the agent sees a job exceed it, and can still report that. */
 const spareDescriptors = 32;
 
 const shell = '/bin/sh';
@@ -164,14 +162,14 @@ function commandOf(args: readonly string[], { files }: SpawnLimits): [string, ..
   return [shell, '-c', 'ulimit -n "$0" 2>/dev/null; exec "$@"', String(files + spareDescriptors), ...node];
 }
 
-/** A process that nobody could name for good is of no use: it has run nothing yet, so there is nothing else to end. */
+/** Kills a process whose tree could not be identified. It has run nothing yet, so it has no descendants. */
 function discard(child: ChildProcess): void {
   child.kill('SIGKILL');
   for (const end of child.stdio) end?.destroy();
 }
 
-/** What comes there is not heard, but its end is: the agent's side then goes as well. */
-function quiet(pipe: Socket): void {
+/** Discards the pipe's data, and destroys the agent's side when the other side closes. */
+function ignoreData(pipe: Socket): void {
   pipe
     .on('error', () => undefined)
     .once('end', () => pipe.destroy())

@@ -51,15 +51,15 @@ const spareDelayMs = 25;
 const firstSpareDelayMs = 250;
 
 /**
- * Milliseconds between two looks at a start. It holds others up while it computes, since on a machine that has much to do each of them may take
- * seconds, and the longer the more there are; but no longer than for two looks where its jobs module only waits for something.
+ * Time between two checks of a starting executor, in ms. It delays other starts while it computes, since on a busy machine each may take
+ * seconds, and more of them take longer. If its jobs module only waits, it delays them for two checks at most.
  */
 const checkMs = 500;
 
 /** How long an idle executor may take to exit, in ms: usually, and if its service has died or it has work that must end. */
 const exitMs = { normal: 2_500, urgent: 250 };
 
-/** Starts as many executors as needed, as fast as starts succeed. It knows which version of the jobs module they load. */
+/** Starts as many executors as the pool needs, backs off when starts fail, and tracks which version of the jobs module they load. */
 export class ExecutorSpawner<E extends PooledExecutor> {
   readonly #options: ExecutorSpawnerOptions<E>;
   readonly #restarts: Restarts = new Restarts();
@@ -83,7 +83,7 @@ export class ExecutorSpawner<E extends PooledExecutor> {
   }
 
   /**
-   * Starts missing executors. If a job waits, it does so at the end of this turn; otherwise a little later, because
+   * Starts missing executors. If a job waits, it does so at the end of this tick; otherwise a little later, because
    * starting a process blocks the agent for milliseconds, and short jobs may have released their executors by then.
    */
   fill(): void {
@@ -231,7 +231,7 @@ export class ExecutorSpawner<E extends PooledExecutor> {
     await (executor?.retire?.(why, ms) ?? executor?.kill(why));
   }
 
-  /** The executor accepts no more tasks. If nobody had used it yet, its start has failed. */
+  /** The executor accepts no more tasks. If it was never used, its start has failed. */
   ending(entry: PoolEntry, cause: string, killed: boolean): void {
     const { state } = entry;
     if (state.is === 'ending') return;
@@ -317,7 +317,7 @@ export class ExecutorSpawner<E extends PooledExecutor> {
   }
 }
 
-/** Whoever owns the node must notice that new executors run other code from now on, so that warning has a code. */
+/** The node's owner must notice that new executors run other code from now on, so that warning has a code. */
 export function factsOfWarning(line: string): { readonly code?: string } {
   return line.includes(copiesFail) ? { code: 'MUSTER_COPIES' } : {};
 }

@@ -11,19 +11,19 @@ export interface SuspensionsOptions {
   readonly node: string;
   readonly limits: Limits;
   readonly entries: ReadonlySet<PoolEntry>;
-  /** An executor was suspended, so another one may run in its place. */
+  /** An executor was suspended, so another one may run instead. */
   readonly freed: () => void;
   /** An executor has resumed. */
   readonly resumed: () => void;
 }
 
 /**
- * Handles jobs that wait for jobs that they requested. Their executors free their places meanwhile, because a child
+ * Handles jobs that wait for jobs that they requested. Their executors do not count towards the maximum meanwhile, because a child
  * would otherwise wait for its parent forever. They resume before new jobs start.
  */
 export class Suspensions {
   readonly #options: SuspensionsOptions;
-  /** Executors whose children have ended, and which wait for a place. */
+  /** Executors whose children have ended, and which wait for capacity. */
   readonly #returning: Set<() => void> = new Set();
 
   constructor(options: SuspensionsOptions) {
@@ -49,7 +49,7 @@ export class Suspensions {
     return this.#returning.size === 0;
   }
 
-  /** Resumes executors in order while there is room. */
+  /** Resumes executors in order while there is capacity. */
   serve(): void {
     const { entries, limits } = this.#options;
     for (const continueNow of this.#returning) {

@@ -15,7 +15,7 @@ const memoryCheckTime = 1_000;
 export interface IdleEvictorOptions {
   readonly clock: Clock;
   readonly entries: ReadonlySet<PoolEntry>;
-  /** Number of spares per start options. */
+  /** Number of spares per spawn key. */
   readonly spares: (spawnKey: string) => number;
   readonly limits: Limits;
   readonly isMemoryShort: () => boolean;
@@ -62,7 +62,7 @@ export class IdleEvictor {
     const isWarm = ({ idleSince, executor }: PoolEntry): boolean => clock.now() < idleSince + (executor?.warmMs ?? 0);
     const due = this.#unneeded().filter((entry) => timeLeft(entry) <= 0);
     for (const entry of due) if (!isWarm(entry)) end(entry, 'it was not needed for long');
-    // One at a time, since that may be enough. The job that needs the room may be on another node of this machine.
+    // One at a time, since that may be enough. The job that needs the memory may be on another node of this machine.
     const warm = due.find(isWarm);
     if (warm !== undefined && isMemoryShort()) end(warm, 'memory is short');
     const times = this.#unneeded().map((entry) => (timeLeft(entry) > 0 ? timeLeft(entry) : memoryCheckTime));

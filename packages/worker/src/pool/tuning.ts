@@ -8,9 +8,9 @@ export const tuning = {
   steadyShare: 0.85,
   /** So much steady work waits in one executor. It bridges the time in which a busy service gets no processor. */
   prefetchMs: 12,
-  /** What may wait in one executor. All of it fits into the socket, with room for a `hold` behind it. */
+  /** The limits of one executor's queue. All of it fits into the socket, together with a `hold`. */
   prefetch: { tasks: 32, bytes: 49_152, bytesOfOne: 16_384 },
-  /** Time between two looks at a job. Each wakes the agent and reads several files, so a `known` name may be later before the first. */
+  /** Time between two polls of a job. Each wakes the agent and reads several files, so a `known` name may be later before the first. */
   pollMs: { min: 4, known: 50, max: 1_000 },
   /** A name is known after so many samples, since one may be an exception. */
   firstSamples: 4,

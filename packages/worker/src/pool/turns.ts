@@ -7,9 +7,9 @@ export interface FairJobOptions extends QueueAddOptions {
 
 /** The waiting jobs of a client with one priority, oldest first. */
 interface ClientQueue<Item> {
-  /** The last turn of the client. The lowest number is next. */
+  /** When the client was last served. The lowest number is next. */
   served: number;
-  /** Whether the client had a turn recently. */
+  /** Whether the client was served recently. */
   known: boolean;
   readonly jobs: Map<string, Item>;
 }
@@ -26,10 +26,10 @@ interface Next<Item> {
 /** The clients that wait with one priority. */
 class Round<Item> {
   readonly queues: Map<string, ClientQueue<Item>> = new Map();
-  /** Number of these clients that had a turn recently. */
+  /** Number of these clients that were served recently. */
   known = 0;
 
-  /** The client whose last turn was longest ago. Among equal ones, the first in the queue. */
+  /** The client that was served longest ago. Among equal ones, the first in the queue. */
   get next(): [client: string, queue: ClientQueue<Item>] | undefined {
     let next: [string, ClientQueue<Item>] | undefined;
     for (const one of this.queues) if (next === undefined || one[1].served < next[1].served) next = one;
@@ -38,8 +38,8 @@ class Round<Item> {
 }
 
 /**
- * The order of jobs that wait for slots or executors. Higher priorities go first. Within a priority, clients take
- * turns, each with its oldest job. So a client with a full queue delays the single job of another client only by the
+ * A queue for jobs that wait for slots or executors. Higher priorities go first. Within a priority, clients are served
+ * round robin, each with its oldest job. So a client with a full queue delays the single job of another client only by the
  * running jobs. A new client counts as served one round ago. If it counted as never served, a stream of new clients
  * could block the others forever.
  */
@@ -47,9 +47,9 @@ export class FairJobQueue<Item> implements Queue<Item, FairJobOptions> {
   readonly #rounds: Map<number, Round<Item>> = new Map();
   /** Number of waiting jobs per client. */
   readonly #waiting: Map<string, number> = new Map();
-  /** The recent turns of clients, latest last. Turns of more than a round ago are removed. */
+  /** When each client was served, latest last. Entries of more than a round ago are removed. */
   readonly #served: Map<string, number> = new Map();
-  /** The client of the latest turn. */
+  /** The client that was served last. */
   #latest: string | undefined;
   #servings = 0;
   /** Number of waiting jobs. */

@@ -4,7 +4,7 @@ import type { JobStats, Pace } from './habit.ts';
 import type { PoolRequest } from './requests.ts';
 import { isExclusive } from './requests.ts';
 
-/** That of a cast which names none. Actors wait with it. */
+/** The priority of a cast that names none. Actors wait with it. */
 const defaultPriority = 128;
 
 /** A request for an executor, until it is granted, refused or withdrawn. */
@@ -21,9 +21,9 @@ export class Waiter implements Ticket {
   /** Requests with the same text here wait for each other, see `CpuAdmission`. Empty: it waits for no job. */
   flow = '';
   pace: Pace = 'long';
-  /** That of a long job, if it may keep an executor hot. */
+  /** The statistics of a long job that may be prefetched. */
   stats: JobStats | undefined;
-  /** When it has joined the line. */
+  /** When it began to wait. */
   since = -Infinity;
   /** The executor in which it waits. */
   sentTo: Executor | undefined;
@@ -57,7 +57,7 @@ export class Waiter implements Ticket {
 
 /**
  * Requests that wait for an executor. Each one is served, refused or withdrawn once. Among equal requests, priorities
- * and turns of clients count like in a lane, because a lane can have more slots than there are executors.
+ * and the round robin of clients apply as in a lane, because a lane can have more slots than there are executors.
  */
 export class Waiters {
   /** The requests of each flow, oldest first. */
