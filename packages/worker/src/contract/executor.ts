@@ -230,7 +230,7 @@ interface JobRequest {
   /** The incarnation of the job's client. */
   readonly incarnation: string;
   /** Higher ones get an executor first. Default: 128. */
-  readonly priority?: number;
+  readonly priority?: number | undefined;
   /** Default: those of the node. */
   readonly spawnLimits?: SpawnLimits | undefined;
 }

@@ -78,7 +78,9 @@ const full = { do: 'refuse', because: 'full' } as const;
 export function decide<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): Decision<E> {
   switch (snapshot.occasion) {
     case 'arrival':
-      return arrive(request, snapshot);
+      return request.kind === 'function' && snapshot.prefetch !== undefined
+        ? placeOrPrefetch(request, snapshot, snapshot.prefetch)
+        : place(request, snapshot);
     case 'serve':
       return serve(request, snapshot);
     case 'builtins':
@@ -94,10 +96,11 @@ export function decide<E extends Entry>(request: PoolRequest, snapshot: Snapshot
   }
 }
 
-function arrive<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): Decision<E> {
-  if (request.kind === 'builtin' && snapshot.exceedsQuota()) return { do: 'refuse', because: 'quota' };
-  const { prefetch } = snapshot;
-  if (request.kind !== 'function' || prefetch === undefined) return place(request, snapshot);
+function placeOrPrefetch<E extends Entry>(
+  request: PoolRequest,
+  snapshot: Snapshot<E>,
+  prefetch: PrefetchState,
+): Decision<E> {
   // If prefetching executors use all processors, a further executor would gain nothing.
   const decision = prefetch.open >= prefetch.processors ? waitForPrefetch : place(request, snapshot);
   // It must not overtake the jobs of its flow.
@@ -106,6 +109,7 @@ function arrive<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): D
 
 /** Decides for a new request that no prefetching executor will take. */
 function place<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): Decision<E> {
+  if (request.kind === 'builtin' && snapshot.exceedsQuota()) return { do: 'refuse', because: 'quota' };
   const usable = usableEntries(request, snapshot);
   if (usable === undefined) return waitForResources;
   const choice = choose(request, usable, snapshot);
@@ -119,7 +123,8 @@ function place<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): De
 function serve<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): Decision<E> {
   const usable = usableEntries(request, snapshot);
   if (usable === undefined) return waitForResources;
-  const entry = findEntry(request, openTo(request, usable, snapshot.limits), snapshot.limits);
+  const { limits } = snapshot;
+  const entry = findEntry(request, request.kind === 'actor' ? openToActor(request, usable, limits) : usable, limits);
   return entry === undefined ? unblock(request, snapshot) : { do: 'take', entry };
 }
 
@@ -148,7 +153,7 @@ function usableEntries<E extends Entry>(request: PoolRequest, snapshot: Snapshot
  */
 function choose<E extends Entry>(request: PoolRequest, entries: readonly E[], snapshot: Snapshot<E>): Decision<E> {
   const { limits } = snapshot;
-  const open = openTo(request, entries, limits);
+  const open = request.kind === 'actor' ? openToActor(request, entries, limits) : entries;
   const entry = findEntry(request, open, limits);
   if (entry !== undefined) return { do: 'take', entry };
   const idle = open.find(isIdle);
@@ -185,9 +190,9 @@ function getsExtraCapacity(entries: readonly Entry[], requests: readonly PoolReq
   return others.every(({ state }) => state.is === 'shared') && others.length + executorsFor(calls) <= limits.shared + 1;
 }
 
-/** The executors that count for this request. Once actors have the maximum, a further actor gets none that is meant for calls. */
-function openTo<E extends Entry>(request: PoolRequest, entries: readonly E[], limits: Limits): readonly E[] {
-  if (request.kind !== 'actor' || entries.filter(hasActors).length < limits.executors) return entries;
+/** The executors that count for an actor. Once actors have the maximum, a further one gets none that is meant for calls. */
+function openToActor<E extends Entry>(request: PoolRequest, entries: readonly E[], limits: Limits): readonly E[] {
+  if (entries.filter(hasActors).length < limits.executors) return entries;
   return entries.filter((entry) => hasActors(entry) || canShare(entry, request));
 }
 
@@ -200,7 +205,7 @@ function openTo<E extends Entry>(request: PoolRequest, entries: readonly E[], li
  * would affect them all.
  */
 function findEntry<E extends Entry>(request: PoolRequest, entries: readonly E[], limits: Limits): E | undefined {
-  if (isExclusive(request)) return findSpare(request, entries);
+  if (request.kind === 'function' || request.kind === 'generator') return findSpare(request, entries);
   let idle: E | undefined;
   let leastLoaded: E | undefined;
   let busy = 0;
@@ -222,7 +227,7 @@ function findEntry<E extends Entry>(request: PoolRequest, entries: readonly E[],
 function findSpare<E extends Entry>(request: PoolRequest, entries: readonly E[]): E | undefined {
   let cold: E | undefined;
   let lowered: E | undefined;
-  const needsUnused = isForActor(request);
+  const needsUnused = request.kind === 'actor' || request.kind === 'builtin';
   for (const entry of entries) {
     if (entry.state.is !== 'spare' || !entry.acceptsJobs || entry.spawnKey !== request.spawnKey) continue;
     if (needsUnused && entry.hasRunJobs === true) continue;

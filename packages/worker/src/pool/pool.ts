@@ -234,6 +234,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #complete(request: ExecutorRequest): PoolRequest {
     const spawnLimits = 'spawnLimits' in request ? request.spawnLimits : undefined;
     const spawnKey = spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(spawnLimits);
+    if (request.kind === 'shared') {
+      // Each shared call comes here, and a spread is slow.
+      const { kind, incarnation, priority, leavesOneFree = false } = request;
+      return { kind, incarnation, priority, leavesOneFree, spawnKey };
+    }
     if (request.kind !== 'generator') return { spawnKey, ...request };
     const { name, isRead } = request;
     const isFinite = this.jobs.get(name)?.isFinite === true;
@@ -292,7 +297,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   #wait(waiter: Waiter): void {
     this.#enqueue(waiter);
-    this.#attempt(waiter, 'unblock');
+    if (isForActor(waiter.request)) this.#attempt(waiter, 'unblock');
     this.#prefetch.feed();
     this.#fill();
   }

@@ -104,7 +104,7 @@ export class Waiters {
 
   /** A request was served without waiting. */
   served(request: PoolRequest): void {
-    if (isExclusive(request)) this.#queueOf(request).served(request.incarnation);
+    if (request.kind === 'function' || request.kind === 'generator') this.#queueOf(request).served(request.incarnation);
   }
 
   /**
