@@ -333,8 +333,10 @@ describe('the pool', () => {
 
   it('refuses at once what would need one executor too many', async () => {
     await using rig = await Rig.start({ limits: { executors: 2 } });
-    await rig.run('deaf');
-    await rig.run('deaf');
+    // Nothing reads these generators, so no request may wait for their executors.
+    const unread = { kind: 'generator', incarnation: 'a', name: 'endless', isRead: false } as const;
+    await rig.pool.acquire(unread);
+    await rig.pool.acquire(unread);
     await expect(rig.run('echo')).rejects.toMatchObject({ code: 'overloaded', retryable: true });
   });
 
