@@ -3,20 +3,15 @@ import type { ReuseReport } from '../wire/messages.ts';
 import { JobStats } from './habit.ts';
 import type { CpuShares } from './neighbours.ts';
 import type { PoolEntry } from './pool-slot.ts';
+import type { PoolRequest } from './requests.ts';
 import { JobCpuUsage } from './run.ts';
-import type { ExecutorRequest } from './slots.ts';
 import { tuning } from './tuning.ts';
 import type { Waiter, Waiters } from './waiters.ts';
-
-// The rule of growth: a job waits while the running ones need all processors, unless its flow needs next to none.
-//
-// A flow is the jobs of one client, lane, priority and name. Short jobs of all names are one flow. `JobCpuUsage` says what a job needs: nothing
-// while it sleeps or waits for its children, and nothing once it has computed for long. So jobs that wait for each other all get to run.
 
 /** No process is worth starting for less than this part of a processor. */
 const slack = 0.3;
 
-/** Time between two looks in ms: at most while jobs wait, and while none does. */
+/** Time between two polls in ms: at most while jobs wait, and while none does. */
 const pauseMs = { pressed: 100, calm: 250 };
 
 const { pollMs, reportMs } = tuning;
@@ -37,13 +32,20 @@ export interface CpuAdmissionOptions {
   readonly report: () => void;
 }
 
-/** What running jobs use. */
+/** The total need of running jobs. */
 interface CpuUse {
   processors: number;
   /** Functions that count towards `maxWaitingPerProcessor`. */
   functions: number;
 }
 
+/**
+ * Tracks the processor use of exclusive jobs, and tells the pool which waiting jobs may start. A job waits while the running ones need all
+ * processors, unless its flow needs next to none.
+ *
+ * A flow is the jobs of one client, lane, priority and name. Short jobs of all names are one flow. `JobCpuUsage` says how much a job needs:
+ * nothing while it sleeps or waits for its children, and nothing once it has computed for long. So jobs that wait for each other all get to run.
+ */
 export class CpuAdmission {
   /** The processors that this node may use now. */
   processors: number;
@@ -52,7 +54,7 @@ export class CpuAdmission {
   readonly #stats: Map<string, JobStats> = new Map();
   readonly #usages: Map<PoolEntry, JobCpuUsage> = new Map();
   #next: { readonly at: number; readonly timer: Timer } | undefined;
-  /** Whether jobs have waited since the last look. */
+  /** Whether jobs have waited since the last poll. */
   #isPressed = false;
   #canPrefetch = false;
   #hasHinted = false;
@@ -80,9 +82,9 @@ export class CpuAdmission {
 
   /** Gives a request its flow. */
   classify(waiter: Waiter): void {
-    const { name, incarnation, priority, spawnKey } = waiter.request;
+    const { name, priority, job } = waiter;
     if (name === undefined) return;
-    const { job } = waiter;
+    const { incarnation, spawnKey } = waiter.request;
     const stats = this.#canPrefetch && job !== undefined ? this.#statsOf(name) : undefined;
     const pace = stats?.pace ?? 'long';
     waiter.pace = pace;
@@ -90,10 +92,9 @@ export class CpuAdmission {
     waiter.flow = `${incarnation} ${priority} ${spawnKey} ${job?.lane} ${pace === 'long' ? name : ''}`;
   }
 
-  /** Whether the request should wait, even if an executor is free. A stream that is not finite takes any, since its reader may need it beside the others. */
-  holdsBack(waiter: Waiter): boolean {
-    const endsByItself = waiter.job !== undefined || waiter.request.isFinite === true;
-    return endsByItself && this.#usages.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
+  /** Whether running jobs need all processors, and this request's flow has its share. */
+  areProcessorsTaken(waiter: Waiter): boolean {
+    return this.#usages.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
   }
 
   /** Whether a waiting request justifies a new process. */
@@ -105,30 +106,30 @@ export class CpuAdmission {
   }
 
   /** The waiting requests that justify a new process. */
-  get unserved(): ExecutorRequest[] {
+  get unserved(): PoolRequest[] {
     const all = this.#use();
-    const requests: ExecutorRequest[] = [];
+    const requests: PoolRequest[] = [];
     for (const [flow, waiters] of this.#options.waiters.flows) {
       const own = this.#use(flow);
       for (const waiter of waiters) {
         if (this.#delays(waiter, all, own)) break;
-        const { request, job } = waiter;
+        const { request, name, job } = waiter;
         requests.push(request);
-        if (request.name === undefined) continue;
-        for (const use of [all, own]) add(use, this.#statsOf(request.name).share, job !== undefined);
+        if (name === undefined) continue;
+        for (const use of [all, own]) add(use, this.#statsOf(name).share, job !== undefined);
       }
     }
     return requests;
   }
 
   /** The waiting requests for which no process starts, because the processors are taken. */
-  get delayed(): ExecutorRequest[] {
+  get delayed(): PoolRequest[] {
     if (this.#use().functions >= this.#maxFunctions) return [];
     const unserved = new Set(this.unserved);
     return this.#options.waiters.requests.filter((request) => !unserved.has(request));
   }
 
-  /** Number of further executors for the jobs that wait inside others, beyond those for the line. */
+  /** Number of further executors for the jobs that wait inside others, beyond those for the pool's queue. */
   get lacking(): number {
     const prefetched = this.#prefetched;
     if (prefetched === 0) return 0;
@@ -144,7 +145,7 @@ export class CpuAdmission {
 
   began(entry: PoolEntry, waiter: Waiter): void {
     const { clock, cpuShares } = this.#options;
-    const { name } = waiter.request;
+    const { name } = waiter;
     if (name === undefined) return;
     const now = clock.now();
     const usage = new JobCpuUsage(entry, waiter, this.#statsOf(name), now);
@@ -174,11 +175,11 @@ export class CpuAdmission {
     this.#usages.delete(entry);
   }
 
-  #delays({ request, job }: Waiter, all: CpuUse, own: CpuUse): boolean {
-    if (request.name === undefined) return false;
+  #delays({ name, job }: Waiter, all: CpuUse, own: CpuUse): boolean {
+    if (name === undefined) return false;
     if (own.processors >= slack && all.processors >= this.processors - slack) return true;
     if (job === undefined || own.functions === 0 || all.functions < this.#maxFunctions) return false;
-    this.#hint(request.name);
+    this.#hint(name);
     return true;
   }
 
@@ -211,11 +212,11 @@ export class CpuAdmission {
     return stats;
   }
 
-  /** The pace of this run's name has changed, and with it the flow. */
-  #reclassify({ waiter: { request } }: JobCpuUsage): void {
+  /** The pace of this job's name has changed, and with it the flow. */
+  #reclassify({ waiter: { name } }: JobCpuUsage): void {
     const { waiters, changed } = this.#options;
-    for (const { waiter } of this.#usages.values()) if (waiter.request.name === request.name) this.classify(waiter);
-    waiters.reflow((waiter) => waiter.request.name === request.name && this.classify(waiter));
+    for (const { waiter } of this.#usages.values()) if (waiter.name === name) this.classify(waiter);
+    waiters.reflow((waiter) => waiter.name === name && this.classify(waiter));
     changed();
   }
 

@@ -1,17 +1,18 @@
 import type { PoolEntry } from './pool-slot.ts';
-import type { ExecutorRequest, Limits } from './slots.ts';
+import type { PoolRequest } from './requests.ts';
+import type { Limits } from './slots.ts';
 
-/** Up to this number of executors of Muster's own actors, the idle ones do not count either. */
+/** Up to this number of executors of built-in actors, the idle ones do not count either. */
 const uncounted = 8;
 
-/** Number of busy executors of Muster's own actors at which no further one starts, so that memory stays bounded. */
+/** Number of busy executors of built-in actors at which no further one starts, so that memory stays bounded. */
 export function maxBusy({ executors }: Limits): number {
   return uncounted + executors;
 }
 
 /**
- * Decides which executors of Muster's own actors count towards the maximum. A busy one never does. An idle one that counts ends
- * when a job needs its place.
+ * Bounds the executors of built-in actors, and decides which of them count towards the maximum. A busy one never does. An idle one that counts ends
+ * when a job needs the capacity.
  */
 export class BuiltinActorQuota {
   readonly #entries: Set<PoolEntry> = new Set();
@@ -32,8 +33,8 @@ export class BuiltinActorQuota {
   }
 
   /** Whether this owner may have an executor, beside the other owners that are busy or wait for one. */
-  admits(owner: string, waiting: readonly ExecutorRequest[], limits: Limits): boolean {
-    const owners = new Set(waiting.filter(({ aside }) => aside).map(({ incarnation }) => incarnation));
+  admits(owner: string, waiting: readonly PoolRequest[], limits: Limits): boolean {
+    const owners = new Set(waiting.filter(({ kind }) => kind === 'builtin').map(({ incarnation }) => incarnation));
     for (const { state, rests } of this.#entries)
       if (state.is === 'shared' && (!rests || state.incarnation === owner)) owners.add(state.incarnation);
     return owners.has(owner) || owners.size < maxBusy(limits);

@@ -10,7 +10,7 @@ const { pollMs, sampleMs, firstSamples } = tuning;
 /** Where the system does not say what runs, a job is judged by its processor time in so many ms. */
 const coarseMs = 100;
 
-/** About what the start of an executor takes on a busy node, in ms. */
+/** About how long the start of an executor takes on a busy node, in ms. */
 const startMs = 250;
 
 /**
@@ -30,7 +30,7 @@ export interface Peers {
   readonly areFewLong: boolean;
 }
 
-/** A job in its own executor, and how much of a processor it needs. That is its name's share until it is late; then it is looked at. */
+/** Estimates how much of a processor one running exclusive job needs: its name's share until it is late, and then by polling its process. */
 export class JobCpuUsage {
   readonly entry: PoolEntry;
   readonly waiter: Waiter;
@@ -41,7 +41,7 @@ export class JobCpuUsage {
   isLong = false;
   /** It may be waiting for a job that has no executor. */
   isOverdue = false;
-  /** When it is worth the next look. */
+  /** When the next poll is due. */
   pollAt: number;
   readonly #since: number;
   readonly #endsBefore: number;
@@ -79,7 +79,7 @@ export class JobCpuUsage {
     return this.#seen?.sleeps === 0 ? 1 : this.stats.share;
   }
 
-  /** An executor also sleeps when its job has just ended, so one look is not enough. */
+  /** An executor also sleeps when its job has just ended, so one poll is not enough. */
   get isAsleep(): boolean {
     return this.#seen !== undefined && this.#seen.sleeps >= 2;
   }
@@ -92,7 +92,7 @@ export class JobCpuUsage {
   /** Whether it will end without any other job: a function, or a finite stream that is being read. */
   get endsAlone(): boolean {
     const { state, suspended } = this.entry;
-    const isRead = this.waiter.request.isFinite === true && state.is === 'exclusive' && state.isRead === true;
+    const isRead = this.waiter.isFinite && state.is === 'exclusive' && state.isRead === true;
     return (this.waiter.job !== undefined || isRead) && suspended === 0;
   }
 
@@ -156,7 +156,7 @@ export class JobCpuUsage {
 
   #hasRunLong(age: number, { isStalled, areFewLong }: Peers): boolean {
     // The reader of a stream may need a row of every other part first.
-    if (this.waiter.job === undefined && this.waiter.request.isFinite !== true) return age >= longMs.computed;
+    if (this.waiter.job === undefined && !this.waiter.isFinite) return age >= longMs.computed;
     const { ends, averageMs, shortestMs } = this.stats;
     if (isStalled && age >= longMs.stalled) return true;
     if (areFewLong && ends > 0 && this.#computedMs >= 15 + 5 * averageMs) return true;

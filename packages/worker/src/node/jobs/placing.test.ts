@@ -81,7 +81,7 @@ describe('a job that waits while the jobs module is reloaded', () => {
   );
 });
 
-describe('a stream that is killed in the turn in which it gets a slot', () => {
+describe('a stream that is killed in the tick in which it gets a slot', () => {
   it.each(['queued', 'parked'] as const)('returns the slot, whether it was %s', async (was) => {
     const slot = vi.fn();
     let give: (slot: () => void) => void = () => undefined;
@@ -153,12 +153,8 @@ describe('a job that waits for an executor', () => {
 
   it('withdraws its request when it is parked or ends', async () => {
     const wishes: AbortSignal[] = [];
-    const acquire = (
-      _isolation: string,
-      _incarnation: string,
-      { left }: { left: () => AbortSignal },
-    ): Promise<Executor> => {
-      const signal = left();
+    const acquire = (_request: unknown, getSignal: () => AbortSignal): Promise<Executor> => {
+      const signal = getSignal();
       wishes.push(signal);
       return new Promise((_resolve, reject) => {
         signal.addEventListener('abort', () => reject(signal.reason as Error));
