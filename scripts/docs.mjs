@@ -143,7 +143,7 @@ const fixedLimits = [
   ["Jobs in one page of a queue's list", 'packages/queue/src/state/views.ts', 'maxPage'],
   ['Log lines that a workflow keeps', 'packages/engine/src/run/lines.ts', 'mostLines'],
   ['Levels of a document that are read or written at once', 'packages/engine/src/document/new-node.ts', 'mostLevels'],
-  ['Bytes in the name of a log', 'packages/log/src/backend/check.ts', 'maxNameBytes'],
+  ['Bytes in the name of a log', 'libs/log/src/backend/check.ts', 'maxNameBytes'],
 ];
 
 function constantIn(file, name) {

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { builtFrom, version } from './entries.mjs';
 import { importedBy, pathFrom } from './rewrites.mjs';
 
-const check = builtFrom('packages/base/src/one-build.ts');
+const check = builtFrom('libs/base/src/one-build.ts');
 
 /** Runs before any other code of the package, which would fail at its first module of Node. */
 const needsNode = `try { process.getBuiltinModule("node:util"); } catch (cause) { throw new Error(${JSON.stringify(

@@ -30,12 +30,12 @@ export const published = {
   './store/testing': 'packages/store/src/testing/index.ts',
   './testkit/chaos': 'packages/testkit/src/chaos/public.ts',
   './testkit/differ': 'packages/testkit/src/differ/index.ts',
-  './log': 'packages/log/src/public.ts',
-  './log/lmdb': 'packages/log/src/stores/lmdb.ts',
-  './log/nats': 'packages/log/src/stores/nats.ts',
-  './log/postgres': 'packages/log/src/stores/postgres.ts',
-  './log/redis': 'packages/log/src/stores/redis.ts',
-  './log/testing': 'packages/log/src/testing/index.ts',
+  './log': 'libs/log/src/public.ts',
+  './log/lmdb': 'libs/log/src/stores/lmdb.ts',
+  './log/nats': 'libs/log/src/stores/nats.ts',
+  './log/postgres': 'libs/log/src/stores/postgres.ts',
+  './log/redis': 'libs/log/src/stores/redis.ts',
+  './log/testing': 'libs/log/src/testing/index.ts',
   './stream': 'packages/stream/src/public.ts',
   './stream/redis': 'packages/stream/src/redis/index.ts',
   './stream/nats': 'packages/stream/src/nats/index.ts',
@@ -46,7 +46,7 @@ export const published = {
   './batch': 'packages/batch/src/index.ts',
   './batch/testing': 'packages/batch/src/testing/index.ts',
   './queue': 'packages/queue/src/index.ts',
-  './metrics': 'packages/metrics/src/public.ts',
+  './metrics': 'libs/metrics/src/public.ts',
   './dashboard': 'packages/dashboard/src/index.ts',
 };
 
@@ -73,7 +73,7 @@ const executor = 'packages/worker/src/start/executor.ts';
  * files, and loads no code that only others need. `test/behaviour/loading.e2e.ts` bounds the result.
  */
 export const stages = {
-  check: ['packages/base/src/one-build.ts'],
+  check: ['libs/base/src/one-build.ts'],
   reaper: ['packages/worker/src/reaper/main.ts'],
   watchdog: [executor],
   executor: ['packages/worker/src/executor/serve.ts', 'packages/worker/src/start/load-module.ts', published['./jobs']],

@@ -1,9 +1,9 @@
 import { closing } from '@muster/rigs/cleanup';
 import { describe, expect, it } from 'vitest';
-import type { NatsOptions } from '../../packages/backends/src/index.ts';
-import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
+import type { NatsOptions } from '../../libs/backends/src/index.ts';
+import { FaultSuite } from '../../libs/backends/test/fault-suite.ts';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
-import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { lacks } from '@muster/rigs/servers';
 import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';

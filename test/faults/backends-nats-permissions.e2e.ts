@@ -1,6 +1,6 @@
 import { closing } from '@muster/rigs/cleanup';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { NatsOptions } from '../../packages/backends/src/index.ts';
+import type { NatsOptions } from '../../libs/backends/src/index.ts';
 import { documentedUser, manage, natsServer, withUsers } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { acknowledge, bytesOf, messages, take } from '../../packages/stream/src/testing/messages.ts';

@@ -1,10 +1,10 @@
 import { closing } from '@muster/rigs/cleanup';
 import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
+import { FaultSuite } from '../../libs/backends/test/fault-suite.ts';
 import { documentedUser, manage, natsCluster, natsServer, withUsers, type NatsServer } from '@muster/rigs/nats-servers';
 import { lacks, poll } from '@muster/rigs/servers';
-import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { StreamProducer } from '../../packages/stream/src/index.ts';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';

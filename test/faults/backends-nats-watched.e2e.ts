@@ -2,7 +2,7 @@ import { closing } from '@muster/rigs/cleanup';
 import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { natsServer } from '@muster/rigs/nats-servers';
-import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { lacks } from '@muster/rigs/servers';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';

@@ -8,9 +8,9 @@ import { createServer as createTlsServer } from 'node:tls';
 import { inspect } from 'node:util';
 import { connect as connectToNats, nkeys } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { NatsOptions } from '../../packages/backends/src/index.ts';
-import { commonFaults } from '../../packages/backends/test/common-faults.ts';
-import { FaultSuite } from '../../packages/backends/test/fault-suite.ts';
+import type { NatsOptions } from '../../libs/backends/src/index.ts';
+import { commonFaults } from '../../libs/backends/test/common-faults.ts';
+import { FaultSuite } from '../../libs/backends/test/fault-suite.ts';
 import {
   documentedUser,
   manage,
@@ -20,8 +20,8 @@ import {
   type NatsServer,
 } from '@muster/rigs/nats-servers';
 import { lacks, newFolder, openSockets, poll } from '@muster/rigs/servers';
-import { systemClock, type Clock } from '../../packages/base/src/index.ts';
-import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { systemClock, type Clock } from '../../libs/base/src/index.ts';
+import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { Authority } from '@muster/rexi/certificates';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.ts';

@@ -1,5 +1,5 @@
 import { describe } from 'vitest';
-import { commonFaults } from '../../packages/backends/test/common-faults.ts';
+import { commonFaults } from '../../libs/backends/test/common-faults.ts';
 import { lacksPgBouncer } from '@muster/rigs/postgres';
 import { postgresKind } from '../harness/postgres-subjects.ts';
 

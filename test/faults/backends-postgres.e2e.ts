@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { postgresLogs } from '@muster/log/postgres';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { commonFaults, working } from '../../packages/backends/test/common-faults.ts';
+import { commonFaults, working } from '../../libs/backends/test/common-faults.ts';
 import { addressOf } from '@muster/rigs/redis-servers';
 import { lacksPostgres, sql, untilWaiting } from '@muster/rigs/postgres';
 import { newFolder, type TestServer } from '@muster/rigs/servers';

@@ -1,7 +1,7 @@
-import type { JetStreamOptions, NatsOptions } from '../../packages/backends/src/index.ts';
-import type { Subjects } from '../../packages/backends/test/fault-suite.ts';
-import { connectorSubject, eventsSubject, logSubject } from '../../packages/backends/test/subjects.ts';
-import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import type { JetStreamOptions, NatsOptions } from '../../libs/backends/src/index.ts';
+import type { Subjects } from '../../libs/backends/test/fault-suite.ts';
+import { connectorSubject, eventsSubject, logSubject } from '../../libs/backends/test/subjects.ts';
+import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 

@@ -1,9 +1,9 @@
 import { postgresLogs, type PostgresLogsOptions } from '@muster/log/postgres';
 import { postgresConnector } from '@muster/store/postgres';
 import { onTestFinished } from 'vitest';
-import type { ServerKind } from '../../packages/backends/test/common-faults.ts';
-import type { Subjects } from '../../packages/backends/test/fault-suite.ts';
-import { connectorSubject, logSubject } from '../../packages/backends/test/subjects.ts';
+import type { ServerKind } from '../../libs/backends/test/common-faults.ts';
+import type { Subjects } from '../../libs/backends/test/fault-suite.ts';
+import { connectorSubject, logSubject } from '../../libs/backends/test/subjects.ts';
 import { sql, startPgBouncer, startPostgres } from '@muster/rigs/postgres';
 import type { TestServer } from '@muster/rigs/servers';
 

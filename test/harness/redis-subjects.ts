@@ -2,8 +2,8 @@ import { redisLogs } from '@muster/log/redis';
 import { redisConnector } from '@muster/store/redis';
 import { redisPubSub, redisStreams, type RedisEventsOptions } from '@muster/stream/redis';
 import { expect, onTestFinished } from 'vitest';
-import type { RedisSubjects } from '../../packages/backends/test/redis-faults.ts';
-import { connectorSubject, eventsSubject, logSubject } from '../../packages/backends/test/subjects.ts';
+import type { RedisSubjects } from '../../libs/backends/test/redis-faults.ts';
+import { connectorSubject, eventsSubject, logSubject } from '../../libs/backends/test/subjects.ts';
 
 export const redisSubjects: RedisSubjects = (given, size) => {
   const options = { ...given, report: () => {} };

@@ -36,7 +36,7 @@ const wholeRead = 'one read of a pipe takes all that was written';
 
 /** Unit tests that other systems than Linux skip: how the path begins below `packages`, a part of the name, where, and why. */
 const notEverywhere: readonly (readonly [file: string, test: string, on: readonly string[], reason: string])[] = [
-  ['packages/base/src/os/linux/', '', both, 'it tests the ways of Linux'],
+  ['libs/base/src/os/linux/', '', both, 'it tests the ways of Linux'],
   ['packages/worker/src/reaper/groups.test.ts', '', both, cgroups],
   ['packages/worker/src/reaper/group-parents.test.ts', '', windows, cgroups],
   ['packages/worker/src/reaper/memory-group.test.ts', '', windows, cgroups],
@@ -45,7 +45,7 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ['packages/store/src/server/shared-memory.test.ts', '', both, 'only Linux has /dev/shm'],
   ['packages/store/src/server/object-server.full.test.ts', 'shares memory', both, 'only Linux has /dev/shm'],
   [
-    'packages/log/src/stores/lmdb.full.test.ts',
+    'libs/log/src/stores/lmdb.full.test.ts',
     'before it opens',
     both,
     'only Linux tells who has a lock; others refuse after opening',
@@ -65,11 +65,11 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
     'a dial waits while the pipe has links',
   ],
   ['packages/rexi/src/transport/read-turn.test.ts', 'at unix:', windows, wholeRead],
-  ['packages/base/src/files/make-directory.test.ts', 'the system creates no', both, proc],
-  ['packages/base/src/files/make-directory.test.ts', 'for their owner only', windows, modes],
-  ['packages/base/src/files/privacy.test.ts', 'a file', windows, modes],
-  ['packages/base/src/files/privacy.test.ts', 'cannot be changed', both, proc],
-  ['packages/base/src/files/privacy.test.ts', 'can read is', windows, modes],
+  ['libs/base/src/files/make-directory.test.ts', 'the system creates no', both, proc],
+  ['libs/base/src/files/make-directory.test.ts', 'for their owner only', windows, modes],
+  ['libs/base/src/files/privacy.test.ts', 'a file', windows, modes],
+  ['libs/base/src/files/privacy.test.ts', 'cannot be changed', both, proc],
+  ['libs/base/src/files/privacy.test.ts', 'can read is', windows, modes],
   ['packages/rexi/src/transport/wss.full.test.ts', 'are rejected, with advice, if everyone', windows, modes],
   ['packages/muster/src/cli/actors/backup-file.test.ts', 'only its owner', windows, modes],
   ['packages/muster/src/cli/certs/certs.full.test.ts', 'makes an authority', windows, modes],

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { quickRedisFaults, slowRedisFaults } from '../../packages/backends/test/redis-faults.ts';
+import { quickRedisFaults, slowRedisFaults } from '../../libs/backends/test/redis-faults.ts';
 import { command, RedisLab, untilSays } from '@muster/rigs/redis-servers';
 import { lacks } from '@muster/rigs/servers';
 import { broadcasting, redisSubjects } from '../harness/redis-subjects.ts';

@@ -64,7 +64,7 @@ export async function s3() {
  * @returns {Promise<import('../harness/child.mjs').Role>} `ready`: the addresses of so many empty databases
  */
 export async function postgres({ databases, counts = false }) {
-  const { newDatabase, sql, startPostgres } = await importRig('packages/rigs/src/postgres.ts');
+  const { newDatabase, sql, startPostgres } = await importRig('libs/rigs/src/postgres.ts');
   const counting = counts ? ['shared_preload_libraries=pg_stat_statements'] : [];
   const server = await startPostgres(['shared_buffers=128MB', 'max_wal_size=1GB', ...counting]);
   if (counts) await sql(server, 'create extension pg_stat_statements');
