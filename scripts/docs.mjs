@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { runInNewContext } from 'node:vm';
 import ts from 'typescript';
-import { batchCodes } from '../lib/batch/errors.js';
-import { engineCodes } from '../lib/engine/errors.js';
+import { batchCodes } from '../lib/pipeline/errors.js';
+import { engineCodes } from '../lib/workflow/errors.js';
 import { logCodes } from '../lib/log/errors.js';
 import { codes, defaults, largeLimits, valueLimits } from '../lib/rexi/index.js';
 import { catalogue, durationBounds, sources } from '../lib/metrics/index.js';
@@ -133,16 +133,16 @@ const number = (value) => value.toLocaleString('en');
 /** Limits that no package exports: what each bounds, its file, and the name of its constant. */
 const fixedLimits = [
   ['Bytes in the name of a job', 'packages/worker/src/job/load.ts', 'maxNameBytes'],
-  ['Bytes in the id or key of a background job', 'packages/queue/src/job-options.ts', 'maxNameBytes'],
-  ['Bytes in the arguments or result of a background job', 'packages/queue/src/protocol.ts', 'maxValueBytes'],
+  ['Bytes in the id or key of a background job', 'features/queue/src/job-options.ts', 'maxNameBytes'],
+  ['Bytes in the arguments or result of a background job', 'features/queue/src/protocol.ts', 'maxValueBytes'],
   [
     'Bytes of values that a queue keeps for completed jobs, and again for failed jobs',
-    'packages/queue/src/state/core.ts',
+    'features/queue/src/state/core.ts',
     'maxKeptBytes',
   ],
-  ["Jobs in one page of a queue's list", 'packages/queue/src/state/views.ts', 'maxPage'],
-  ['Log lines that a workflow keeps', 'packages/engine/src/run/lines.ts', 'mostLines'],
-  ['Levels of a document that are read or written at once', 'packages/engine/src/document/new-node.ts', 'mostLevels'],
+  ["Jobs in one page of a queue's list", 'features/queue/src/state/views.ts', 'maxPage'],
+  ['Log lines that a workflow keeps', 'features/workflow/src/run/lines.ts', 'mostLines'],
+  ['Levels of a document that are read or written at once', 'features/workflow/src/document/new-node.ts', 'mostLevels'],
   ['Bytes in the name of a log', 'libs/log/src/backend/check.ts', 'maxNameBytes'],
 ];
 

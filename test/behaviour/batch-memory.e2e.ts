@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 
 it('A process waits for a lease of a memory catalog to end, but not for a stream that it has dropped', async () => {
   const program = `
-    import { BatchClient, memoryCatalog } from '@muster/batch';
+    import { BatchClient, memoryCatalog } from '@muster/pipeline';
     const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
     await batches.put({ x: ['row'] });
     await batches.claim(['x'], 1, { task: 't', lease: 300 });

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { operate } from '@muster/coordinator';
 import { dashboard } from '@muster/dashboard';
-import { Engine, resultOf } from '@muster/engine';
+import { Engine, resultOf } from '@muster/workflow';
 import type { FailureFacts } from '@muster/rexi';
 import { afterAll, describe, expect, it } from 'vitest';
 import { muster } from '../harness/command.ts';

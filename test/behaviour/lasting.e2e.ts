@@ -107,8 +107,8 @@ describe('A reference that a restart would end', slow, () => {
   it('fails the message or step that stores it, and causes a warning in the snapshot of a plain actor', async () => {
     const project = new Project(`
       import { actor } from 'muster/jobs';
-      import { checkpoint } from '@muster/engine/jobs';
-      export { runs } from '@muster/engine/jobs';
+      import { checkpoint } from '@muster/workflow/jobs';
+      export { runs } from '@muster/workflow/jobs';
       const init = () => ({ refs: [] });
       const keep = (state, ref) => void state.refs.push(ref);
       export const stored = actor({ durable: true, init, handlers: { keep } });
@@ -122,7 +122,7 @@ describe('A reference that a restart would end', slow, () => {
         document.insert(document.root, { name: 'text', fields: { ref: await store.put('text') } });
       });`);
     const { output, errors } = await project.run(`
-      const { Engine } = await import('@muster/engine');
+      const { Engine } = await import('@muster/workflow');
       const { openStore } = await import('@muster/store');
       const store = await openStore({ name: 'files', connector: { kind: 'file', name: 'files', directory: 'objects' } });
       await cluster.actor('lasting', 'a').call('keep', await store.put('text'));

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BatchClient } from '@muster/batch';
+import { BatchClient } from '@muster/pipeline';
 import { catalogue, metricProducer, MetricsSnapshot, Registry } from '@muster/metrics';
 import { objectServer } from '@muster/store/server';
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';

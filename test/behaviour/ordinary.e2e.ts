@@ -1,5 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
-import { Engine, resultOf } from '@muster/engine';
+import { Engine, resultOf } from '@muster/workflow';
 import type { ObjectRef } from '@muster/store';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

@@ -102,7 +102,7 @@ describe('With Cluster.start', slow, () => {
 
   it('a step takes its leftovers with it, and a job that is cut off also the threads and programs of earlier ones', async () => {
     const { printed } = await run(
-      `const { Engine } = await import('@muster/engine');
+      `const { Engine } = await import('@muster/workflow');
       const step = (run, args) => { const engine = new Engine(cluster, { run }); engine.register('step', { args }); return engine.execute().done; };
       const abort = new AbortController();
       const ways = {
@@ -121,10 +121,10 @@ describe('With Cluster.start', slow, () => {
       { temporary: true },
       `${jobs}
       import { Worker } from 'node:worker_threads';
-      import { checkpoint } from '@muster/engine/jobs';
+      import { checkpoint } from '@muster/workflow/jobs';
       import { queue } from 'muster/queue';
       export const work = queue();
-      export { runs } from '@muster/engine/jobs';
+      export { runs } from '@muster/workflow/jobs';
       export const step = checkpoint(leave);
       leavings.thread = () => new Worker('setInterval(() => undefined, 1000)', { eval: true });`,
     );

@@ -174,10 +174,10 @@ it('A burst of parents that actors call finishes', { timeout: 180_000 }, async (
 
 it('A burst of workflows finishes, also if their steps have children', { timeout: 180_000 }, async () => {
   const { output, errors } = await new Project(`${parents}
-    import { checkpoint } from '@muster/engine/jobs';
-    export { runs } from '@muster/engine/jobs';
+    import { checkpoint } from '@muster/workflow/jobs';
+    export { runs } from '@muster/workflow/jobs';
     export const step = checkpoint(async (_, { cluster }) => void (await cluster.jobs.countWords('one two')));`).run(
-    `const { Engine } = await import('@muster/engine');
+    `const { Engine } = await import('@muster/workflow');
     const run = async (_, n) => {
       const engine = new Engine(cluster, { run: 'run-' + n });
       engine.register('step');

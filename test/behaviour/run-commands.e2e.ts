@@ -6,7 +6,7 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
-import { Engine, resultOf } from '@muster/engine';
+import { Engine, resultOf } from '@muster/workflow';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { codeAndText } from '../harness/command.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
@@ -17,7 +17,7 @@ import { until } from '../harness/wait.ts';
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
 const withActor = fileURLToPath(new URL('../fixtures/engine/with-actor.mjs', import.meta.url));
 const muster = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
-const engineJobs = fileURLToPath(new URL('../../lib/engine/jobs.js', import.meta.url));
+const engineJobs = fileURLToPath(new URL('../../lib/workflow/jobs.js', import.meta.url));
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
 

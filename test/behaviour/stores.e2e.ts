@@ -1,4 +1,4 @@
-import { storageSuite } from '@muster/batch/testing';
+import { storageSuite } from '@muster/pipeline/testing';
 import { openConnector, openStore, type ConnectorConfig, type RegisteredStore, type StoreConfig } from '@muster/store';
 import { execFileSync, fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connectorBlocks } from '../../packages/batch/src/storage/connector-blocks.ts';
+import { connectorBlocks } from '../../features/pipeline/src/storage/connector-blocks.ts';
 import { S3Server } from '../../packages/store/test/s3-server.ts';
 import { freePort, lacks, poll, startNats, startRedis, type TestServer } from '@muster/rigs/servers';
 

@@ -47,7 +47,7 @@ it.each([
       'src/plain/package.json': '{ "type": "module" }',
       'src/plain/index.js': `export { one } from './one.js';`,
       'src/plain/one.js': 'export const one = 1;',
-      'src/jobs.ts': `import { checkpoint } from '@muster/engine/jobs';
+      'src/jobs.ts': `import { checkpoint } from '@muster/workflow/jobs';
         import { Rate } from '~/rates';
         export { convert } from './rates.js';
         export { mail } from './mail.js';

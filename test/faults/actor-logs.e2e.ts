@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
-import { Engine } from '@muster/engine';
+import { Engine } from '@muster/workflow';
 import { lacks, startRedis } from '@muster/rigs/servers';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { actors as runActors } from '../harness/command.ts';

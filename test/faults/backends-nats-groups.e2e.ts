@@ -5,9 +5,9 @@ import type { ConsumerConfig } from '@nats-io/jetstream';
 import { describe, expect, it } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
-import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.ts';
-import { checkedGroup } from '../../packages/stream/src/nats/checked-group.ts';
-import { jetStream } from '../../packages/stream/src/nats/index.ts';
+import { StreamConsumer, StreamProducer } from '../../features/stream/src/index.ts';
+import { checkedGroup } from '../../features/stream/src/nats/checked-group.ts';
+import { jetStream } from '../../features/stream/src/nats/index.ts';
 
 async function open(url: string) {
   const said: string[] = [];

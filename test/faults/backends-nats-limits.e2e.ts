@@ -6,7 +6,7 @@ import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { lacks } from '@muster/rigs/servers';
-import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
+import { jetStream, natsCore } from '../../features/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 
 describe.skipIf(lacks('nats-server'))('On a NATS with limits, connector, log and events', { timeout: 60_000 }, () => {

@@ -3,8 +3,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { NatsOptions } from '../../libs/backends/src/index.ts';
 import { documentedUser, manage, natsServer, withUsers } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
-import { acknowledge, bytesOf, messages, take } from '../../packages/stream/src/testing/messages.ts';
-import { jetStreamTopics } from '../../packages/stream/src/topics/index.ts';
+import { acknowledge, bytesOf, messages, take } from '../../features/stream/src/testing/messages.ts';
+import { jetStreamTopics } from '../../features/stream/src/topics/index.ts';
 
 const producer = 'one';
 

@@ -6,8 +6,8 @@ import { documentedUser, manage, natsCluster, natsServer, withUsers, type NatsSe
 import { lacks, poll } from '@muster/rigs/servers';
 import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
-import { StreamProducer } from '../../packages/stream/src/index.ts';
-import { jetStream } from '../../packages/stream/src/nats/index.ts';
+import { StreamProducer } from '../../features/stream/src/index.ts';
+import { jetStream } from '../../features/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 
 const timeout = 2_000;

@@ -5,7 +5,7 @@ import { natsServer } from '@muster/rigs/nats-servers';
 import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { lacks } from '@muster/rigs/servers';
-import { jetStream } from '../../packages/stream/src/nats/index.ts';
+import { jetStream } from '../../features/stream/src/nats/index.ts';
 
 describe.skipIf(lacks('nats-server'))('While another client subscribes to all of NATS,', { timeout: 60_000 }, () => {
   it('connector, log and event system make a lost stream again', async () => {

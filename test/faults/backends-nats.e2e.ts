@@ -24,9 +24,9 @@ import { systemClock, type Clock } from '../../libs/base/src/index.ts';
 import { natsLogs } from '../../libs/log/src/stores/nats.ts';
 import { Authority } from '@muster/rexi/certificates';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
-import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.ts';
-import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
-import { acknowledge, bytesOf, messages, take } from '../../packages/stream/src/testing/messages.ts';
+import { StreamConsumer, StreamProducer } from '../../features/stream/src/index.ts';
+import { jetStream, natsCore } from '../../features/stream/src/nats/index.ts';
+import { acknowledge, bytesOf, messages, take } from '../../features/stream/src/testing/messages.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 
 const producer = 'one';

@@ -1,7 +1,7 @@
 import { childrenOf } from '@muster/testkit/chaos';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BatchClient, BatchMeta, nodeUnits } from '@muster/batch';
+import { BatchClient, BatchMeta, nodeUnits } from '@muster/pipeline';
 import { expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';

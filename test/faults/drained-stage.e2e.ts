@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BatchClient } from '@muster/batch';
+import { BatchClient } from '@muster/pipeline';
 import { expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BatchClient } from '@muster/batch';
+import { BatchClient } from '@muster/pipeline';
 import { lacks, startRedis } from '@muster/rigs/servers';
 import { expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../harness/lab.ts';

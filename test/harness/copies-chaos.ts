@@ -5,8 +5,8 @@ import { newDatabase, sql, startPgBouncer, startPostgres } from '@muster/rigs/po
 import type { Child } from '@muster/testkit/chaos';
 import { Proxy, until } from '@muster/testkit/chaos';
 import { Cluster } from 'muster';
-import { BatchClient } from '@muster/batch';
-import { Run } from '@muster/engine';
+import { BatchClient } from '@muster/pipeline';
+import { Run } from '@muster/workflow';
 import { onTestFinished, vi } from 'vitest';
 import { spawnNode } from './child.ts';
 import { lazyServer } from './postgres-subjects.ts';

@@ -1,6 +1,6 @@
 import { rounds } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import { simulate } from '../../packages/batch/test/simulation.ts';
+import { simulate } from '../../features/pipeline/test/simulation.ts';
 
 const seeds = rounds(200);
 

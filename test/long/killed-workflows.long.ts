@@ -20,7 +20,7 @@ it.skipIf(lacksPostgres())(
     await Promise.all([project.read('queued-began'), project.read('direct-began')]);
     await changeFirstStep(project);
     const next = project.start(
-      `const { listRuns } = await import('@muster/engine');
+      `const { listRuns } = await import('@muster/workflow');
       await listRuns(cluster);
       writeFileSync('up', 'yes'); await whenThere('killed');
       void cluster.call('ingest', { id: 'later' });
@@ -46,7 +46,7 @@ it.skipIf(lacksPostgres())(
 it.skipIf(lacksPostgres())('The list has the end of a workflow, although its copy is lost at that moment', async () => {
   const project = new Project(ingest);
   const options = { database: await newDatabase(await lazyServer()), spares: 0 };
-  const list = `await (await import('@muster/engine')).listRuns(cluster)`;
+  const list = `await (await import('@muster/workflow')).listRuns(cluster)`;
   const lost = project.start(`${list}; writeFileSync('up', 'yes'); await whenThere('never');`, { options });
   await project.read('up');
   const ended = project.run(

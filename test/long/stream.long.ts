@@ -1,9 +1,9 @@
 import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import { jetStream } from '../../packages/stream/src/nats/index.ts';
-import { redisStreams } from '../../packages/stream/src/redis/index.ts';
+import { jetStream } from '../../features/stream/src/nats/index.ts';
+import { redisStreams } from '../../features/stream/src/redis/index.ts';
 import { lacks, startBroker } from '@muster/rigs/servers';
-import { throughRestarts } from '../../packages/stream/test/restarts.ts';
+import { throughRestarts } from '../../features/stream/test/restarts.ts';
 
 const events = rounds(200_000);
 

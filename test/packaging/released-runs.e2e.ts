@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFile
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Coordinator from '@muster/coordinator';
-import type * as Engines from '@muster/engine';
+import type * as Engines from '@muster/workflow';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { BatchClient, nodeUnits } from '@muster/batch';
+import { BatchClient, nodeUnits } from '@muster/pipeline';
 import { afterAll, expect, it } from 'vitest';
 import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';

@@ -1,4 +1,4 @@
-import { Engine } from '@muster/engine';
+import { Engine } from '@muster/workflow';
 import { dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '@muster/stream';
 import { Cluster, ObjectRef } from 'muster';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

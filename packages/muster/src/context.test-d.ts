@@ -1,4 +1,4 @@
-import { checkpoint } from '@muster/engine/jobs';
+import { checkpoint } from '@muster/workflow/jobs';
 import { expectTypeOf } from 'vitest';
 import type { Cluster } from './index.ts';
 import type { JobContext } from './jobs.ts';

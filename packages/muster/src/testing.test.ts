@@ -1,5 +1,5 @@
-import { checkpoint } from '@muster/engine/jobs';
-import { Document } from '@muster/engine';
+import { checkpoint } from '@muster/workflow/jobs';
+import { Document } from '@muster/workflow';
 import { describe, expect, expectTypeOf, it } from 'vitest';
 import type { JobContext } from './jobs.ts';
 import { actor, job } from './jobs.ts';

@@ -1,8 +1,8 @@
 // For unit tests of jobs, actors and checkpoints.
 import { aFunction, anObject, checkOptions, ClusterError, systemClock } from '@muster/base';
-import type { Transaction } from '@muster/engine';
-import { Document } from '@muster/engine';
-import type { CheckpointContext } from '@muster/engine/jobs';
+import type { Transaction } from '@muster/workflow';
+import { Document } from '@muster/workflow';
+import type { CheckpointContext } from '@muster/workflow/jobs';
 import type { Caller } from '@muster/rexi';
 import { JobError, RowReader, rowsName, ValueCodec, kindsOf, verbsOf, withConversion } from '@muster/rexi';
 import { MemoryConnector, refHook, Store } from '@muster/store';

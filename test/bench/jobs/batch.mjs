@@ -1,5 +1,5 @@
 // @ts-check
-export { catalog, unit } from '@muster/batch';
+export { catalog, unit } from '@muster/pipeline';
 
 /** @param {{ bytes: Uint8Array }} args */
 export const take = async ({ bytes }) => bytes.length;

@@ -1,6 +1,6 @@
 // @ts-check
-import { checkpoint } from '@muster/engine/jobs';
-export { runs } from '@muster/engine/jobs';
+import { checkpoint } from '@muster/workflow/jobs';
+export { runs } from '@muster/workflow/jobs';
 export { durable, plain } from './actors.mjs';
 
 /** A short checkpoint: it leaves one field in the document. */

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { BatchClient, BatchMeta, memoryCatalog } from '@muster/batch';
+import { BatchClient, BatchMeta, memoryCatalog } from '@muster/pipeline';
 import { openLogs } from '@muster/log';
 import { repeat } from '../harness/figures.mjs';
 import { connectTo } from './connect.mjs';

@@ -1,6 +1,6 @@
 // @ts-check
-/** @typedef {import('@muster/engine').Document} Document */
-/** @typedef {import('@muster/engine').NewNode} NewNode */
+/** @typedef {import('@muster/workflow').Document} Document */
+/** @typedef {import('@muster/workflow').NewNode} NewNode */
 
 /** 26 nodes: five groups of four below one node. @param {number} test @returns {NewNode} */
 function tree(test) {

@@ -1,5 +1,5 @@
 // @ts-check
-import { Document, Engine } from '@muster/engine';
+import { Document, Engine } from '@muster/workflow';
 import { repeat } from '../harness/figures.mjs';
 import { connectTo } from './connect.mjs';
 import { trial } from './engine-trial.mjs';

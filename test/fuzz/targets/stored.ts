@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
 import { ClusterError } from '@muster/rexi';
-import { blocksOf, giveRows, readBlock } from '../../../packages/batch/src/columns/block.ts';
-import { builderFor, formOf, type Columns } from '../../../packages/batch/src/columns/column.ts';
-import { BatchError } from '../../../packages/batch/src/errors.ts';
+import { blocksOf, giveRows, readBlock } from '../../../features/pipeline/src/columns/block.ts';
+import { builderFor, formOf, type Columns } from '../../../features/pipeline/src/columns/column.ts';
+import { BatchError } from '../../../features/pipeline/src/errors.ts';
 import { packRecord, readRecord } from '../../../libs/log/src/backend/record.ts';
 import { LogError } from '../../../libs/log/src/errors.ts';
 import { packFrame, unpackFrames } from '../../../libs/log/src/stores/ahead-file.ts';
@@ -11,8 +11,8 @@ import { anyValue } from '../../../packages/rexi/test/arbitraries.ts';
 import { compressed, expanded } from '../../../packages/store/src/serial/compress.ts';
 import { sealed, unsealed } from '../../../packages/store/src/serial/sealed.ts';
 import { storeCodec } from '../../../packages/store/src/serial/store-codec.ts';
-import { decodeFrame, encodeFrame } from '../../../packages/stream/src/frame.ts';
-import { joined, split } from '../../../packages/stream/src/server/parts.ts';
+import { decodeFrame, encodeFrame } from '../../../features/stream/src/frame.ts';
+import { joined, split } from '../../../features/stream/src/server/parts.ts';
 import { packPage, readPage } from '../../../packages/worker/src/actor/agent/journal/journal-entry.ts';
 import { attempt, rejected, same, samples, type Target, type Targets } from '../target.ts';
 

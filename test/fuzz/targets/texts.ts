@@ -5,9 +5,9 @@ import { bookmarkIn } from '../../../packages/coordinator/src/request/kept-bookm
 import type { Bookmark } from '../../../packages/coordinator/src/contract/results.ts';
 import { checkRequest } from '../../../packages/coordinator/src/contract/check-options.ts';
 import type { PartSpec } from '../../../packages/coordinator/src/placement/placement.ts';
-import { parsePath } from '../../../packages/engine/src/document/paths.ts';
-import { fromXml, toXml } from '../../../packages/engine/src/document/xml.ts';
-import { EngineError } from '../../../packages/engine/src/errors.ts';
+import { parsePath } from '../../../features/workflow/src/document/paths.ts';
+import { fromXml, toXml } from '../../../features/workflow/src/document/xml.ts';
+import { EngineError } from '../../../features/workflow/src/errors.ts';
 import { readBuild, writeBuild } from '../../../packages/rexi/src/handshake/build.ts';
 import * as claims from '../../../packages/rexi/src/handshake/claim.ts';
 import { formatRoleKey, parseRoleKey } from '../../../packages/rexi/src/handshake/role-key.ts';

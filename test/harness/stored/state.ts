@@ -1,6 +1,6 @@
-import { BatchClient, memoryCatalog, nodeUnits } from '@muster/batch';
+import { BatchClient, memoryCatalog, nodeUnits } from '@muster/pipeline';
 import type { Cluster } from '@muster/coordinator';
-import { Engine } from '@muster/engine';
+import { Engine } from '@muster/workflow';
 import type { LogStore } from '@muster/log';
 import { lmdbLogs } from '@muster/log/lmdb';
 import { natsLogs } from '@muster/log/nats';

@@ -1,9 +1,9 @@
 // Stored runs know the code of these checkpoints: change nothing.
-import { checkpoint } from '@muster/engine/jobs';
+import { checkpoint } from '@muster/workflow/jobs';
 import { actor } from 'muster/jobs';
 
-export { catalog, unit } from '@muster/batch';
-export { runs } from '@muster/engine/jobs';
+export { catalog, unit } from '@muster/pipeline';
+export { runs } from '@muster/workflow/jobs';
 
 const account = {
   durable: true,

@@ -1,7 +1,7 @@
 import type { ClusterError } from '@muster/base';
 import { systemClock } from '@muster/base';
-import type { CatalogStatus } from '@muster/batch';
-import { CatalogLink, readStatus } from '@muster/batch/operator';
+import type { CatalogStatus } from '@muster/pipeline';
+import { CatalogLink, readStatus } from '@muster/pipeline/operator';
 import type { Source } from '../source.ts';
 import type { Listed, Missing, PartitionInfo } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';

@@ -1,4 +1,4 @@
-import type { Run as EngineRun } from '@muster/engine';
+import type { Run as EngineRun } from '@muster/workflow';
 import { ClusterError } from '@muster/base';
 import type { Listed, RunInfo } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';
@@ -12,7 +12,7 @@ export async function runsOf(
   cluster: ServiceCluster,
   format: (message: string) => string,
 ): Promise<Pick<Listed<RunInfo>, 'list' | 'more'>> {
-  const { listRuns, Run } = await import('@muster/engine');
+  const { listRuns, Run } = await import('@muster/workflow');
   try {
     const all = [...(await answerSoon(listRuns(cluster)))].sort((a, b) => b.time - a.time);
     const list = await Promise.all(

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/base';
 import { pause, untraced } from '@muster/base';
 import type { Cluster } from '@muster/coordinator';
-import type { ListedRun } from '@muster/engine';
+import type { ListedRun } from '@muster/workflow';
 import type { Warn } from './log.ts';
 
 interface InterruptedRunsOptions {

@@ -1,8 +1,8 @@
 import { ClusterError, isObject, systemClock, wallClock } from '@muster/base';
 import { badUsage, group, nonEmptyText, option, type Given } from '@muster/base/cli';
 import { duration, many, printable, table } from '@muster/base/text';
-import type { BatchError, StorageConfig } from '@muster/batch';
-import type * as Operator from '@muster/batch/operator';
+import type { BatchError, StorageConfig } from '@muster/pipeline';
+import type * as Operator from '@muster/pipeline/operator';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { command, jsonFlag, printSaid, type Said } from '../command.ts';
@@ -22,7 +22,7 @@ const flags = {
 
 type Arguments = Given<typeof flags>;
 
-const operator = (): Promise<typeof Operator> => import('@muster/batch/operator');
+const operator = (): Promise<typeof Operator> => import('@muster/pipeline/operator');
 
 interface Action extends Subcommand {
   run?(link: Operator.CatalogLink, word: string, partition: string): Promise<Said>;

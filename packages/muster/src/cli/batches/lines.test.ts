@@ -1,4 +1,4 @@
-import { BatchClient, memoryCatalog } from '@muster/batch';
+import { BatchClient, memoryCatalog } from '@muster/pipeline';
 import { expect, it } from 'vitest';
 import { asideLines, batchLines } from './lines.ts';
 

@@ -1,6 +1,6 @@
 // Formats the state of a pipeline as lines of text, for `muster batches`.
 import { duration, printable, table } from '@muster/base/text';
-import type { CatalogStatus, TaskStatus } from '@muster/batch';
+import type { CatalogStatus, TaskStatus } from '@muster/pipeline';
 
 interface Line {
   readonly partition: string;

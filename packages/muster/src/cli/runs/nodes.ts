@@ -82,7 +82,7 @@ export async function withNodes<T>(
   try {
     return await onNodes(args, jobs, terminal, work);
   } catch (error) {
-    const { EngineError } = await import('@muster/engine');
+    const { EngineError } = await import('@muster/workflow');
     // Commands print errors of the cluster as a sentence.
     if (!(error instanceof EngineError)) throw error;
     const code = error.code === 'bad_options' || error.code === 'unknown_run' ? 'bad_options' : 'unavailable';
@@ -168,7 +168,7 @@ async function alone<T>(
   const settings = settingsOf(
     // A command that only reads needs the first executor, and no other.
     jobs === undefined ? { spares: 0 } : { jobs: jobs.module, directory: jobs.directory },
-    { jobs: import.meta.resolve('@muster/engine/jobs'), directory: dir, keepsStdout: true },
+    { jobs: import.meta.resolve('@muster/workflow/jobs'), directory: dir, keepsStdout: true },
   );
   const place = {
     id: 'local',

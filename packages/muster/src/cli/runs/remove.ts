@@ -2,7 +2,7 @@
 import { MusterError, wallClock } from '@muster/base';
 import { badUsage } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
-import type { ListedRun } from '@muster/engine';
+import type { ListedRun } from '@muster/workflow';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { timeSpan, type Terminal } from '../command.ts';
@@ -18,7 +18,7 @@ export async function remove(args: NodeFlags, age: string | undefined, terminal:
   if ((name === undefined) === (age === undefined))
     throw badUsage('Name one run or an age, as in muster runs remove release, or muster runs remove --older-than 30d.');
   const before = age === undefined ? Infinity : wallClock() - timeSpan(age, 'older-than');
-  const { EngineError, listRuns, Run } = await import('@muster/engine');
+  const { EngineError, listRuns, Run } = await import('@muster/workflow');
   const listed = await withNodes(args, undefined, terminal, listRuns);
   const chosen =
     name === undefined

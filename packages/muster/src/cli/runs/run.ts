@@ -23,7 +23,7 @@ import type {
   RunDefinition,
   RunHandle,
   WaitOptions,
-} from '@muster/engine';
+} from '@muster/workflow';
 import { existsSync, realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
@@ -88,7 +88,7 @@ export const run = command({
     const place = placeOf(args);
     const directory = enter(args.directory ?? '.');
     const { name, definition } = await definitionIn(path, args.define);
-    const engines = await import('@muster/engine');
+    const engines = await import('@muster/workflow');
     return withNodes(args, { module: path, directory }, terminal, async (cluster) => {
       const run = args.run ?? name;
       const before = async (): Promise<Arguments> => commandOf(await entryOf(cluster, run));
@@ -135,7 +135,7 @@ export function waitingOn(terminal: Terminal, run: string): WaitOptions {
 
 /** The run's own record takes precedence over the list, which may have been unavailable. */
 export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun | undefined> {
-  const { listRuns, Run } = await import('@muster/engine');
+  const { listRuns, Run } = await import('@muster/workflow');
   const { listed, status } = await new Run(cluster, { run }).overview();
   // The list may have missed its removal too, and a resume would repeat all of it.
   if (status === 'unknown') return undefined;
@@ -182,7 +182,7 @@ async function execute(
   terminal: Terminal,
   again: string,
 ): Promise<number> {
-  const { resultOf } = await import('@muster/engine');
+  const { resultOf } = await import('@muster/workflow');
   const { ask } = terminal;
   const region = new LiveRegion((text) => terminal.out(text));
   let isDeclined = false;
@@ -269,7 +269,7 @@ async function definitionIn(
   path: string,
   wanted: string | undefined,
 ): Promise<{ readonly name: string; readonly definition: RunDefinition }> {
-  const { runsIn } = await import('@muster/engine');
+  const { runsIn } = await import('@muster/workflow');
   const { importModule } = await import('@muster/worker');
   let module: object;
   try {

@@ -1,7 +1,7 @@
 import { ClusterError, systemClock, within, type Clock } from '@muster/base';
 import { badUsage, group, option, toggle, type Given } from '@muster/base/cli';
 import { table } from '@muster/base/text';
-import type { Level, Run, RunLine } from '@muster/engine';
+import type { Level, Run, RunLine } from '@muster/workflow';
 import type { Cluster } from '@muster/coordinator';
 import { existsSync } from 'node:fs';
 import { command, printSaid, type Command, type Terminal } from '../command.ts';
@@ -59,7 +59,7 @@ const subcommands = new Subcommands<Action>('muster runs', {
     words: 'NAME LEVEL [CHECKPOINT]',
     says: 'sets which lines are kept from now on: debug, info, warn or error',
     async run(run, { words: [level = '', checkpoint] }) {
-      const { levels } = await import('@muster/engine');
+      const { levels } = await import('@muster/workflow');
       if (!isLevel(level, levels))
         throw badUsage(`The level must be one of ${levels.join(', ')}; got ${JSON.stringify(level)}.`);
       await run.level(level, checkpoint);
@@ -123,7 +123,7 @@ const ownSubcommands = command({
     if (subcommand === '') return look((cluster) => list(cluster, args, terminal));
     if (subcommand === 'remove') return remove(args, args['older-than'], terminal);
     if (subcommand === 'start') throw badUsage('Write start before its options, as in muster runs start FILE --yes.');
-    const { listRuns, Run } = await import('@muster/engine');
+    const { listRuns, Run } = await import('@muster/workflow');
     const asked: Asked = { words, args, terminal, printed: 0 };
     if (known !== undefined)
       return look((cluster) => {
@@ -183,7 +183,7 @@ export function tellOfOutages(cluster: Pick<Cluster, 'on' | 'nodes'>, terminal: 
 }
 
 async function list(cluster: Cluster, args: Arguments, terminal: Terminal): Promise<number> {
-  const { listRuns, Run } = await import('@muster/engine');
+  const { listRuns, Run } = await import('@muster/workflow');
   const found = await Promise.all(
     (await listRuns(cluster)).map(async (entry) => {
       // The list does not hear of a process that has died.

@@ -1,4 +1,4 @@
-import type { Overview } from '@muster/engine';
+import type { Overview } from '@muster/workflow';
 import { describe, expect, it } from 'vitest';
 import { LiveRegion, lineOf, treeLines } from './tree.ts';
 

@@ -1,7 +1,7 @@
 /** A run as people see it: a bar for the whole, and one for each checkpoint. */
 import { printable, shortened } from '@muster/base/text';
 import { stripVTControlCharacters } from 'node:util';
-import type { Overview, RunLine, StepView } from '@muster/engine';
+import type { Overview, RunLine, StepView } from '@muster/workflow';
 
 const width = 24;
 

@@ -1,7 +1,7 @@
 // A planted bug: a catalog that forgets, after a crash, what tasks have acknowledged.
-import { catalog as real } from '@muster/batch';
+import { catalog as real } from '@muster/pipeline';
 
-export { unit } from '@muster/batch';
+export { unit } from '@muster/pipeline';
 
 interface CatalogEntry {
   readonly at: number;

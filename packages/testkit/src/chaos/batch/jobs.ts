@@ -1,2 +1,2 @@
 // The jobs module of the nodes that keep a batch.
-export { catalog, unit } from '@muster/batch';
+export { catalog, unit } from '@muster/pipeline';

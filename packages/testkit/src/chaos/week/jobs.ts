@@ -1,12 +1,12 @@
 // The jobs of the week-long test. A copy of this file also runs on earlier builds, so it imports only what those have.
-import { checkpoint } from '@muster/engine/jobs';
+import { checkpoint } from '@muster/workflow/jobs';
 import { queue } from '@muster/queue';
 import { actor, type JobContext } from '@muster/worker/jobs';
 import { appendFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 
-export { catalog } from '@muster/batch';
-export { runs } from '@muster/engine/jobs';
+export { catalog } from '@muster/pipeline';
+export { runs } from '@muster/workflow/jobs';
 
 export const mails: unknown = queue();
 

@@ -1,7 +1,7 @@
 /** The workload of the week-long test for each feature. It sets no option, and retries nothing. */
-import { BatchClient } from '@muster/batch';
+import { BatchClient } from '@muster/pipeline';
 import type { Cluster } from '@muster/coordinator';
-import { Engine, Run } from '@muster/engine';
+import { Engine, Run } from '@muster/workflow';
 import { dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '@muster/stream';
 import { deepStrictEqual } from 'node:assert';
 import { readFileSync, writeFileSync } from 'node:fs';
