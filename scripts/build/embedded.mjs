@@ -29,11 +29,11 @@ async function guardian() {
 
 /** With these texts, the dashboard's server needs no files beside its own. */
 async function page() {
-  const script = await minified('packages/dashboard/page/main.tsx', 'es', {
+  const script = await minified('tools/dashboard/page/main.tsx', 'es', {
     platform: 'browser',
     resolve: { conditionNames: ['@muster/source', 'browser', 'import'] },
   });
-  const css = readFileSync(join(root, 'packages/dashboard/page/style.css'), 'utf8');
+  const css = readFileSync(join(root, 'tools/dashboard/page/style.css'), 'utf8');
   return { script, style: css.replaceAll(/\/\*[^]*?\*\/|\n\s*/g, '') };
 }
 
@@ -41,7 +41,7 @@ async function page() {
 export function embeddedTexts() {
   const texts = {
     [join(root, 'packages/coordinator/src/guardian/program.ts')]: guardian(),
-    [join(root, 'packages/dashboard/src/page.ts')]: page(),
+    [join(root, 'tools/dashboard/src/page.ts')]: page(),
   };
   return {
     name: 'embedded',

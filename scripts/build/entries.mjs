@@ -15,9 +15,9 @@ export const published = {
   './reduce': 'packages/muster/src/reduce/index.ts',
   './sql': 'features/sql/src/index.ts',
   './testing': 'packages/muster/src/testing.ts',
-  './vite': 'packages/muster/src/plugin/vite.ts',
-  './nitro': 'packages/muster/src/plugin/nitro.ts',
-  './next': 'packages/muster/src/plugin/next.ts',
+  './vite': 'tools/plugins/src/vite.ts',
+  './nitro': 'tools/plugins/src/nitro.ts',
+  './next': 'tools/plugins/src/next.ts',
   './store': 'packages/store/src/public.ts',
   './store/server': 'packages/store/src/connectors/server.ts',
   './store/file': 'packages/store/src/connectors/file.ts',
@@ -28,8 +28,8 @@ export const published = {
   './store/s3': 'packages/store/src/connectors/s3.ts',
   './store/multi': 'packages/store/src/connectors/multi.ts',
   './store/testing': 'packages/store/src/testing/index.ts',
-  './testkit/chaos': 'packages/testkit/src/chaos/public.ts',
-  './testkit/differ': 'packages/testkit/src/differ/index.ts',
+  './testkit/chaos': 'tools/testkit/src/chaos/public.ts',
+  './testkit/differ': 'tools/testkit/src/differ/index.ts',
   './log': 'libs/log/src/public.ts',
   './log/lmdb': 'libs/log/src/stores/lmdb.ts',
   './log/nats': 'libs/log/src/stores/nats.ts',
@@ -47,17 +47,17 @@ export const published = {
   './batch/testing': 'features/pipeline/src/testing/index.ts',
   './queue': 'features/queue/src/index.ts',
   './metrics': 'libs/metrics/src/public.ts',
-  './dashboard': 'packages/dashboard/src/index.ts',
+  './dashboard': 'tools/dashboard/src/index.ts',
 };
 
 /** The commands that users get. */
 export const commands = {
-  muster: 'packages/muster/src/bin/muster.ts',
+  muster: 'tools/cli/src/bin/muster.ts',
   'muster-worker': 'packages/worker/src/bin/muster-worker.ts',
   'muster-objects': 'packages/store/src/bin/muster-objects.ts',
-  'muster-sim': 'packages/testkit/src/bin/muster-sim.ts',
-  'muster-chaos': 'packages/testkit/src/bin/muster-chaos.ts',
-  'muster-differ': 'packages/testkit/src/bin/muster-differ.ts',
+  'muster-sim': 'tools/testkit/src/bin/muster-sim.ts',
+  'muster-chaos': 'tools/testkit/src/bin/muster-chaos.ts',
+  'muster-differ': 'tools/testkit/src/bin/muster-differ.ts',
 };
 
 /** Imports that are empty functions, unless Node runs with the condition `@muster/failpoints`. Each folder has `on.ts` and `off.ts`. */

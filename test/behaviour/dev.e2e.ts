@@ -31,7 +31,7 @@ afterAll(async () => {
   await Promise.all(started.map(({ ended }) => ended));
   await lab.close();
 });
-const muster = join(root, 'lib/muster/bin/muster.js');
+const muster = join(root, 'lib/cli/bin/muster.js');
 
 /** A project with a jobs module, and `muster dev` in its directory. */
 class Project {

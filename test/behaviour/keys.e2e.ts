@@ -32,7 +32,7 @@ function write(name: string, text: string): string {
 /** A synchronous call would block the services of this process, which then take their nodes for suspect. */
 const run = promisify(execFile);
 const musterWith = async (env: NodeJS.ProcessEnv, ...args: string[]) =>
-  (await run(process.execPath, [join(root, 'lib/muster/bin/muster.js'), ...args], { env })).stdout;
+  (await run(process.execPath, [join(root, 'lib/cli/bin/muster.js'), ...args], { env })).stdout;
 const logOf = (node: Worker): string => node.errors + JSON.stringify(node.history);
 const untilSaid = (node: Worker, text: string, times = 1) =>
   until(`${node.id} says "${text}"`, () => logOf(node).split(text).length > times, 30_000);

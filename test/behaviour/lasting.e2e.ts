@@ -80,7 +80,7 @@ describe('A page token', slow, () => {
     const project = new Project(posts + withQueue);
     const database = await newDatabase(await lazyServer());
     const { token } = await page(project, { dataDir: 'volume' });
-    const command = join(root, 'lib/muster/bin/muster.js');
+    const command = join(root, 'lib/cli/bin/muster.js');
     await project.node([command, 'actors', 'move', 'volume', database]).gone('the move', 60_000);
     expect((await page(project, { database }, token)).said).toBe('4,5,6');
   });

@@ -10,7 +10,7 @@ const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.m
 const withLogs = fileURLToPath(new URL('../fixtures/cluster/log-clients.mjs', import.meta.url));
 const withParts = fileURLToPath(new URL('../fixtures/cluster/loading-parts.mjs', import.meta.url));
 const withNode = fileURLToPath(new URL('../fixtures/cluster/loading-start.mjs', import.meta.url));
-const muster = new URL('../../lib/muster/bin/muster.js', import.meta.url).href;
+const muster = new URL('../../lib/cli/bin/muster.js', import.meta.url).href;
 
 /** Modules of Node show which files of ours were loaded. If these tests fail, look at `stages` in scripts/build/entries.mjs. */
 let loaded: {

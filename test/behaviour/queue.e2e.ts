@@ -179,7 +179,7 @@ describe('A queued job in a cluster with a stored shard map', () => {
     const map = ring({ shards: 1, replicas: 2, nodes: ['a', 'b'] });
     await cluster.moveShards(rebalance(map, ['a', 'b']), { export: 'letters', import: 'echo', drop: 'echo' });
     expect(await resultOf(work, 'asksAll')).toEqual([map.shards[0]?.id]);
-    const program = join(root, 'lib/muster/bin/muster.js');
+    const program = join(root, 'lib/cli/bin/muster.js');
     expect(await promisify(execFile)(process.execPath, [program, ...words], { env: lab.env })).toEqual({
       stdout: `${JSON.stringify([map.shards[0]?.id])}\n`,
       stderr: '',

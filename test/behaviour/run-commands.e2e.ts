@@ -11,12 +11,12 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { codeAndText } from '../harness/command.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import { lacks } from '@muster/rigs/servers';
-import { runs } from '../../packages/muster/src/cli/runs/runs.ts';
+import { runs } from '../../tools/cli/src/runs/runs.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
 const withActor = fileURLToPath(new URL('../fixtures/engine/with-actor.mjs', import.meta.url));
-const muster = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
+const muster = fileURLToPath(new URL('../../lib/cli/bin/muster.js', import.meta.url));
 const engineJobs = fileURLToPath(new URL('../../lib/workflow/jobs.js', import.meta.url));
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());

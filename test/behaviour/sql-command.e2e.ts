@@ -5,8 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Terminal } from '../../packages/muster/src/cli/command.ts';
-import { main } from 'muster/cli';
+import type { Terminal } from '../../tools/cli/src/command.ts';
+import { main } from '@muster/cli';
 import { codeAndText, muster } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 

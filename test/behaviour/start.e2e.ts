@@ -38,7 +38,7 @@ const count = `
   console.log(await job.result(), (await cluster.queue('work').stats()).completed, ...counts);`;
 
 async function musterIn(project: Project, ...words: string[]): Promise<string> {
-  const child = project.node([join(root, 'lib/muster/bin/muster.js'), ...words]);
+  const child = project.node([join(root, 'lib/cli/bin/muster.js'), ...words]);
   await child.ended;
   return child.output + child.errors;
 }
@@ -279,7 +279,7 @@ describe('The state of Cluster.start', slow, () => {
     const [project, url] = [new Project(stateful), await newDatabase(await lazyServer())];
     const [folder, file] = [project.path('.muster/state'), project.path('postgres.json')];
     writeFileSync(file, JSON.stringify({ kind: 'postgres', url }), { mode: 0o600 });
-    const command = [join(root, 'lib/muster/bin/muster.js'), 'actors', 'move', folder];
+    const command = [join(root, 'lib/cli/bin/muster.js'), 'actors', 'move', folder];
     const move = (to: string): string => String(execFileSync(process.execPath, [...command, to], { stdio: 'pipe' }));
     await project.run(count);
     const early = await project.run('', { options: { database: { url, schema: 'early' } } });

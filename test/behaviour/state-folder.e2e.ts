@@ -120,7 +120,7 @@ describe('The default folder', () => {
     const body = `const cluster = await start();
       writeFileSync('jobs.js', ${JSON.stringify(stateful)});
       const { execFile } = await import('node:child_process');
-      await new Promise((done) => execFile(process.execPath, [${JSON.stringify(join(root, 'lib/muster/bin/muster.js'))}, 'reload', '--all'], done));
+      await new Promise((done) => execFile(process.execPath, [${JSON.stringify(join(root, 'lib/cli/bin/muster.js'))}, 'reload', '--all'], done));
       for (let look = 0; look < 500 && !cluster.nodes()[0].jobs.includes('account.add'); look += 1)
         await new Promise((go) => setTimeout(go, 20));
       return [await count(cluster), await count(start())];`;

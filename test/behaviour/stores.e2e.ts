@@ -12,7 +12,7 @@ import { S3Server } from '../../packages/store/test/s3-server.ts';
 import { freePort, lacks, poll, startNats, startRedis, type TestServer } from '@muster/rigs/servers';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-stores-'));
-const muster = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
+const muster = fileURLToPath(new URL('../../lib/cli/bin/muster.js', import.meta.url));
 const user = fileURLToPath(new URL('../fixtures/objects/user.mjs', import.meta.url));
 const users: ChildProcess[] = [];
 const servers: Pick<TestServer, 'stop'>[] = [];

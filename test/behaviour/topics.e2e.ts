@@ -18,7 +18,7 @@ const built = (path: string): string => JSON.stringify(pathToFileURL(join(root, 
 type Said = readonly [code: unknown, output: string, errors: string];
 
 function asProcess(...args: string[]): Promise<Said> {
-  const program = join(root, 'lib/muster/bin/muster.js');
+  const program = join(root, 'lib/cli/bin/muster.js');
   return new Promise((resolve) => {
     execFile(process.execPath, [program, 'topics', ...args], (error, ...said) => resolve([error?.code ?? 0, ...said]));
   });

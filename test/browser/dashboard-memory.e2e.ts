@@ -2,7 +2,7 @@ import { serveDashboard } from '@muster/dashboard';
 import { virtualClock } from '@muster/rexi/testing';
 import type { Browser, CDPSession } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SimulatedNodes } from '../../packages/dashboard/test/simulated-nodes.ts';
+import { SimulatedNodes } from '../../tools/dashboard/test/simulated-nodes.ts';
 import { lacksBrowser, openPage, startBrowser } from '../harness/browser.ts';
 
 /** The bytes that the objects of a page need. What is on its way adds to them for a moment, so the least of three looks counts. */

@@ -11,7 +11,7 @@ import { lacksPostgres, sql, untilWaiting } from '@muster/rigs/postgres';
 import { newFolder, type TestServer } from '@muster/rigs/servers';
 import { lazyServer, postgresKind, postgresSubjects, urlAt } from '../harness/postgres-subjects.ts';
 
-const muster = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
+const muster = fileURLToPath(new URL('../../lib/cli/bin/muster.js', import.meta.url));
 
 async function set(server: TestServer, name: string, value: string): Promise<void> {
   await sql(server, `alter system set ${name} = '${value}'`);

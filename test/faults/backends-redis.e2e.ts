@@ -11,7 +11,7 @@ import { redisConnector } from '../../packages/store/src/connectors/redis.ts';
 import { freePort, lacks, newFolder } from '@muster/rigs/servers';
 import { broadcasting, redisSubjects } from '../harness/redis-subjects.ts';
 
-const muster = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
+const muster = fileURLToPath(new URL('../../lib/cli/bin/muster.js', import.meta.url));
 
 describe.skipIf(lacks('redis-server'))('On Redis, a connector, a log and an event system', () => {
   const lab = new RedisLab('redis-server');

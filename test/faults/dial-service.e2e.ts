@@ -117,7 +117,7 @@ describe('Nodes that serve one service after another', () => {
     const keyFile = join(lab.dir, 'observer.key');
     writeFileSync(keyFile, formatRoleKey(Buffer.from(lab.secret), 'observer'), { mode: 0o600 });
     const nodes = async (): Promise<Child> => {
-      const command = join(root, 'lib/muster/bin/muster.js');
+      const command = join(root, 'lib/cli/bin/muster.js');
       const args = [command, 'nodes', '--through', accept.listen, '--nodes', near.address, '--role-key', keyFile];
       const child = spawnNode(args, { env: lab.env });
       await within('muster nodes has ended', 30_000, child.ended);

@@ -90,7 +90,7 @@ describe('A node that dials a service', () => {
   it('has none over TLS either, with a certificate that names no host', async () => {
     const { lab, port, accept } = await place(labs);
     const dir = join(lab.dir, 'certs');
-    const command = join(root, 'lib/muster/bin/muster.js');
+    const command = join(root, 'lib/cli/bin/muster.js');
     const args = [command, 'certs', dir, '--node', 'a=edge.invalid', '--coordinator', 'coordinator'];
     const made = spawnNode(args, { env: lab.env });
     expect((await within('there are certificates', 30_000, made.ended)).code).toBe(0);

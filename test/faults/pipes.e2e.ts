@@ -16,7 +16,7 @@ afterAll(() => lab.close());
 
 const jobs = join(root, 'test/fixtures/jobs/exits-on-signals.mjs');
 const commands = {
-  muster: `node "${join(root, 'lib/muster/bin/muster.js')}"`,
+  muster: `node "${join(root, 'lib/cli/bin/muster.js')}"`,
   objects: `node "${join(root, 'lib/store/bin/muster-objects.js')}"`,
   worker: (id: string, module = jobs): string => `node "${command}" --id ${id} --jobs "${module}" --spares 0 --inline`,
 };

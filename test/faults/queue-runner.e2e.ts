@@ -11,7 +11,7 @@ import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/queued.mjs', import.meta.url));
-const muster = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
+const muster = fileURLToPath(new URL('../../lib/cli/bin/muster.js', import.meta.url));
 const set = { lease: 3_000, heartbeat: 500 };
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 /** The queues live on `a`, since it was there first. */

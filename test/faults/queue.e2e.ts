@@ -50,7 +50,7 @@ async function cutPower(node: Worker): Promise<void> {
 /** Each look starts a command, and a queue takes a snapshot only every 5 s. So a "no" takes its time. */
 async function hasSnapshot({ address }: Worker): Promise<boolean> {
   const show = ['actors', 'show', 'work/queue', '--nodes', address, '--secret', lab.secretFile];
-  const muster = join(root, 'lib/muster/bin/muster.js');
+  const muster = join(root, 'lib/cli/bin/muster.js');
   const { stdout } = await promisify(execFile)(process.execPath, [muster, ...show], { maxBuffer: 2 ** 28 });
   return /^snapshot/m.test(stdout) || pause(2_500, false);
 }

@@ -92,7 +92,7 @@ describe.each(Object.entries(endings))('After %s', (name, ending) => {
   });
 
   it('muster dev has stored its last snapshots', async () => {
-    const dev = [join(root, 'lib/muster/bin/muster.js'), 'dev', jobs, '--count', '1'];
+    const dev = [join(root, 'lib/cli/bin/muster.js'), 'dev', jobs, '--count', '1'];
     expect(await counts([...dev, '--port', String(await freePort()), '--data', data], ending)).toEqual([1, 2]);
   });
 });

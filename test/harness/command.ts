@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Terminal } from '../../packages/muster/src/cli/command.ts';
-import { main } from 'muster/cli';
+import type { Terminal } from '../../tools/cli/src/command.ts';
+import { main } from '@muster/cli';
 import { root } from './root.ts';
 import { within } from './wait.ts';
 
@@ -35,7 +35,7 @@ export async function codeAndText(...words: readonly string[]): Promise<string> 
 
 /** The exit code of `muster actors` as a process, and what it has printed. */
 export function actors(...words: readonly string[]): Promise<string> {
-  const command = [join(root, 'lib/muster/bin/muster.js'), 'actors', ...words];
+  const command = [join(root, 'lib/cli/bin/muster.js'), 'actors', ...words];
   return new Promise((resolve) => {
     execFile(process.execPath, command, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
   });

@@ -71,9 +71,9 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ['libs/base/src/files/privacy.test.ts', 'cannot be changed', both, proc],
   ['libs/base/src/files/privacy.test.ts', 'can read is', windows, modes],
   ['packages/rexi/src/transport/wss.full.test.ts', 'are rejected, with advice, if everyone', windows, modes],
-  ['packages/muster/src/cli/actors/backup-file.test.ts', 'only its owner', windows, modes],
-  ['packages/muster/src/cli/certs/certs.full.test.ts', 'makes an authority', windows, modes],
-  ['packages/muster/src/cli/certs/certs.full.test.ts', 'all users can read', windows, modes],
+  ['tools/cli/src/actors/backup-file.test.ts', 'only its owner', windows, modes],
+  ['tools/cli/src/certs/certs.full.test.ts', 'makes an authority', windows, modes],
+  ['tools/cli/src/certs/certs.full.test.ts', 'all users can read', windows, modes],
   ['packages/store/src/connectors/file.full.test.ts', 'private directory', windows, modes],
   ['packages/store/src/connectors/file.full.test.ts', 'of mode', windows, modes],
   ['packages/store/src/connectors/file.full.test.ts', 'Kubernetes', windows, modes],
@@ -101,7 +101,7 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ],
   ['packages/worker/src/pool/environment.test.ts', './trace.mjs', windows, 'it expects paths without a drive'],
   ['packages/worker/src/pool/environment.test.ts', 'by absolute paths', windows, 'it expects paths without a drive'],
-  ['packages/testkit/src/chaos/proxy/proxy.test.ts', 'just ending', both, proc],
+  ['tools/testkit/src/chaos/proxy/proxy.test.ts', 'just ending', both, proc],
 ];
 
 /** Why this system cannot run a unit test; undefined if it can. `file` is a path from the root. */

@@ -22,7 +22,7 @@ async function versionsIn(nodes: readonly string[], secretFile: string): Promise
   return Object.fromEntries(told.nodes.map((one) => [one.node, one.version]));
 }
 
-const operator = fileURLToPath(new URL('../../lib/muster/bin/muster.js', import.meta.url));
+const operator = fileURLToPath(new URL('../../lib/cli/bin/muster.js', import.meta.url));
 
 /** Milliseconds that those who use the cluster wait. */
 interface Pace {

@@ -82,7 +82,7 @@ describe('The program in', () => {
   });
 
   it('the guide beyond one machine talks to a node over TLS', async () => {
-    const main = join(root, 'lib/muster/bin/muster.js');
+    const main = join(root, 'lib/cli/bin/muster.js');
     const holders = ['--node', 'tls', '--coordinator', 'coordinator'];
     expect(spawnSync(process.execPath, [main, 'certs', join(lab.dir, 'certs'), ...holders]).status).toBe(0);
     const [ca, cert, key] = ['ca.pem', 'tls.pem', 'tls.key'].map((name) => join(lab.dir, 'certs', name)) as [

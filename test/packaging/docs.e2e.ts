@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFi
 import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commands, usage } from 'muster/cli';
+import { commands, usage } from '@muster/cli';
 import { holdPort } from '@muster/rigs/held-port';
 import { freePort, lacks, startBroker } from '@muster/rigs/servers';
 import { usage as workerUsage } from '@muster/worker/usage';

@@ -13,7 +13,7 @@ const { copies, node, wordsOf, compile } = examplesIn(lab);
 describe('The example release', () => {
   const folder = join(copies, 'release');
   const [machines, database] = [join(folder, 'world/machines'), join(folder, 'world/database/customers.json')];
-  const muster = join(root, 'lib/muster/bin/muster.js');
+  const muster = join(root, 'lib/cli/bin/muster.js');
   const versions = () => ['a', 'b', 'c'].map((machine) => readlinkSync(join(machines, machine, 'current')));
 
   /** A command as the README has it; its last line, and whether it has succeeded. */

@@ -2,13 +2,13 @@
 import { dashboard } from '@muster/dashboard';
 import type { JobContext } from '@muster/worker/jobs';
 import { expect, it, vi } from 'vitest';
-import { drawProgram } from '../../packages/testkit/src/differ/draw.ts';
-import * as jobs from '../../packages/testkit/src/differ/jobs.ts';
-import { MemoryStage } from '../../packages/testkit/src/differ/memory-stage.ts';
-import { StuckDetector } from '../../packages/testkit/src/differ/outcome.ts';
-import { perform } from '../../packages/testkit/src/differ/perform.ts';
-import { jobActions } from '../../packages/testkit/src/differ/stage.ts';
-import { Random } from '../../packages/testkit/src/simulation/random.ts';
+import { drawProgram } from '../../tools/testkit/src/differ/draw.ts';
+import * as jobs from '../../tools/testkit/src/differ/jobs.ts';
+import { MemoryStage } from '../../tools/testkit/src/differ/memory-stage.ts';
+import { StuckDetector } from '../../tools/testkit/src/differ/outcome.ts';
+import { perform } from '../../tools/testkit/src/differ/perform.ts';
+import { jobActions } from '../../tools/testkit/src/differ/stage.ts';
+import { Random } from '../../tools/testkit/src/simulation/random.ts';
 import { rounds } from '@muster/rexi/testing';
 import { until } from '../harness/wait.ts';
 

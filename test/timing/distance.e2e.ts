@@ -32,7 +32,7 @@ describe.skipIf(lacksMachines)('A service on another machine than its nodes', ()
       hosts: { 'twice.internal': ['fd77::99', '10.77.0.99', '10.77.0.11'] },
     });
     const hosts = ['--node', 'a=a.internal,twice.internal', '--node', 'b=b.internal', '--coordinator', 'coordinator'];
-    execFileSync(process.execPath, [pathOf('../../lib/muster/bin/muster.js'), 'certs', certs(''), ...hosts]);
+    execFileSync(process.execPath, [pathOf('../../lib/cli/bin/muster.js'), 'certs', certs(''), ...hosts]);
     nodes = await Promise.all(
       ['a', 'b'].map((id) => {
         const names = id === 'a' ? 'a.internal:7101,twice.internal:7101' : 'b.internal:7101';

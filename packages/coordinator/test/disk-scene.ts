@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
-import type { MemoryNode } from '@muster/worker/testing';
-import { NodeDisk } from '@muster/worker/testing';
+import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
+import { NodeDisk } from '../../../tools/testkit/src/scripted/node-disk.ts';
 import { onTestFinished } from 'vitest';
 import { RosterAdmin } from '../src/actor/placement/log-keepers.ts';
 import type { Cluster } from '../src/api/cluster.ts';

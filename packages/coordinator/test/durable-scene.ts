@@ -1,5 +1,6 @@
-import type { MemoryNode } from '@muster/worker/testing';
-import { FragileLogs, memorySnapshots } from '@muster/worker/testing';
+import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
+import { FragileLogs } from '../../../tools/testkit/src/scripted/fragile-logs.ts';
+import { memorySnapshots } from '@muster/worker/testing';
 import { onTestFinished } from 'vitest';
 import type { PlainActor } from '../src/actor/typed-actor.ts';
 import type { Cluster } from '../src/api/cluster.ts';

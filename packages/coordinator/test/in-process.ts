@@ -2,8 +2,9 @@ import type { Clock, Constants, Entropy, Link, MemoryNetwork, Transport } from '
 import { ClusterError, memoryNetwork } from '@muster/rexi';
 import type { VirtualClock } from '@muster/rexi/testing';
 import { seededEntropy, Stoppable, virtualClock } from '@muster/rexi/testing';
-import type { MemoryNode, MemoryNodeOptions, Script } from '@muster/worker/testing';
-import { memoryNode } from '@muster/worker/testing';
+import type { MemoryNode, MemoryNodeOptions } from '../../../tools/testkit/src/scripted/memory-node.ts';
+import type { Script } from '../../../tools/testkit/src/scripted/script.ts';
+import { memoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
 import type { Cluster } from '../src/api/cluster.ts';
 import { newCluster } from '../src/api/open.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';

@@ -1,8 +1,8 @@
 import type { Clock } from '@muster/base';
 import type { MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
-import type { MemoryNode } from '@muster/worker/testing';
-import { FragileLogs } from '@muster/worker/testing';
+import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
+import { FragileLogs } from '../../../tools/testkit/src/scripted/fragile-logs.ts';
 import { onTestFinished } from 'vitest';
 import type { Cluster } from '../src/api/cluster.ts';
 import { told } from './durable-scene.ts';

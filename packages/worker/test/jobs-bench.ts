@@ -10,9 +10,9 @@ import type { LaneOptions } from '../src/node/lanes/lanes.ts';
 import { Lanes } from '../src/node/lanes/lanes.ts';
 import type { Limits } from '../src/node/jobs/limits.ts';
 import type { Session } from '../src/node/sessions.ts';
-import type { Script } from '../src/testing/script.ts';
-import type { ScriptedExecutorsOptions } from '../src/testing/scripted-executors.ts';
-import { ScriptedExecutors } from '../src/testing/scripted-executors.ts';
+import type { Script } from '../../../tools/testkit/src/scripted/script.ts';
+import type { ScriptedExecutorsOptions } from '../../../tools/testkit/src/scripted/scripted-executors.ts';
+import { ScriptedExecutors } from '../../../tools/testkit/src/scripted/scripted-executors.ts';
 import { Actors } from '../src/actor/agent/actors.ts';
 import { type Agent, withExtensions } from '../src/start/agent.ts';
 

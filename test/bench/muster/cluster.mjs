@@ -20,7 +20,7 @@ const coordinator = 'coordinator';
 /** Certificates for nodes and a coordinator. @param {number} servers @returns {string} their directory */
 export function certificates(servers) {
   const dir = join(scratch(), 'certs');
-  const command = fileURLToPath(new URL('../../../lib/muster/bin/muster.js', import.meta.url));
+  const command = fileURLToPath(new URL('../../../lib/cli/bin/muster.js', import.meta.url));
   const nodes = Array.from({ length: servers }, (_, index) => ['--node', nameOf(index)]).flat();
   execFileSync(process.execPath, [command, 'certs', dir, ...nodes, '--coordinator', coordinator], { stdio: 'pipe' });
   return dir;

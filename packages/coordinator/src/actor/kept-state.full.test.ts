@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { ActorContext, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
-import { NodeDisk } from '@muster/worker/testing';
+import { NodeDisk } from '../../../../tools/testkit/src/scripted/node-disk.ts';
 import { describe, expect, it } from 'vitest';
 import { DurableScene, told } from '../../test/durable-scene.ts';
 

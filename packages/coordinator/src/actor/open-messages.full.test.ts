@@ -1,6 +1,6 @@
 import type { MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
-import type { MemoryNode } from '@muster/worker/testing';
+import type { MemoryNode } from '../../../../tools/testkit/src/scripted/memory-node.ts';
 import { describe, expect, it } from 'vitest';
 import type { PlainActor } from './typed-actor.ts';
 import { all, DiskScene, keys } from '../../test/disk-scene.ts';

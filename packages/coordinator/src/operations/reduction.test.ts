@@ -2,7 +2,7 @@ import { Groups, ValueCodec } from '@muster/rexi';
 import type { Grouping, GroupPart } from '@muster/rexi/reduction';
 import { count, distinct, GroupTable, max, min, own, resultOf, stats, sum, top } from '@muster/rexi/reduction';
 import fc from 'fast-check';
-import type { Script } from '@muster/worker/testing';
+import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 import { describe, expect, it } from 'vitest';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';

@@ -1,6 +1,6 @@
 import { constants, formatRoleKey } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
-import type { Script } from '@muster/worker/testing';
+import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 import { InProcess, jobsOf, secret } from '../../test/in-process.ts';
 import { Lists } from '../../test/lists.ts';
 import type { Operator } from './operator.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Script } from '@muster/worker/testing';
+import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
 import type { Cluster } from '../api/cluster.ts';
 

@@ -1,4 +1,4 @@
-import type { Script, ScriptCall, Step } from '@muster/worker/testing';
+import type { Script, ScriptCall, Step } from '../../../../tools/testkit/src/scripted/script.ts';
 import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { jobsOf } from '../../test/in-process.ts';

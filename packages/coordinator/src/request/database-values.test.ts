@@ -1,4 +1,4 @@
-import type { Script } from '@muster/worker/testing';
+import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';

@@ -1,5 +1,5 @@
 import { rounds, seededEntropy } from '@muster/rexi/testing';
-import type { Script, Step } from '@muster/worker/testing';
+import type { Script, Step } from '../../../../tools/testkit/src/scripted/script.ts';
 import { expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
 import type { Bookmark } from '../contract/results.ts';

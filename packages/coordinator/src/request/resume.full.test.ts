@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { isObjectRef, ObjectRef } from '@muster/store';
-import type { Script } from '@muster/worker/testing';
+import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 import { describe, expect, it, vi } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { jobsOf } from '../../test/in-process.ts';

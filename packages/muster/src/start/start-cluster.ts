@@ -3,7 +3,7 @@ import { expectNodeForJobs } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';
 import { checkReuse, loadServicePool } from '@muster/worker';
 import { aModule } from '../managed/options.ts';
-import type { Marked } from '../plugin/plan.ts';
+import type { Marked } from './plan.ts';
 import { expectNoSelfStart } from '../self-start.ts';
 import type { StartOptions } from './options.ts';
 import { startRules } from './options.ts';

@@ -3,7 +3,7 @@ import { JobsBench } from '../../test/jobs-bench.ts';
 import { job } from '../job/job.ts';
 import { loadJobs } from '../start/load-jobs.ts';
 import { Limits } from '../node/jobs/limits.ts';
-import { ScriptedExecutors } from '../testing/scripted-executors.ts';
+import { ScriptedExecutors } from '../../../../tools/testkit/src/scripted/scripted-executors.ts';
 import { InlineExecutor } from './inline-executor.ts';
 import { WithInline } from './with-inline.ts';
 

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import { ScriptedExecutors } from '../testing/scripted-executors.ts';
+import { ScriptedExecutors } from '../../../../tools/testkit/src/scripted/scripted-executors.ts';
 import { openInline } from './open-inline.ts';
 
 it('several nodes in one process find out together whether an uncaught error belongs to one of their jobs', async () => {

@@ -11,9 +11,9 @@ import type {
 import { Channel, CloseCode, constants, memoryNetwork, newIdentity, ValueCodec } from '@muster/rexi';
 import { seededEntropy, Stoppable, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import { memoryNode } from '../testing/memory-node.ts';
-import type { MemoryNode } from '../testing/memory-node.ts';
-import type { Script } from '../testing/script.ts';
+import { memoryNode } from '../../../../tools/testkit/src/scripted/memory-node.ts';
+import type { MemoryNode } from '../../../../tools/testkit/src/scripted/memory-node.ts';
+import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 
 const table = constants();
 const codec = new ValueCodec();

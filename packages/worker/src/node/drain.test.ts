@@ -2,8 +2,8 @@ import type { Link, Message } from '@muster/rexi';
 import { Channel, constants, memoryNetwork, newIdentity } from '@muster/rexi';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import type { MemoryNode, MemoryNodeOptions } from '../testing/memory-node.ts';
-import { memoryNode } from '../testing/memory-node.ts';
+import type { MemoryNode, MemoryNodeOptions } from '../../../../tools/testkit/src/scripted/memory-node.ts';
+import { memoryNode } from '../../../../tools/testkit/src/scripted/memory-node.ts';
 import type { Draining, HandOver } from '../contract/hand-over.ts';
 
 const secret = Buffer.from('a secret of some length');

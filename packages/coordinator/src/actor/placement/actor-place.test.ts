@@ -1,4 +1,4 @@
-import type { Script } from '@muster/worker/testing';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 import { describe, expect, it } from 'vitest';
 import { jobsOf } from '../../../test/in-process.ts';
 import { up } from '../../../test/up.ts';

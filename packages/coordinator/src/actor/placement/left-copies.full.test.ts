@@ -1,4 +1,4 @@
-import { overriding } from '@muster/worker/testing';
+import { overriding } from '../../../../../tools/testkit/src/scripted/fragile-logs.ts';
 import { describe, expect, it } from 'vitest';
 import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
 

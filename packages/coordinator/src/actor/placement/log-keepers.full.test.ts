@@ -1,6 +1,7 @@
 import { queue } from '@muster/queue';
 import { actor } from '@muster/worker/jobs';
-import { FragileLogs, NodeDisk } from '@muster/worker/testing';
+import { FragileLogs } from '../../../../../tools/testkit/src/scripted/fragile-logs.ts';
+import { NodeDisk } from '../../../../../tools/testkit/src/scripted/node-disk.ts';
 import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';

@@ -1,4 +1,5 @@
-import { FragileLogs, NodeDisk, overriding } from '@muster/worker/testing';
+import { FragileLogs, overriding } from '../../../../../tools/testkit/src/scripted/fragile-logs.ts';
+import { NodeDisk } from '../../../../../tools/testkit/src/scripted/node-disk.ts';
 import { describe, expect, it } from 'vitest';
 import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { actor } from '@muster/worker/jobs';
-import type { MemoryNode } from '@muster/worker/testing';
+import type { MemoryNode } from '../../../../../tools/testkit/src/scripted/memory-node.ts';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DurableScene, told } from '../../../test/durable-scene.ts';
 import type { Cluster } from '../../api/cluster.ts';

@@ -2,7 +2,7 @@ import { ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { JobsBench, newSession } from '../../../test/jobs-bench.ts';
 import type { JobEntry } from '../../contract/executor.ts';
-import type { Script } from '../../testing/script.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 import { memorySnapshots } from './snapshots/snapshots.ts';
 import type { ActorManner } from '../define/actor-rules.ts';
 import { rulesOf } from '../define/actor-rules.ts';

@@ -4,8 +4,8 @@ import { JobsBench, newSession } from '../../../test/jobs-bench.ts';
 import { ActorLogs } from '../../actor/agent/journal/actor-logs.ts';
 import type { ActorManner } from '../../actor/define/actor-rules.ts';
 import { rulesOf } from '../../actor/define/actor-rules.ts';
-import { FragileLogs } from '../../testing/fragile-logs.ts';
-import type { Script } from '../../testing/script.ts';
+import { FragileLogs } from '../../../../../tools/testkit/src/scripted/fragile-logs.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 
 const codec = new ValueCodec();
 const other = newSession(2);

@@ -1,7 +1,7 @@
 import { CloseCode } from '@muster/rexi';
 import { describe, expect, it, vi } from 'vitest';
 import { JobsBench, newSession } from '../../../test/jobs-bench.ts';
-import type { Script } from '../../testing/script.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 
 const hang: Script = { steps: [{ do: 'hang' }] };
 const scripts = {

@@ -4,7 +4,7 @@ import { ValueCodec } from '@muster/rexi';
 import { rulesOf } from '../../actor/define/actor-rules.ts';
 import type { Usage } from '../../contract/executor.ts';
 import type { JobLimits } from '../../contract/limits.ts';
-import type { Script } from '../../testing/script.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 import { Limits, unenforced } from './limits.ts';
 
 const hang: Script = { steps: [{ do: 'hang' }] };

@@ -1,7 +1,7 @@
 import type { Message } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
-import type { Script } from '../../testing/script.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 
 const forever: Script = { isolation: 'shared', steps: [{ do: 'hang' }] };
 const lasting = (ms: number): Script => ({

@@ -2,7 +2,7 @@ import { CloseCode } from '@muster/rexi';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
-import type { Script } from '../../testing/script.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 
 const rows = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 

@@ -2,7 +2,7 @@ import type { HistogramValue, MetricName } from '@muster/metrics';
 import { otherValue } from '@muster/metrics';
 import { describe, expect, it } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
-import type { Script } from '../../testing/script.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 
 const hang: Script = { steps: [{ do: 'hang' }] };
 const scripts: Record<string, Script> = {

@@ -3,8 +3,8 @@ import type { Constants, Identity, Link, Message, Role } from '@muster/rexi';
 import { Channel, constants as tableOf, memoryNetwork, newIdentity } from '@muster/rexi';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { MemoryNode } from '../../testing/memory-node.ts';
-import { memoryNode } from '../../testing/memory-node.ts';
+import type { MemoryNode } from '../../../../../tools/testkit/src/scripted/memory-node.ts';
+import { memoryNode } from '../../../../../tools/testkit/src/scripted/memory-node.ts';
 
 const secret = Buffer.from('a secret of some length');
 const nothing = new Uint8Array();

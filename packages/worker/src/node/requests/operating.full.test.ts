@@ -23,9 +23,9 @@ import {
 } from '@muster/rexi';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { MemoryNode } from '../../testing/memory-node.ts';
-import { memoryNode } from '../../testing/memory-node.ts';
-import type { Script } from '../../testing/script.ts';
+import type { MemoryNode } from '../../../../../tools/testkit/src/scripted/memory-node.ts';
+import { memoryNode } from '../../../../../tools/testkit/src/scripted/memory-node.ts';
+import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 
 const codec = new ValueCodec();
 const secret = Buffer.from('a secret of some length');

@@ -2,7 +2,7 @@ import { Channel, constants, memoryNetwork, newIdentity } from '@muster/rexi';
 import type { Message } from '@muster/rexi';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import { memoryNode } from '../../testing/memory-node.ts';
+import { memoryNode } from '../../../../../tools/testkit/src/scripted/memory-node.ts';
 
 it('A peer with thousands of requests that reads nothing gets only as many answers as its link has room for', async () => {
   const [clock, entropy] = [virtualClock(10_000), seededEntropy('requests')];

@@ -1,6 +1,6 @@
 import type { LogStore } from '@muster/log';
 import { describe, expect, it } from 'vitest';
-import { NodeDisk } from '../../../testing/node-disk.ts';
+import { NodeDisk } from '../../../../../../tools/testkit/src/scripted/node-disk.ts';
 import { ActorLogs } from '../journal/actor-logs.ts';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
 import { LogHandover } from '../placement/given-logs.ts';

@@ -1,7 +1,7 @@
 import type { LogStore } from '@muster/log';
 import { describe, expect, it } from 'vitest';
-import { FragileLogs, overriding } from '../../../testing/fragile-logs.ts';
-import { NodeDisk } from '../../../testing/node-disk.ts';
+import { FragileLogs, overriding } from '../../../../../../tools/testkit/src/scripted/fragile-logs.ts';
+import { NodeDisk } from '../../../../../../tools/testkit/src/scripted/node-disk.ts';
 import { ActorLogs } from './actor-logs.ts';
 import { LogHandover } from '../placement/given-logs.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes } from './journal-entry.ts';

@@ -1,7 +1,7 @@
 import type { LogStore } from '@muster/log';
 import { memoryLogs } from '@muster/log';
 import { describe, expect, it } from 'vitest';
-import { overriding } from '../../../testing/fragile-logs.ts';
+import { overriding } from '../../../../../../tools/testkit/src/scripted/fragile-logs.ts';
 import { LogHandover } from './given-logs.ts';
 import { entryKinds, packEntry } from '../journal/journal-entry.ts';
 

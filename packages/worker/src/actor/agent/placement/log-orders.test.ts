@@ -3,7 +3,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { Job } from '../../../node/jobs/job.ts';
 import type { Session } from '../../../node/sessions.ts';
-import { NodeDisk } from '../../../testing/node-disk.ts';
+import { NodeDisk } from '../../../../../../tools/testkit/src/scripted/node-disk.ts';
 import { ActorLogs } from '../journal/actor-logs.ts';
 import type { LogOrder } from '../../../contract/actor-order.ts';
 import { LogCommands } from './log-orders.ts';

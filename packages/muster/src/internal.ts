@@ -1,0 +1,18 @@
+export { announcementFile, shardsFile } from './managed/announcement.ts';
+export type { Announcement } from './managed/announcement.ts';
+export { ClusterDirectory } from './managed/directory.ts';
+export { InProcessNodes } from './managed/in-process.ts';
+export type { NodeSettings } from './managed/in-process.ts';
+export { keptDirectory, neededNodes, nodesIn, sharedSnapshots } from './managed/kept-directory.ts';
+export { Lifecycle } from './managed/lifecycle.ts';
+export { nodeLog } from './managed/log.ts';
+export { markedIn } from './managed/marks.ts';
+export { movePageSecret } from './managed/page-secret.ts';
+export { inScratch, settingsOf } from './managed/settings.ts';
+export type { Settings } from './managed/settings.ts';
+export { savesOf } from './managed/sources.ts';
+export { bundle } from './start/bundle.ts';
+export { copyPackages, findPackage, manifestOf } from './start/packages.ts';
+export type { Packages } from './start/packages.ts';
+export { aliasesOf, buildVariable, digest, jobsFolder, markCalls, nameOf, plansIn } from './start/plan.ts';
+export type { Plan, Project } from './start/plan.ts';

@@ -1,0 +1,85 @@
+/* oxlint-disable no-restricted-globals -- this shell tells the processes of a build that they are such, and acts at its end */
+import { orUndefined, warn } from '@muster/base';
+import { cpSync, existsSync, readFileSync } from 'node:fs';
+import { basename, join, relative, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Plan } from 'muster/internal';
+import { buildVariable, jobsFolder, nameOf } from 'muster/internal';
+import { shipJobs, shipMuster } from './ship.ts';
+
+interface Build {
+  readonly projectDir: string;
+  readonly distDir: string;
+}
+
+interface WebpackConfig {
+  readonly module: { readonly rules: object[] };
+}
+
+interface NextConfig {
+  readonly distDir?: string;
+  readonly output?: string;
+  readonly serverExternalPackages?: readonly string[];
+  readonly turbopack?: { readonly rules?: object };
+  readonly webpack?: (config: WebpackConfig, context: object) => WebpackConfig;
+  readonly compiler?: { readonly runAfterProductionCompile?: (build: Build) => Promise<void> };
+}
+
+/**
+ * Adds the plugin to a configuration of Next.js 16. It builds, ships and reloads each jobs module that is named as in
+ * `Cluster.start(new URL('./jobs.ts', import.meta.url))`. It needs the package `esbuild`.
+ * @example
+ * export default withMuster({ output: 'standalone' });
+ */
+export function withMuster<Config extends object>(config: Config): Config {
+  const make = config as (...given: unknown[]) => Promise<object>;
+  if (typeof config === 'function') return (async (...given: unknown[]) => withMuster(await make(...given))) as Config;
+  const { distDir = '.next', output, serverExternalPackages = [], turbopack, webpack, compiler }: NextConfig = config;
+  const folder = join(distDir, jobsFolder);
+  const loader = fileURLToPath(new URL('./next-loader.js', import.meta.url));
+  const loaders = [{ loader, options: { folder, isDevelopment: process.env['NODE_ENV'] === 'development' } }];
+  const condition = { all: [{ not: 'foreign' }, { not: 'browser' }, { content: /\bCluster\b/ }] };
+  const added: NextConfig = {
+    serverExternalPackages: [...serverExternalPackages, 'muster'],
+    turbopack: { ...turbopack, rules: { ...turbopack?.rules, '*.{js,jsx,mjs,ts,tsx,mts}': { condition, loaders } } },
+    webpack(own, context) {
+      own.module.rules.push({ test: /\.m?[jt]sx?$/, exclude: /node_modules/, enforce: 'pre', use: loaders });
+      return webpack?.(own, context) ?? own;
+    },
+    compiler: {
+      ...compiler,
+      async runAfterProductionCompile(build) {
+        await compiler?.runAfterProductionCompile?.(build);
+        process.env[buildVariable] = '1';
+        const starts = await shipJobs(join(build.distDir, 'server'), build.distDir);
+        for (const advice of new Set(starts.flatMap(({ plan }) => startAdvice(build, plan) ?? []))) warn(advice);
+        // Next.js writes that folder last, and has no hook after it.
+        if (starts.length > 0 && output === 'standalone')
+          process.once('exit', (code) => code || completeStandalone(build, folder));
+      },
+    },
+  };
+  return { ...config, ...added };
+}
+
+/** Next.js loads only `instrumentation.ts` at its start. Undefined: that names the module which starts the cluster, or no job runs by itself. */
+function startAdvice({ projectDir, distDir }: Build, plan: Plan): string | undefined {
+  const jobs = readFileSync(join(distDir, jobsFolder, `${nameOf(plan)}.mjs`), 'utf8');
+  if (!/"muster\/queue"|\.remind\b/.test(jobs)) return undefined;
+  const isInSrc = ['src/app', 'src/pages'].some((routes) => existsSync(join(projectDir, routes)));
+  const folder = join(projectDir, isInSrc ? 'src' : '');
+  const file = join(folder, 'instrumentation');
+  const code = ['ts', 'js'].map((ending) => orUndefined(() => readFileSync(`${file}.${ending}`, 'utf8'))).join('');
+  const module = relative(folder, plan.call)
+    .replaceAll(sep, '/')
+    .replace(/(\/index)?\.\w+ \d+$/, '');
+  if (code.includes(`/${basename(module)}`)) return undefined;
+  return `Queued jobs, schedules and reminders may not run until a request starts the cluster. Add this to ${file}.ts:
+export async function register() { if (process.env.NEXT_RUNTIME === 'nodejs') await import('./${module}'); }`;
+}
+
+function completeStandalone({ projectDir, distDir }: Build, folder: string): void {
+  const standalone = join(distDir, 'standalone');
+  cpSync(join(distDir, jobsFolder), join(standalone, folder), { recursive: true });
+  shipMuster(projectDir, standalone);
+}

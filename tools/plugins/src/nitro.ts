@@ -1,0 +1,61 @@
+/* oxlint-disable no-restricted-globals -- this shell tells the modules of a build that they are such */
+import { aliasesOf, buildVariable, jobsFolder, markCalls } from 'muster/internal';
+import { ship } from './ship.ts';
+
+interface Nitro {
+  readonly options: {
+    readonly rootDir: string;
+    readonly dev: boolean;
+    readonly preset: string;
+    readonly alias: Record<string, string>;
+    readonly output: { readonly serverDir: string };
+    inlineDynamicImports: boolean;
+    esbuild?: { readonly options?: { readonly supported?: object } };
+    readonly plugins: string[];
+    readonly virtual: Record<string, string>;
+  };
+  readonly hooks: { hook(name: string, listener: (nitro: Nitro, config: { plugins: object[] }) => unknown): void };
+}
+
+/** In development, each save of the service replaces its thread. The next one needs the state that the clusters of this one have locked. */
+const closesClusters = `export default ({ hooks }) => {
+  hooks.hook('close', () => Promise.all(process.listeners('muster:close').map((close) => close())));
+};`;
+
+/** The plugin for Nitro: it rewrites calls of `Cluster.start`, and ships their jobs modules with the build. */
+function setup({ options, hooks }: Nitro): void {
+  const { rootDir: root, dev: isDevelopment } = options;
+  const transform = (source: string, file: string): object | undefined => {
+    const aliases = aliasesOf(Object.entries(options.alias));
+    const code = markCalls(source, file, { root, aliases, isDevelopment, folder: jobsFolder });
+    return code === undefined ? undefined : { code, map: null };
+  };
+  // Nitro compiles for ES2019, which has no `await` at the top of a module.
+  const own = options.esbuild?.options;
+  options.esbuild = {
+    ...options.esbuild,
+    options: { ...own, supported: { 'top-level-await': true, ...own?.supported } },
+  };
+  hooks.hook('rollup:before', (_, { plugins }) => void plugins.unshift({ name: 'muster', transform }));
+  hooks.hook('prerender:config', () => void (process.env[buildVariable] = '1'));
+  hooks.hook('prerender:done', () => void delete process.env[buildVariable]);
+  if (isDevelopment) {
+    // In one file, the server would listen while a route still waits for its cluster, and fail that route for good.
+    options.inlineDynamicImports = false;
+    options.virtual['#muster-close'] = closesClusters;
+    options.plugins.push('#muster-close');
+  } else if (options.preset !== 'nitro-prerender') {
+    // The entry of `node-cluster` also runs in the primary process, which would take the state from its worker.
+    const entries = ['node-server', 'node-listener'].includes(options.preset) ? ['index.mjs'] : [];
+    hooks.hook('compiled', () => ship(root, options.output.serverDir, entries));
+  }
+}
+
+/**
+ * The module for Nitro and Nuxt. It builds, ships and reloads each jobs module that is named as in
+ * `Cluster.start(new URL('./jobs.ts', import.meta.url))`. It needs the package `esbuild`.
+ * @example
+ * export default defineNuxtConfig({ nitro: { modules: ['muster/nitro'] } });
+ */
+const nitroModule: { readonly name: string; setup(nitro: object): void } = { name: 'muster', setup };
+export default nitroModule;

@@ -1,0 +1,53 @@
+import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join, relative, sep } from 'node:path';
+import { bundle, copyPackages, digest, findPackage, jobsFolder, nameOf, plansIn } from 'muster/internal';
+import type { Packages, Plan } from 'muster/internal';
+
+/** A call of `Cluster.start` in a built file. */
+interface Start {
+  readonly chunk: string;
+  readonly plan: Plan;
+}
+
+/**
+ * Completes the output of a project, so that its jobs run wherever it is copied. `entries`: the server's main files, at the top of the output.
+ * They get to load each file that starts a cluster, since queues and schedules must not wait for the first request of a route.
+ */
+export async function ship(root: string, output: string, entries: readonly string[] = []): Promise<void> {
+  const starts = await shipJobs(output, output);
+  if (starts.length === 0) return;
+  shipMuster(root, output);
+  for (const { chunk } of starts) {
+    const path = JSON.stringify(`./${relative(output, chunk).replaceAll(sep, '/')}`);
+    // No `await`, since the chunk may import the entry. After a failed start, the routes would fail for as long as the process lives.
+    const line = `\nimport(${path}).catch((error) => { console.error(error); process.exit(1); });\n`;
+    for (const entry of entries) appendFileSync(join(output, entry), line);
+  }
+}
+
+/** Puts the jobs modules that the code in `server` starts into `output`, with their packages. */
+export async function shipJobs(server: string, output: string): Promise<Start[]> {
+  const starts = readdirSync(server, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && /\.[cm]?js$/.test(entry.name))
+    .map(({ parentPath, name }) => join(parentPath, name))
+    .flatMap((chunk) => plansIn(readFileSync(chunk, 'utf8')).map((plan) => ({ chunk, plan })));
+  const folder = join(output, jobsFolder);
+  const packages: Packages = new Map();
+  const urlOf = (asset: string): string => {
+    cpSync(asset, join(folder, digest(asset), basename(asset)), { recursive: true, dereference: true });
+    return `./${digest(asset)}/${encodeURIComponent(basename(asset))}`;
+  };
+  for (const [file, plan] of new Map(starts.map((one) => [join(folder, `${nameOf(one.plan)}.mjs`), one.plan]))) {
+    const { code } = await bundle(plan, { outfile: file, packages, urlOf });
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(file, code);
+  }
+  copyPackages(packages, folder);
+  return starts;
+}
+
+/** Jobs use parts of Muster that the service does not. Its dependencies go inside it, where they hide no other version from the service. */
+export function shipMuster(root: string, output: string): void {
+  const muster = findPackage('muster', root);
+  if (muster) copyPackages(new Map([['muster', muster]]), output, join(output, 'node_modules', 'muster'));
+}
