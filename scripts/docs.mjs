@@ -11,7 +11,7 @@ import { catalogue, durationBounds, sources } from '../lib/metrics/index.js';
 import { queueCodes } from '../lib/queue/errors.js';
 import { storeCodes } from '../lib/store/index.js';
 import { commands, usage as musterUsage } from '@muster/cli';
-import { usage } from '@muster/worker/usage';
+import { usage } from 'muster/worker-usage';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 

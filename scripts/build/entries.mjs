@@ -53,7 +53,7 @@ export const published = {
 /** The commands that users get. */
 export const commands = {
   muster: 'tools/cli/src/bin/muster.ts',
-  'muster-worker': 'packages/worker/src/bin/muster-worker.ts',
+  'muster-worker': 'packages/muster/src/node/bin/muster-worker.ts',
   'muster-objects': 'packages/store/src/bin/muster-objects.ts',
   'muster-sim': 'tools/testkit/src/bin/muster-sim.ts',
   'muster-chaos': 'tools/testkit/src/bin/muster-chaos.ts',
@@ -66,7 +66,7 @@ export const failpoints = {
   '#failpoint': 'packages/coordinator/src/failpoint',
 };
 
-const executor = 'packages/worker/src/start/executor.ts';
+const executor = 'packages/muster/src/node/executor.ts';
 
 /**
  * The modules that are loaded at each stage of a process's start. Code that the same stages need becomes one chunk. So a process opens few
@@ -76,19 +76,19 @@ export const stages = {
   check: ['libs/base/src/one-build.ts'],
   reaper: ['packages/worker/src/reaper/main.ts'],
   watchdog: [executor],
-  executor: ['packages/worker/src/executor/serve.ts', 'packages/worker/src/start/load-module.ts', published['./jobs']],
+  executor: ['packages/worker/src/executor/serve.ts', 'packages/muster/src/node/load-module.ts', published['./jobs']],
   muster: [published['.']],
   service: [
     published['.'],
     'packages/muster/src/start/defaults.ts',
-    'packages/worker/src/start/service-pool.ts',
-    'packages/worker/src/start/start.ts',
-    'packages/worker/src/start/extensions.ts',
+    'packages/muster/src/node/service-pool.ts',
+    'packages/muster/src/node/start.ts',
+    'packages/muster/src/node/extensions.ts',
     'packages/worker/src/node/agent.ts',
-    'packages/coordinator/src/api/open.ts',
+    'packages/muster/src/cluster/open.ts',
   ],
-  coordinator: [published['.'], 'packages/coordinator/src/api/open.ts'],
-  agent: ['packages/worker/src/bin/command.ts'],
+  coordinator: [published['.'], 'packages/muster/src/cluster/open.ts'],
+  agent: ['packages/muster/src/node/bin/command.ts'],
 };
 
 /** A source's file in `lib/`: `./lib/store/connectors/file.js` for `packages/store/src/connectors/file.ts`. */

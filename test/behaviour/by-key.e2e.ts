@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import type { ObjectRef } from '@muster/store';
 import { isObjectRef } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,7 +1,7 @@
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { startRedis } from '@muster/rigs/servers';
 import type { ObjectRef } from '@muster/store';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';

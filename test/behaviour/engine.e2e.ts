@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { Engine, resultOf } from '@muster/workflow';
 import { documentSuite } from '../../features/workflow/test/document-suite.ts';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';

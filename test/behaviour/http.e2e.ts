@@ -1,5 +1,6 @@
 import { serve } from '@hono/node-server';
-import type { Cluster, RowStream } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { RowStream } from '@muster/coordinator';
 import express from 'express';
 import fastify from 'fastify';
 import { Hono } from 'hono';

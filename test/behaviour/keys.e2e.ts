@@ -1,5 +1,6 @@
 import { replaceUnflushed } from '@muster/base/files';
-import { operate, type Cluster } from '@muster/coordinator';
+import { operate } from '@muster/coordinator';
+import { type Cluster } from 'muster';
 import { formatRoleKey } from '@muster/rexi';
 import { Authority } from '@muster/rexi/certificates';
 import { freePort, lacks, startRedis } from '@muster/rigs/servers';

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { nodesFromDns, nodesFromFile } from '@muster/coordinator';
 import { afterAll, expect, it } from 'vitest';
 import { nameServer } from '../../packages/coordinator/test/name-server.ts';

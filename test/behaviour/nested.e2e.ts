@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import type { ClusterError } from '@muster/rexi';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';

@@ -2,7 +2,7 @@ import { Child, now } from '@muster/testkit/chaos';
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nameServer } from '../../packages/coordinator/test/name-server.ts';
 import type { Terminal } from '../../tools/cli/src/command.ts';

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { Engine, resultOf } from '@muster/workflow';
 import type { ObjectRef } from '@muster/store';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { rebalance, ring } from '@muster/coordinator';
 import type { Queue } from '@muster/queue';
 import { execFile } from 'node:child_process';

@@ -1,4 +1,5 @@
-import type { Cluster, RequestPlan } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { RequestPlan } from '@muster/coordinator';
 import { operate } from '@muster/coordinator';
 import { dashboard } from '@muster/dashboard';
 import { execFile } from 'node:child_process';

@@ -86,7 +86,7 @@ describe('The default folder', () => {
     const project = new Project(stateful);
     const lab = new Lab();
     onTestFinished(() => lab.close());
-    const command = [join(root, 'lib/worker/bin/muster-worker.js'), '--id', 'a', '--jobs', 'jobs.js'];
+    const command = [join(root, 'lib/muster/node/bin/muster-worker.js'), '--id', 'a', '--jobs', 'jobs.js'];
     const node = project.node([...command, '--secret', lab.secretFile, '--peers', 'none', '--spares', '0'], production);
     const address = await until('it is ready', () => /ws:\/\/\S+\d/.exec(node.output)?.[0], 100_000);
     await using cluster = await lab.cluster([address]);

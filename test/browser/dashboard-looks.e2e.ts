@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import type { Cluster, Operator } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { Operator } from '@muster/coordinator';
 import { operate } from '@muster/coordinator';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

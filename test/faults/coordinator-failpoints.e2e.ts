@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { beating, quiet, untilDead } from '../harness/evidence.ts';

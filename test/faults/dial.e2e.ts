@@ -2,7 +2,7 @@ import { now } from '@muster/testkit/chaos';
 import type { Proxy } from '@muster/testkit/chaos';
 import { equal } from 'node:assert/strict';
 import { join } from 'node:path';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import type { TlsOptions } from '@muster/rexi';
 import { afterEach, describe, expect, it } from 'vitest';
 import { spawnNode } from '../harness/child.ts';

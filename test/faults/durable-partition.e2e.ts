@@ -2,7 +2,7 @@ import type { Proxy } from '@muster/testkit/chaos';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { expect, it, onTestFinished } from 'vitest';
 import { lacks, startRedis } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';

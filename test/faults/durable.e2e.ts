@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lacks, startNats, startRedis, type TestServer } from '@muster/rigs/servers';
 import { Lab } from '../harness/lab.ts';

@@ -1,4 +1,5 @@
-import { operate, type Cluster } from '@muster/coordinator';
+import { operate } from '@muster/coordinator';
+import { type Cluster } from 'muster';
 import { isAlive } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Coordinator } from '../harness/coordinator.ts';

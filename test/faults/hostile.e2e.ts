@@ -1,5 +1,5 @@
-import type { Cluster } from '@muster/coordinator';
-import { connect } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import { connect } from 'muster';
 import type { MessageType, Role } from '@muster/rexi';
 import { CloseCode, layouts, newIdentity, systemEntropy } from '@muster/rexi';
 import type { Proxy } from '@muster/testkit/chaos';

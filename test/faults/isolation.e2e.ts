@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import type { RedisClientType } from '@redis/client';
 import { createClient } from '@redis/client';
 import { once } from 'node:events';

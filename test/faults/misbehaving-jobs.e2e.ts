@@ -1,4 +1,5 @@
-import type { CallOptions, Cluster } from '@muster/coordinator';
+import type { CallOptions } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { now } from '@muster/testkit/chaos';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { rounds } from '@muster/rexi/testing';
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { isAlive } from '@muster/testkit/chaos';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { callBadJobs, untilDead } from '../harness/evidence.ts';

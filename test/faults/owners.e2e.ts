@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { openStore, Owners, type ObjectRef, type Owned, type RegisteredStore, type StoreError } from '@muster/store';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import type { Direction, Proxy } from '@muster/testkit/chaos';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { lastWire, quiet, sessionsOf, tell } from '../harness/evidence.ts';

@@ -2,7 +2,7 @@ import type { Proxy } from '@muster/testkit/chaos';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { Engine } from '@muster/workflow';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';

@@ -3,7 +3,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Cluster, rebalance } from '@muster/coordinator';
+import { type Cluster } from 'muster';
+import { rebalance } from '@muster/coordinator';
 import { rounds } from '@muster/rexi/testing';
 import { lacksPostgres, sql, startPostgres } from '@muster/rigs/postgres';
 import type { TestServer } from '@muster/rigs/servers';

@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { DuckDBInstance } from '@duckdb/node-api';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { isAlive } from '@muster/testkit/chaos';
 import { query, sql } from 'muster/sql';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

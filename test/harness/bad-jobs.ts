@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { onTestFinished } from 'vitest';
 import type { Coordinator } from './coordinator.ts';
 import { beginBadJobs, scatterBy, type Scene } from './evidence.ts';

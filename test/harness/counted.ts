@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { ClusterError } from '@muster/rexi';
 import { setTimeout as pause } from 'node:timers/promises';
 

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { changedAt, filesBelow, isAlive, now } from '@muster/testkit/chaos';
 import type { Proxy, Wire } from '@muster/testkit/chaos';
 import { expect } from 'vitest';

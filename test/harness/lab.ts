@@ -1,5 +1,6 @@
-import type { Cluster, ConnectOptions } from '@muster/coordinator';
-import { connect } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { ConnectOptions } from '@muster/coordinator';
+import { connect } from 'muster';
 import { childrenOf, isAlive, processesWith, Proxy, socketsOn } from '@muster/testkit/chaos';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

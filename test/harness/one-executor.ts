@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { existsSync } from 'node:fs';
 import type { TestContext } from 'vitest';
 import { jobsFile } from './executor-rig.ts';

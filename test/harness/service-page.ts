@@ -1,6 +1,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { Cluster, Operator } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { Operator } from '@muster/coordinator';
 import { dashboard } from '@muster/dashboard';
 import { until } from './wait.ts';
 

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { ownBuild as own } from '@muster/rexi';
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { Child } from '@muster/testkit/chaos';
 import { rebalance, ring } from 'muster';
 import { query, sql } from 'muster/sql';

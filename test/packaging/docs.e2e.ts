@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '@muster/cli';
 import { holdPort } from '@muster/rigs/held-port';
 import { freePort, lacks, startBroker } from '@muster/rigs/servers';
-import { usage as workerUsage } from '@muster/worker/usage';
+import { usage as workerUsage } from 'muster/worker-usage';
 import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
 import {
@@ -234,7 +234,7 @@ describe('The program in', () => {
 
 describe('The package that users install', () => {
   it("has the worker's own command", () => {
-    const main = join(root, 'lib/worker/bin/muster-worker.js');
+    const main = join(root, 'lib/muster/node/bin/muster-worker.js');
     const { stdout } = spawnSync(process.execPath, [main, '--help'], { encoding: 'utf8' });
     expect(stdout).toContain('muster-worker --id NAME --jobs FILE --secret FILE');
   });

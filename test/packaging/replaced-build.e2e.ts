@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { childrenOf, isAlive } from '@muster/testkit/chaos';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,7 @@
 import { isObjectRef } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Cluster, NoticeSource } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { NoticeSource } from '@muster/coordinator';
 import { Lab } from '../harness/lab.ts';
 
 const lab = new Lab({ spares: 0 });

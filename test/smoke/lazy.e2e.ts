@@ -1,7 +1,7 @@
 import { isObjectRef, type ObjectRef } from '@muster/store';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { Lab } from '../harness/lab.ts';
 
 const lab = new Lab({ spares: 0 });

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { lacksPostgres, sql, startPostgres, untilWaiting } from '@muster/rigs/postgres';
 import { poll, type TestServer } from '@muster/rigs/servers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -59,3 +59,6 @@ export { isDoneWithin, untilAborted, within } from './wait.ts';
 export { messageOf, warn } from './warn.ts';
 export { serviceEnvironment } from './service-environment.ts';
 export { reportInterruption, watchingInterruption } from './interruption.ts';
+
+export { releaseSignal, reserveSignal } from './os/reserve-signal.ts';
+export { processes } from './os/these-processes.ts';

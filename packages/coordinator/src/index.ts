@@ -1,7 +1,3 @@
-export { connect } from './api/connect.ts';
-export { Cluster } from './api/cluster.ts';
-export type { ClusterLoad, ClusterStarters } from './api/cluster.ts';
-export type { ShutdownOptions } from './api/shutdown.ts';
 export type { DiscoveryInfo, NodeInfo } from './members/node-info.ts';
 export type { AdmissionLimits } from './limits/admission.ts';
 export type { AcceptOptions, ConnectOptions, Seams } from './hub/connect-options.ts';
@@ -57,7 +53,6 @@ export type { MapStream } from '@muster/rexi';
 export type { BroadcastResult, MapOutcome, PartOutcome, PartReply } from './contract/results.ts';
 export { ScatterError } from './request/exit-error.ts';
 export type { MissingPart } from './contract/results.ts';
-export type { ClusterJobs, FunctionVerbs, GeneratorVerbs, QueuedJobs } from './api/typed.ts';
 export type { Wire } from './contract/sendable.ts';
 export type { ActorLink, LinkDown } from './actor/link.ts';
 export type { ActorDown, ActorMonitor } from './actor/monitor.ts';
@@ -82,9 +77,36 @@ export { noGuardian } from './guardian/no-guardian.ts';
 export { observerOf, shutdownOf } from './operator/observer-of.ts';
 
 // For `Cluster.local`.
-export { connectWhen } from './api/open.ts';
 
 // For simulations, which put another guardian behind the same pipe.
-export { newCluster } from './api/open.ts';
 export type { FromGuardian, ToGuardian } from './guardian/pipe.ts';
 export type { GuardianEvents, GuardianProcess } from './guardian/guardianship.ts';
+
+export { ClusterActors } from './actor/cluster-actors.ts';
+export { checkActorOptions } from './actor/placement/actor-place.ts';
+export { logMovesOf, rostersOf, snapshotMovesOf } from './actor/placement/log-keepers.ts';
+export { subscribe } from './actor/subscription.ts';
+export type { ActorKinds } from './actor/typed-actor.ts';
+export { WakeUps } from './actor/wake-ups.ts';
+export { Children } from './children/children.ts';
+export type { ChildrenOptions } from './children/children.ts';
+export { coordinatorOf } from './children/errand.ts';
+export { checkName, checkRequest } from './contract/check-options.ts';
+export type { ByKey, GroupStreamOptions } from './contract/options.ts';
+export type { GroupStream } from './contract/results.ts';
+export type { FirstOf, Sendable } from './contract/sendable.ts';
+export { certificates, checkConnect, checkNodes, shardMap } from './hub/connect-options.ts';
+export { Coordinator } from './hub/coordinator.ts';
+export type { ClusterEvents } from './hub/coordinator.ts';
+export { observeCluster } from './hub/observe-cluster.ts';
+export { whenUp } from './hub/when-up.ts';
+export { AcceptedNodes } from './members/accepted-nodes.ts';
+export { infoOf, infoOfSource } from './members/node-info.ts';
+export { isNodeSource } from './members/node-source.ts';
+export { moveShards } from './move/move.ts';
+export type { MoveResult } from './move/options.ts';
+export { call, callAt, hedged } from './operations/call.ts';
+export { groups } from './operations/groups.ts';
+export { mapItems } from './operations/map.ts';
+export { all, broadcast, quorum } from './operations/replies.ts';
+export { cover, reduce, scatter, stream, streamAt } from './operations/scatter.ts';

@@ -5,7 +5,7 @@ import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node
 import { NodeDisk } from '../../../tools/testkit/src/scripted/node-disk.ts';
 import { onTestFinished } from 'vitest';
 import { RosterAdmin } from '../src/actor/placement/log-keepers.ts';
-import type { Cluster } from '../src/api/cluster.ts';
+import type { Cluster } from '../../muster/src/cluster/cluster.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import { told } from './durable-scene.ts';
 import { InProcess } from './in-process.ts';

@@ -3,7 +3,7 @@ import { FragileLogs } from '../../../tools/testkit/src/scripted/fragile-logs.ts
 import { memorySnapshots } from '@muster/worker/testing';
 import { onTestFinished } from 'vitest';
 import type { PlainActor } from '../src/actor/typed-actor.ts';
-import type { Cluster } from '../src/api/cluster.ts';
+import type { Cluster } from '../../muster/src/cluster/cluster.ts';
 import { InProcess } from './in-process.ts';
 
 /** Nodes on virtual time that run real actors, and share their logs and snapshots. */

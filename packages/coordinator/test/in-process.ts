@@ -5,8 +5,8 @@ import { seededEntropy, Stoppable, virtualClock } from '@muster/rexi/testing';
 import type { MemoryNode, MemoryNodeOptions } from '../../../tools/testkit/src/scripted/memory-node.ts';
 import type { Script } from '../../../tools/testkit/src/scripted/script.ts';
 import { memoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
-import type { Cluster } from '../src/api/cluster.ts';
-import { newCluster } from '../src/api/open.ts';
+import type { Cluster } from '../../muster/src/cluster/cluster.ts';
+import { newCluster } from '../../muster/src/cluster/open.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import { SimulatedGuardians } from '../src/testing/simulated-guardians.ts';
 

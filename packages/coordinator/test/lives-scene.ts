@@ -4,7 +4,7 @@ import { actor } from '@muster/worker/jobs';
 import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
 import { FragileLogs } from '../../../tools/testkit/src/scripted/fragile-logs.ts';
 import { onTestFinished } from 'vitest';
-import type { Cluster } from '../src/api/cluster.ts';
+import type { Cluster } from '../../muster/src/cluster/cluster.ts';
 import { told } from './durable-scene.ts';
 import { InProcess } from './in-process.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { defaults } from '@muster/rexi';
 import fc from 'fast-check';
-import type { Cluster } from '../src/api/cluster.ts';
+import type { Cluster } from '../../muster/src/cluster/cluster.ts';
 import type { RowStream } from '../src/request/row-stream.ts';
 import { InProcess, jobsOf } from './in-process.ts';
 

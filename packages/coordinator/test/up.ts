@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from 'vitest';
-import type { Cluster } from '../src/api/cluster.ts';
+import type { Cluster } from '../../muster/src/cluster/cluster.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import type { InProcessOptions } from './in-process.ts';
 import { InProcess, jobsOf } from './in-process.ts';

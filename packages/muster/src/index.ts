@@ -1,18 +1,18 @@
 // For those who submit jobs.
-export { Cluster } from './cluster.ts';
+export { Cluster } from './starters.ts';
 export type { LocalOptions } from './local/local-cluster.ts';
 export type { StartOptions } from './start/options.ts';
 export type { GuardedCluster } from './start/started.ts';
+export { connect } from './cluster/connect.ts';
 export {
-  connect,
   moveCopy,
   nodesFromDns,
   nodesFromFile,
   placeOf,
   progressBar,
   QuorumError,
-  rendezvous,
   rebalance,
+  rendezvous,
   ring,
   RowStream,
   ScatterError,
@@ -20,6 +20,7 @@ export {
   splitShard,
 } from '@muster/coordinator';
 export type {
+  AcceptOptions,
   ActorCallOptions,
   ActorDown,
   ActorHandle,
@@ -27,7 +28,6 @@ export type {
   ActorMonitor,
   ActorOf,
   ActorStreamOptions,
-  AcceptOptions,
   AdmissionLimits,
   AllOptions,
   Bookmark,
@@ -35,9 +35,6 @@ export type {
   BroadcastResult,
   CallOptions,
   CircuitState,
-  ClusterJobs,
-  ClusterLoad,
-  ShutdownOptions,
   Collation,
   ConnectOptions,
   CopyPlan,
@@ -47,13 +44,10 @@ export type {
   DnsSourceOptions,
   FileSourceOptions,
   FoldOptions,
-  FunctionVerbs,
   GatherStats,
-  GeneratorVerbs,
   Group,
   GroupsOptions,
   HedgedOptions,
-  MergeOptions,
   InlineUpTo,
   LinkDown,
   ListedNodes,
@@ -61,6 +55,7 @@ export type {
   MapOutcome,
   MapStream,
   MergeBy,
+  MergeOptions,
   MissingPart,
   MoveOptions,
   MovePlan,
@@ -72,14 +67,14 @@ export type {
   NoticeSource,
   PartialResult,
   PartOutcome,
+  PartPlan,
   PartReply,
-  QueuedJobs,
+  PlainActor,
+  Preference,
+  ProgressBar,
+  ProgressOptions,
   QuorumOptions,
   QuorumResult,
-  PartPlan,
-  ProgressBar,
-  Preference,
-  ProgressOptions,
   RequestOptions,
   RequestPlan,
   RetryPolicy,
@@ -91,11 +86,13 @@ export type {
   Shard,
   ShardMap,
   StreamOptions,
-  PlainActor,
   TypedActor,
   UnorderedOptions,
   Wire,
 } from '@muster/coordinator';
+export type { ClusterJobs, FunctionVerbs, GeneratorVerbs, QueuedJobs } from './cluster/typed.ts';
+export type { ClusterLoad } from './cluster/cluster.ts';
+export type { ShutdownOptions } from './cluster/shutdown.ts';
 
 // For those who look into a cluster, and change what runs there.
 export { operate, Operator } from '@muster/coordinator';
@@ -115,7 +112,9 @@ export * from './jobs.ts';
 
 // For those who start nodes from code.
 export { startNode } from './start-node.ts';
-export type { LaneOptions, Log, NodeOptions, WorkerNode } from '@muster/worker';
+export type { LaneOptions, Log } from '@muster/worker';
+export type { NodeOptions } from './node/extensions.ts';
+export type { WorkerNode } from './node/start.ts';
 
 // For parts of a service that are to be kept running.
 export { startSupervisor, Supervisor, supervisorChild } from '@muster/worker';

@@ -16,3 +16,9 @@ export { copyPackages, findPackage, manifestOf } from './start/packages.ts';
 export type { Packages } from './start/packages.ts';
 export { aliasesOf, buildVariable, digest, jobsFolder, markCalls, nameOf, plansIn } from './start/plan.ts';
 export type { Plan, Project } from './start/plan.ts';
+
+export { newCluster } from './cluster/open.ts';
+export { Agent } from './node/agent.ts';
+export { readSecret } from './node/bin/secret.ts';
+export { loadJobs } from './node/load-jobs.ts';
+export { startNode } from './node/start.ts';

@@ -1,5 +1,6 @@
-import type { NodeOptions, WorkerNode } from '@muster/worker';
-import { loadServicePool } from '@muster/worker';
+import type { NodeOptions } from './node/extensions.ts';
+import type { WorkerNode } from './node/start.ts';
+import { loadServicePool } from './node/load-service-pool.ts';
 import { expectNoSelfStart } from './self-start.ts';
 
 /**

@@ -1,19 +1,14 @@
-export { startNode } from './start/start.ts';
-export type { WorkerNode } from './start/start.ts';
-export type { NodeOptions } from './start/extensions.ts';
 export type { LaneOptions } from './node/lanes/lanes.ts';
 export type { Facts, Log } from './log/log.ts';
 export * from './jobs.ts';
 
 // For other commands that read a secret from a file.
-export { readSecret } from './bin/secret.ts';
 
 // For commands that load a module of the user.
 export { importModule } from './imprint/typescript.ts';
 
 // For `muster/testing`.
 export { Locals } from './executor/locals.ts';
-export { loadJobs } from './start/load-jobs.ts';
 
 // For `muster actors`.
 export { entriesOf, explain, StoredActors } from './actor/agent/archive/log-archive.ts';
@@ -24,7 +19,6 @@ export { makeIgnoredDirectory } from './contract/ignored-directory.ts';
 export { moveSnapshots } from './actor/agent/archive/stored-snapshots.ts';
 
 // For processes that start nodes as their children.
-export type { WorkerFlag } from './bin/options.ts';
 export { ownerOf } from './pool/life.ts';
 export { hasPreloads, inheritedFlags, sortFlags, wordsOf } from './pool/node-flags.ts';
 export { checkReuse } from './contract/reuse.ts';
@@ -35,11 +29,9 @@ export { initOfChildren, writeInit } from './native/init.ts';
 export { processes, statOf } from './reaper/processes.ts';
 
 // For `Cluster.start`.
-export { loadServicePool } from './start/load-service-pool.ts';
 export type { RunnerChild } from './node/options.ts';
 
 // The layer below the agent, for tests and simulation.
-export { Agent } from './start/agent.ts';
 export { Lanes } from './node/lanes/lanes.ts';
 export { Objects } from './node/objects.ts';
 export type { ObjectsOptions } from './node/objects.ts';
@@ -68,3 +60,53 @@ export { joinAsk, splitAsk } from './nested/pieces.ts';
 export type { Labels } from './node/labels.ts';
 export type { Shell } from './node/requests/requested-node.ts';
 export type { HoldingsStore } from './node/shards/holdings-file.ts';
+
+export type { ActorsOptions } from './actor/agent/actors-options.ts';
+export { Actors } from './actor/agent/actors.ts';
+export { heartbeatMs, showNodes } from './actor/agent/copies/rivals.ts';
+export { directoryLog } from './actor/agent/copies/roll.ts';
+export type { DirectoryEntry } from './actor/agent/copies/roll.ts';
+export { newestOf, withLog } from './actor/agent/journal/whole-log.ts';
+export { hasPlacedActors } from './actor/agent/open.ts';
+export { memorySnapshots } from './actor/agent/snapshots/snapshots.ts';
+export { actorMark } from './actor/define/actor.ts';
+export { actorDefinitions } from './actor/executor/definitions.ts';
+export { ActorExtension } from './actor/extension.ts';
+export { loadLogClient, loadLogCode, logKinds } from './actor/log-code.ts';
+export type { StorageOptions } from './actor/options.ts';
+export { limitKinds } from './contract/limits.ts';
+export type { LimitName } from './contract/limits.ts';
+export { useCompiled } from './executor/compile-cache.ts';
+export type { ExtendedJob } from './executor/tasks/running-task.ts';
+export { hasMark, loadJobs } from './job/load.ts';
+export type { Definitions, LoadModule, LoadedJob } from './job/load.ts';
+export type { Place } from './job/place.ts';
+export { pinoLog } from './log/pino-log.ts';
+export { tidy, truncate } from './log/tidy.ts';
+export { loadAddon } from './native/load-addon.ts';
+export { loadJobObjects } from './native/write-addon.ts';
+export { Agent } from './node/agent.ts';
+export type { AgentOptions } from './node/agent.ts';
+export type { Extension } from './node/extension.ts';
+export { hopelessFor } from './node/health/pool-watch.ts';
+export type { Gate } from './node/jobs/job.ts';
+export { Jobs } from './node/jobs/jobs.ts';
+export { flawOf } from './node/labels.ts';
+export { laneIntensity, laneRules } from './node/lanes/lane-watch.ts';
+export { bad } from './node/options.ts';
+export type { BaseNodeOptions, CoreOptions, NodeRules } from './node/options.ts';
+export { describeSystem } from './node/system.ts';
+export { NodeTree } from './node/tree.ts';
+export type { NodeParts } from './node/tree.ts';
+export type { ActorSuspension, ServiceOptions } from './pool/launcher.ts';
+export { beginIncarnation, residentOf } from './pool/life.ts';
+export type { LocalNodes } from './pool/neighbours.ts';
+export { poolSettings } from './pool/pool-options.ts';
+export type { PoolOptions } from './pool/pool-options.ts';
+export { startPool } from './pool/pool.ts';
+export { ContextWithQueues } from './queue/context.ts';
+export { QueueExtension } from './queue/extension.ts';
+export { queueKinds } from './queue/kinds.ts';
+export { parentOfGroups, parentOfMemoryGroups } from './reaper/group-parents.ts';
+export { startWatchdog } from './watchdog/watchdog.ts';
+export type { RunMessage } from './wire/messages.ts';

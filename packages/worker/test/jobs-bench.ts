@@ -14,7 +14,7 @@ import type { Script } from '../../../tools/testkit/src/scripted/script.ts';
 import type { ScriptedExecutorsOptions } from '../../../tools/testkit/src/scripted/scripted-executors.ts';
 import { ScriptedExecutors } from '../../../tools/testkit/src/scripted/scripted-executors.ts';
 import { Actors } from '../src/actor/agent/actors.ts';
-import { type Agent, withExtensions } from '../src/start/agent.ts';
+import { type Agent, withExtensions } from '../../muster/src/node/agent.ts';
 
 export const incarnation = 'aaaaaaaaaaaaaaaa';
 const codec = new ValueCodec();

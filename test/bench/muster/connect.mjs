@@ -1,5 +1,5 @@
 // @ts-check
-import { connect } from '@muster/coordinator';
+import { connect } from 'muster';
 
 /**
  * @param {{

@@ -1,5 +1,5 @@
 // @ts-check
-import { startNode } from '@muster/worker';
+import { startNode } from 'muster/internal';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 

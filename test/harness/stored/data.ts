@@ -1,4 +1,5 @@
-import { placeOf, rendezvous, shardOf, type Cluster, type Ring, type ShardMap } from '@muster/coordinator';
+import { placeOf, rendezvous, shardOf, type Ring, type ShardMap } from '@muster/coordinator';
+import { type Cluster } from 'muster';
 import { openStore, Owners, registerSerializer, unregisterSerializer, type Connector } from '@muster/store';
 import { expect, onTestFinished } from 'vitest';
 import { S3Server } from '../../../packages/store/test/s3-server.ts';

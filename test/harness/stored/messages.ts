@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { cpSync } from 'node:fs';
 import { until } from '../wait.ts';
 import { under, type Note, type Reader } from './scene.ts';

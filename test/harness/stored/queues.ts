@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { writeFileSync } from 'node:fs';
 import { until } from '../wait.ts';
 import { all, under, type Note, type Reader, type Scene } from './scene.ts';

@@ -1,4 +1,5 @@
-import { connect, type Cluster, type ConnectOptions } from '@muster/coordinator';
+import { connect, type Cluster } from 'muster';
+import { type ConnectOptions } from '@muster/coordinator';
 import { sql, startPostgres } from '@muster/rigs/postgres';
 import { freePort, start, startRedis, type TestServer } from '@muster/rigs/servers';
 import { execFileSync, spawnSync } from 'node:child_process';

@@ -1,5 +1,5 @@
 import { BatchClient, memoryCatalog, nodeUnits } from '@muster/pipeline';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { Engine } from '@muster/workflow';
 import type { LogStore } from '@muster/log';
 import { lmdbLogs } from '@muster/log/lmdb';

@@ -1,4 +1,5 @@
-import { rebalance, type Cluster, type ShardMap } from '@muster/coordinator';
+import { rebalance, type ShardMap } from '@muster/coordinator';
+import { type Cluster } from 'muster';
 import { copyFileSync } from 'node:fs';
 import { muster } from '../command.ts';
 import { jobsFile, type Reader } from './scene.ts';

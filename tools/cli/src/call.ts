@@ -1,7 +1,8 @@
 import { ClusterError } from '@muster/base';
 import { badUsage, defined, option, type Given } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
-import type { Cluster, StreamOptions } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { StreamOptions } from '@muster/coordinator';
 import { JobError, valueExpected } from '@muster/rexi';
 import { inspect } from 'node:util';
 import { command, jsonArguments, milliseconds, type Terminal } from './command.ts';

@@ -1,7 +1,7 @@
 import { readGiven } from '@muster/base/os';
 import { badUsage, choice, commaList, defined, group, option, toggle, type Given } from '@muster/base/cli';
 import type { Operator } from '@muster/coordinator';
-import { readSecret } from '@muster/worker';
+import { readSecret } from 'muster/internal';
 import { command, type Terminal } from './command.ts';
 import { looking, lookingFlags, operatorOf } from './looking.ts';
 import { located } from './whereabouts.ts';

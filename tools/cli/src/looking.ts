@@ -13,18 +13,13 @@ import {
 } from '@muster/base/cli';
 import { readGiven } from '@muster/base/os';
 import { printable } from '@muster/base/text';
-import type {
-  Cluster,
-  ConnectOptions,
-  NodeFailure,
-  OperateOptions,
-  Operator,
-  OperatingRole,
-} from '@muster/coordinator';
-import { connect, nodesFrom, operate, warnWithoutMap } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { ConnectOptions, NodeFailure, OperateOptions, OperatingRole, Operator } from '@muster/coordinator';
+import { connect } from 'muster';
+import { nodesFrom, operate, warnWithoutMap } from '@muster/coordinator';
 import type { TlsOptions } from '@muster/rexi';
 import { isId, looksLikeRoleKey } from '@muster/rexi';
-import { readSecret } from '@muster/worker';
+import { readSecret } from 'muster/internal';
 import { X509Certificate } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import { jsonFlag, milliseconds, printSaid, type Terminal } from './command.ts';

@@ -1,7 +1,8 @@
 import { badUsage, byteSize, defined, option, repeated, toggle, type Given } from '@muster/base/cli';
 import { readInput } from '@muster/base/os';
 import { many, printable } from '@muster/base/text';
-import { type Cluster, warnWithoutMap } from '@muster/coordinator';
+import { type Cluster } from 'muster';
+import { warnWithoutMap } from '@muster/coordinator';
 import { localShardsFile } from './local-clusters.ts';
 import { query, sql as tag, type Sql } from '@muster/sql';
 import { command, milliseconds, type Terminal } from './command.ts';

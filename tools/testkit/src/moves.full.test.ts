@@ -1,5 +1,7 @@
-import type { Cluster, MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
-import { DirectCasts, newCluster, rebalance, ring, splitShard } from '@muster/coordinator';
+import type { Cluster } from '../../../packages/muster/src/cluster/cluster.ts';
+import type { MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
+import { DirectCasts, rebalance, ring, splitShard } from '@muster/coordinator';
+import { newCluster } from '../../../packages/muster/src/cluster/open.ts';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import type { Holdings, Link, Transport } from '@muster/rexi';
 import { ClusterError, memoryNetwork, ownBuild } from '@muster/rexi';

@@ -3,7 +3,7 @@ import { actor } from '@muster/worker/jobs';
 import { entryKinds } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { DurableScene } from '../../test/durable-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the cases are programs without types
 type Any = any;

@@ -4,7 +4,7 @@ import { DiskScene } from '../../test/disk-scene.ts';
 import { told } from '../../test/durable-scene.ts';
 import type { CartContext } from '../../test/lives-scene.ts';
 import { cartOf, LivesScene, places } from '../../test/lives-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 async function keysOf(cluster: Cluster, kind = 'cart'): Promise<string[]> {
   const keys = await collect(cluster.actorKeys(kind));

@@ -2,7 +2,7 @@ import type { ActorContext, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import { DurableScene, told } from '../../test/durable-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 interface Account {
   balance: number;

@@ -3,7 +3,7 @@ import { actor } from '@muster/worker/jobs';
 import { entryKinds } from '@muster/worker/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DurableScene, told } from '../../test/durable-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { PlainActor } from './typed-actor.ts';
 
 interface Account {

@@ -3,7 +3,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { CartContext } from '../../test/lives-scene.ts';
 import { cartOf, LivesScene } from '../../test/lives-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 type Step = (ctx: CartContext) => unknown;
 

@@ -4,7 +4,7 @@ import { explain } from '@muster/worker';
 import { describe, expect, it, vi } from 'vitest';
 import type { CartContext, Place } from '../../test/lives-scene.ts';
 import { cartOf, LivesScene, places } from '../../test/lives-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 type Steps = NonNullable<Parameters<typeof cartOf>[1]>;
 const snapshots = {

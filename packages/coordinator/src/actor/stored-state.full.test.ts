@@ -3,7 +3,7 @@ import { actor } from '@muster/worker/jobs';
 import { explain } from '@muster/worker';
 import { describe, expect, it } from 'vitest';
 import { cartOf, LivesScene } from '../../test/lives-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 type State = Record<string, unknown> & { count: number };
 type Step = (state: State, ctx: HandlerContext<unknown>) => unknown;

@@ -4,7 +4,7 @@ import { actor } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import { told } from '../../test/durable-scene.ts';
 import { LivesScene } from '../../test/lives-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 const apply = ({ lines }: { lines: unknown[] }, line: unknown): void => void lines.push(line);
 const kinds = { 'stored state': { durable: true }, events: { durable: true, apply }, plain: {} };

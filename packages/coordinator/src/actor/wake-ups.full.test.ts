@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { told } from '../../test/durable-scene.ts';
 import type { CartContext, Place } from '../../test/lives-scene.ts';
 import { cartOf, LivesScene, places } from '../../test/lives-scene.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 interface Due {
   readonly name: string;

@@ -2,7 +2,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import { beforeEach, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 /** The part of `ctx.cluster` that the tests use. The umbrella package adds its type. */
 type Inside = JobContext & { readonly cluster: Cluster<Record<string, (...all: unknown[]) => Promise<unknown>>> };

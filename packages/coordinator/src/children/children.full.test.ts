@@ -4,7 +4,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import { actor, partials } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import { ScatterError } from '../request/exit-error.ts';
 import { QuorumError } from '../operations/quorum-error.ts';
 import type { RowStream } from '../request/row-stream.ts';

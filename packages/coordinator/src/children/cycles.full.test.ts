@@ -3,7 +3,7 @@ import { actor } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 /** Each job takes the next hop of a route, and passes on the rest. */
 type Route = readonly string[];

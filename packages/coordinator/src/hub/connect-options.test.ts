@@ -1,6 +1,6 @@
 import { secretBytes } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
-import { connect } from '../api/connect.ts';
+import { connect } from '../../../muster/src/cluster/connect.ts';
 import { checkNodes, shardMap } from './connect-options.ts';
 
 const badOptions = (says: RegExp) =>

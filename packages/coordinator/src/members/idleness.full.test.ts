@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { ConnectOptions } from '../hub/connect-options.ts';
 
 const minute = 60_000;

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
 import { Lists } from '../../test/lists.ts';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 /** The series of a metric that are not 0, by their labels; of histograms the number and the seconds. */
 function seen(cluster: Cluster, name: MetricName): Record<string, unknown> {

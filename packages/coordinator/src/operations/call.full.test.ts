@@ -3,7 +3,7 @@ import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 /** With this option, which changes nothing else, a call is a whole request from its start. */
 const whole = { retry: {} };

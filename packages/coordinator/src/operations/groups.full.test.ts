@@ -4,7 +4,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import { partials } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { GroupStreamOptions } from '../contract/options.ts';
 import type { Group } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';

@@ -1,7 +1,7 @@
 import type { NodeEvent, NodeEvents } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { InProcess, jobsOf, secret } from '../../test/in-process.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { EventSelection, Operator } from './operator.ts';
 import { operate } from './operator.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 /** Two nodes. The first also has another job of the same name. */
 async function pair(first: Script, second: Script): Promise<{ world: InProcess; cluster: Cluster }> {

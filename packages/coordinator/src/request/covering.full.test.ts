@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { NoticeSource } from '../contract/options.ts';
 import type { Bookmark } from '../contract/results.ts';
 import { idOf } from '../placement/ring.ts';

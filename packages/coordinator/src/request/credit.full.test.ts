@@ -3,7 +3,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { InProcess } from '../../test/in-process.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { ConnectOptions } from '../hub/connect-options.ts';
 
 /** The largest binary that fits into a row, after the overhead of the codec and of the batch. */

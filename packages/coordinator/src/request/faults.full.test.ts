@@ -2,7 +2,7 @@ import { CloseCode, constants as tableOf, defaults } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import type { InProcessOptions } from '../../test/in-process.ts';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { ConnectOptions } from '../hub/connect-options.ts';
 
 const { lease, vouch, kill, closedGrace } = defaults;

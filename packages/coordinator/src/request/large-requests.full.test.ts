@@ -3,7 +3,7 @@ import type { JobContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import type { QuorumError } from '../operations/quorum-error.ts';
 
 const mb = 1_000_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 
 const shards = [
   { id: 'a', nodes: ['w1'] },

@@ -1,7 +1,7 @@
 import type { Script } from '../../../../tools/testkit/src/scripted/script.ts';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { Cluster } from '../api/cluster.ts';
+import type { Cluster } from '../../../muster/src/cluster/cluster.ts';
 import { isRefusal } from './repeats.ts';
 
 const nodes = ['w1', 'w2', 'w3'];

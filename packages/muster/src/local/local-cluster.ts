@@ -12,9 +12,9 @@ import {
 } from '@muster/base';
 import { expectNodeForJobs } from '@muster/base/files';
 import type { Rule, Rules } from '@muster/base';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
 import { connectionCode, constants as tableOf, startDefaults } from '@muster/rexi';
-import type { NodeOptions } from '@muster/worker';
+import type { NodeOptions } from '../node/extensions.ts';
 import { checkReuse, inheritedFlags } from '@muster/worker';
 import { tmpdir } from 'node:os';
 import { moduleOf, withSourceMaps } from '../managed/jobs-module.ts';

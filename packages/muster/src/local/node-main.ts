@@ -58,5 +58,5 @@ process.on('message', (order: 'end' | { readonly do?: string }) => {
 });
 if (process.connected) {
   process.on('disconnect', () => void end());
-  await import(import.meta.resolve('@muster/worker/muster-worker'));
+  await import(import.meta.resolve('muster/muster-worker'));
 } else await end();

@@ -1,7 +1,8 @@
 /* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the nodes */
 import { ClusterError, orUndefined } from '@muster/base';
 import { nodeId } from '@muster/base/files';
-import type { Cluster, ConnectOptions } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { ConnectOptions } from '@muster/coordinator';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { Supervisor } from '@muster/worker';
 import { isSharedKind } from '@muster/worker';

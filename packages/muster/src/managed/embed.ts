@@ -3,11 +3,14 @@
 // and of the coordinator is loaded meanwhile.
 import { defined, holdProcess, systemClock as clock, systemEntropy as entropy } from '@muster/base';
 import { nodeId } from '@muster/base/files';
-import type { Cluster, NodeOwner } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { NodeOwner } from '@muster/coordinator';
 import type { Constants, Link, Transport } from '@muster/rexi';
 import { constants as tableOf, graceAtEnd } from '@muster/rexi';
-import type { Executors, Log, WorkerNode } from '@muster/worker';
-import { hasPreloads, loadServicePool, wordsOf } from '@muster/worker';
+import type { Executors, Log } from '@muster/worker';
+import type { WorkerNode } from '../node/start.ts';
+import { hasPreloads, wordsOf } from '@muster/worker';
+import { loadServicePool } from '../node/load-service-pool.ts';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { Inside } from '../runner/node-runner.ts';

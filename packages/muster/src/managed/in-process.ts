@@ -1,4 +1,5 @@
-import type { NodeOptions, WorkerNode } from '@muster/worker';
+import type { NodeOptions } from '../node/extensions.ts';
+import type { WorkerNode } from '../node/start.ts';
 import { startNode } from '../start-node.ts';
 import type { ManagedNodes } from './lifecycle.ts';
 import { markEndIn } from './marks.ts';

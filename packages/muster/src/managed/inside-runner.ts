@@ -1,5 +1,5 @@
 import { messageOf } from '@muster/base';
-import { connect } from '@muster/coordinator';
+import { connect } from '../cluster/connect.ts';
 import type { ToRunner } from '@muster/rexi';
 import type { RunnerChild } from '@muster/worker';
 import { EventEmitter } from 'node:events';

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/base';
 import { pause, untraced } from '@muster/base';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
 import type { ListedRun } from '@muster/workflow';
 import type { Warn } from './log.ts';
 

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
 import { describe, expect, it, vi } from 'vitest';
 import { Lifecycle } from './lifecycle.ts';
 

@@ -6,7 +6,8 @@
 //
 // A handle ends its own jobs between 3 and 4. If no state outlasts the nodes, it does so first, and 2 is left out.
 import { holdProcess, systemClock } from '@muster/base';
-import type { Cluster, NodeOwner, Seams } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { NodeOwner, Seams } from '@muster/coordinator';
 import type { InterruptedRuns } from './interrupted-runs.ts';
 import type { Warn } from './log.ts';
 import { LocalQueues } from './local-queues.ts';

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell notices the end of its process */
 import { pause, systemClock } from '@muster/base';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
 import type { Warn } from './log.ts';
 
 interface LocalQueuesOptions {

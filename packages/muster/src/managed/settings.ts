@@ -7,7 +7,8 @@
 // - Any other gets a row in `otherReaders`. One of the handle also goes into `toConnectOptions`.
 import { defined } from '@muster/base';
 import type { ConnectOptions } from '@muster/coordinator';
-import type { NodeOptions, WorkerFlag } from '@muster/worker';
+import type { NodeOptions } from '../node/extensions.ts';
+import type { WorkerFlag } from '../node/bin/options.ts';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SharedOptions } from './options.ts';

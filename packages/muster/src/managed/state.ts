@@ -1,7 +1,8 @@
 // Opens the folder or database in which the nodes of `Cluster.start` and `Cluster.local` keep their state.
 import { badOptions, checkOptions, ClusterError } from '@muster/base';
 import { holdsState, movedFile, nodeId } from '@muster/base/files';
-import type { JobEntry, NodeOptions } from '@muster/worker';
+import type { JobEntry } from '@muster/worker';
+import type { NodeOptions } from '../node/extensions.ts';
 import { makeIgnoredDirectory } from '@muster/worker';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -8,9 +8,12 @@
 //   MUSTER_CHAOS           the sweep starts the nodes, or does not know the service yet
 import { badOptions, defined, holdProcess } from '@muster/base';
 import { replaceFile } from '@muster/base/files';
-import { connect, type Cluster, type NodeOwner } from '@muster/coordinator';
+import { connect } from '../cluster/connect.ts';
+import { type Cluster } from '../cluster/cluster.ts';
+import { type NodeOwner } from '@muster/coordinator';
 import type { Transport } from '@muster/rexi';
-import type { NodeOptions, WorkerNode } from '@muster/worker';
+import type { NodeOptions } from '../node/extensions.ts';
+import type { WorkerNode } from '../node/start.ts';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

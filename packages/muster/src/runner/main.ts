@@ -2,7 +2,7 @@
 // The entry point of a runner: the process beside an agent that runs the queued jobs of its node. It gets its setup and
 // commands over its pipe.
 import { holdProcess, messageOf } from '@muster/base';
-import { connect } from '@muster/coordinator';
+import { connect } from '../cluster/connect.ts';
 import type { FromRunner, ToRunner } from '@muster/rexi';
 import type { ServedRunner } from './serve.ts';
 import { serveRunner } from './serve.ts';

@@ -1,6 +1,6 @@
 // Turns the options of `Cluster.start` into settings, with their defaults.
 import { serviceEnvironment } from '@muster/base';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
 import { startDefaults } from '@muster/rexi';
 import { inheritedFlags, sortFlags, wordsOf } from '@muster/worker';
 import { resolve } from 'node:path';

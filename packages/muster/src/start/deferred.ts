@@ -1,6 +1,6 @@
 // A framework loads the service's modules while it builds. Most of them only make a cluster and some handles, and call nothing.
 import { ClusterError } from '@muster/base';
-import { Cluster } from '@muster/coordinator';
+import { Cluster } from '../cluster/cluster.ts';
 import type { StartOptions } from './options.ts';
 
 type Members = Record<PropertyKey, unknown>;

@@ -2,7 +2,7 @@
 // `Cluster.start` in a service that a plugin has compiled. plugin/plan.ts has the whole story.
 import type { ClusterError } from '@muster/base';
 import { badOptions, holdProcess, messageOf, warn } from '@muster/base';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

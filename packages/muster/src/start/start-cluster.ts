@@ -1,7 +1,8 @@
 import { badOptions, checkOptions, shown } from '@muster/base';
 import { expectNodeForJobs } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';
-import { checkReuse, loadServicePool } from '@muster/worker';
+import { checkReuse } from '@muster/worker';
+import { loadServicePool } from '../node/load-service-pool.ts';
 import { aModule } from '../managed/options.ts';
 import type { Marked } from './plan.ts';
 import { expectNoSelfStart } from '../self-start.ts';

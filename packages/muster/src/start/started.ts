@@ -1,4 +1,5 @@
-import type { Cluster, ClusterJobs, QueuedJobs } from '@muster/coordinator';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { ClusterJobs, QueuedJobs } from '../cluster/typed.ts';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 import type { MessageContext } from '@muster/worker/jobs';
 

@@ -6,7 +6,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { actor } from '../actor/define/actor.ts';
 import type { JobContext } from '../job/context.ts';
 import { job } from '../job/job.ts';
-import { loadJobs } from '../start/load-jobs.ts';
+import { loadJobs } from '../../../muster/src/node/load-jobs.ts';
 import { Runtime } from './runtime.ts';
 import { TickScheduler } from './turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';

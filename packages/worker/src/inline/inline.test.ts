@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { JobsBench } from '../../test/jobs-bench.ts';
 import { job } from '../job/job.ts';
-import { loadJobs } from '../start/load-jobs.ts';
+import { loadJobs } from '../../../muster/src/node/load-jobs.ts';
 import { Limits } from '../node/jobs/limits.ts';
 import { ScriptedExecutors } from '../../../../tools/testkit/src/scripted/scripted-executors.ts';
 import { InlineExecutor } from './inline-executor.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { actor } from '../actor/define/actor.ts';
 import { job } from './job.ts';
 import type { JobLimits } from '../contract/limits.ts';
-import { loadJobs } from '../start/load-jobs.ts';
+import { loadJobs } from '../../../muster/src/node/load-jobs.ts';
 
 async function bare(): Promise<number> {
   return 1;

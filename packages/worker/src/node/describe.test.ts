@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { describeNode } from '../start/describe.ts';
+import { describeNode } from '../../../muster/src/node/describe.ts';
 
 const options = { id: 'a', listen: 'ws://127.0.0.1:0', secret: '', jobs: 'jobs.mjs', dataDir: 'data' };
 

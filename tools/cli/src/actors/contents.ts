@@ -2,7 +2,7 @@
 import { ClusterError } from '@muster/base';
 import { badUsage, needed } from '@muster/base/cli';
 import { many, printable, table } from '@muster/base/text';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { LogError } from '@muster/log';
 import type { FailedMessage, FailedMessageCommand } from '@muster/rexi';
 import type { StoredActors } from '@muster/worker';

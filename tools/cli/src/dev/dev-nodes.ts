@@ -1,6 +1,7 @@
 import { printable } from '@muster/base/text';
 import { ClusterError, systemClock, within } from '@muster/base';
-import type { Log, NodeOptions, WorkerNode } from '@muster/worker';
+import type { Log } from '@muster/worker';
+import type { NodeOptions, WorkerNode } from 'muster';
 import { inheritedFlags } from '@muster/worker';
 import { join } from 'node:path';
 import { inspect } from 'node:util';

@@ -7,7 +7,7 @@ import { ClusterError, isDoneWithin, systemClock, within } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import { constants } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
-import type { NodeOptions } from '@muster/worker';
+import type { NodeOptions } from 'muster';
 import { isSharedKind } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';

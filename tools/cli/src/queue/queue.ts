@@ -1,7 +1,7 @@
 import { ClusterError, MusterError, wallClock } from '@muster/base';
 import { badUsage, choice, group, option, whole, type Given } from '@muster/base/cli';
 import { many, printable } from '@muster/base/text';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import type { JobSummary } from '@muster/queue';
 import { queuesAt, type Queue } from '@muster/queue/client';
 import { aboutFormerQueue } from '@muster/rexi';

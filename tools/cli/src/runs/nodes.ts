@@ -2,8 +2,8 @@
 import { badUsage, group, option, type Given } from '@muster/base/cli';
 import { isMissingInProduction } from '@muster/base/files';
 import { printable } from '@muster/base/text';
-import type { Cluster } from '@muster/coordinator';
-import { connect } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import { connect } from 'muster';
 import { ClusterError, isObject, systemClock } from '@muster/base';
 import { randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -13,7 +13,7 @@ import {
   type Given,
 } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import type {
   Engine,
   ExecuteOptions,

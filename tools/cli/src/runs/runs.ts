@@ -2,7 +2,7 @@ import { ClusterError, systemClock, within, type Clock } from '@muster/base';
 import { badUsage, group, option, toggle, type Given } from '@muster/base/cli';
 import { table } from '@muster/base/text';
 import type { Level, Run, RunLine } from '@muster/workflow';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { existsSync } from 'node:fs';
 import { command, printSaid, type Command, type Terminal } from '../command.ts';
 import { located, locatedAtAnyCopy } from '../whereabouts.ts';

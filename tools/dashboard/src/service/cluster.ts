@@ -1,5 +1,6 @@
 import { systemClock, within } from '@muster/base';
-import type { ClusterLoad, NodeInfo, RequestPlan } from '@muster/coordinator';
+import type { ClusterLoad } from 'muster';
+import type { NodeInfo, RequestPlan } from '@muster/coordinator';
 import type { Queue } from '@muster/queue/client';
 
 /** The cluster events that the dashboard listens to: the plan of each request when it is over. A `Cluster` is one. */

@@ -1,7 +1,8 @@
 /**
  * The types of the server's answers to the page's requests. Timestamps are milliseconds on the server's clock, as in the events.
  */
-import type { ClusterLoad, RequestPlan } from '@muster/coordinator';
+import type { ClusterLoad } from 'muster';
+import type { RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
 import type { SeenJob } from '@muster/queue/client';
 import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';

@@ -1,4 +1,4 @@
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from '../../../../packages/muster/src/cluster/cluster.ts';
 import type { JobContext } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import { expectSameResult } from './expect-same-result.ts';

@@ -1,5 +1,5 @@
 import { refuseUnknown } from '@muster/base';
-import type { Cluster, ClusterJobs } from '@muster/coordinator';
+import type { Cluster, ClusterJobs } from 'muster';
 import { isObjectRef, resolveRefs } from '@muster/store';
 import type { JobContext } from '@muster/worker/jobs';
 import { firstOf } from './comparison.ts';

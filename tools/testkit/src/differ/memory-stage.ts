@@ -1,5 +1,7 @@
-import type { Cluster, Operator } from '@muster/coordinator';
-import { newCluster, operate } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { Operator } from '@muster/coordinator';
+import { newCluster } from 'muster/internal';
+import { operate } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import { memoryNetwork, systemClock } from '@muster/rexi';
 import { seededEntropy } from '@muster/rexi/testing';

@@ -1,5 +1,5 @@
-import type { Cluster } from '@muster/coordinator';
-import { connect } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import { connect } from 'muster';
 import type { ChaosLab } from '../chaos/lab/chaos-lab.ts';
 import { chaosLab } from '../chaos/lab/chaos-lab.ts';
 import { Stores } from './keeping.ts';

@@ -1,5 +1,6 @@
-import type { Cluster, ConnectOptions, NodeSource } from '@muster/coordinator';
-import { newCluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { ConnectOptions, NodeSource } from '@muster/coordinator';
+import { newCluster } from 'muster/internal';
 import type { Machine } from '../simulation/machine.ts';
 import { SimProcess } from '../simulation/sim-process.ts';
 import { SimGuardian } from './sim-guardian.ts';

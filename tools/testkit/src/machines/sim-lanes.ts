@@ -1,5 +1,5 @@
 import type { Clock, Entropy } from '@muster/rexi';
-import type { Agent } from '@muster/worker';
+import type { Agent } from 'muster/internal';
 import type { Lanes } from '@muster/worker';
 import type { Script } from '../scripted/script.ts';
 import { LaneWatch } from '@muster/worker/testing';

@@ -1,6 +1,6 @@
 import type { Constants, Entropy } from '@muster/rexi';
 import { newIdentity } from '@muster/rexi';
-import { Agent } from '@muster/worker';
+import { Agent } from 'muster/internal';
 import type { Script } from '../scripted/script.ts';
 import { ActorLogs } from '@muster/worker/testing';
 import { NodeDisk } from '../scripted/node-disk.ts';

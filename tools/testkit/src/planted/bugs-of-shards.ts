@@ -1,4 +1,4 @@
-import { Cluster } from '@muster/coordinator';
+import { Cluster } from 'muster';
 import { internals as coordinator } from '@muster/coordinator/testing';
 import type { Planted } from './breaking.ts';
 import { override, swap } from './breaking.ts';

@@ -1,4 +1,4 @@
-import { Agent } from '@muster/worker';
+import { Agent } from 'muster/internal';
 import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { all, fix, override, swap } from './breaking.ts';

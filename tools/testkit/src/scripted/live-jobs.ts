@@ -1,6 +1,7 @@
 import type { Clock } from '@muster/rexi';
 import type { Executor, ExecutorRequest, Executors } from '@muster/worker';
-import { InlineExecutor, loadJobs, WithInline } from '@muster/worker';
+import { InlineExecutor, WithInline } from '@muster/worker';
+import { loadJobs } from 'muster/internal';
 import type { Script } from './script.ts';
 
 /** The jobs of a module for the table of a node that runs all of them in this process. */

@@ -1,7 +1,8 @@
 import type { LogStore } from '@muster/log';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Transport } from '@muster/rexi';
 import { constants as tableOf, newIdentity } from '@muster/rexi';
-import { ActorLogs, Agent, Lanes, noLog, Objects } from '@muster/worker';
+import { ActorLogs, Lanes, noLog, Objects } from '@muster/worker';
+import { Agent } from 'muster/internal';
 import type { HandOver, HoldingsStore, Labels, LaneOptions, Log, Shell, Snapshots, StoreMemory } from '@muster/worker';
 import { liveJobs, scriptsOf } from './live-jobs.ts';
 import type { Script } from './script.ts';

@@ -5,7 +5,7 @@ import { NodeDisk } from '../../../../../tools/testkit/src/scripted/node-disk.ts
 import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';
-import type { Cluster } from '../../api/cluster.ts';
+import type { Cluster } from '../../../../muster/src/cluster/cluster.ts';
 import { DirectCasts } from '../../children/errand.ts';
 
 /** Some accounts have this balance, and the others are refused. */

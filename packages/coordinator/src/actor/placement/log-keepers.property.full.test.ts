@@ -1,7 +1,7 @@
 import { rounds, seededEntropy } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { account, DiskScene, keys } from '../../../test/disk-scene.ts';
-import type { Cluster } from '../../api/cluster.ts';
+import type { Cluster } from '../../../../muster/src/cluster/cluster.ts';
 
 const seeds = Array.from({ length: rounds(3, 1) }, (_, n) => n + 1);
 

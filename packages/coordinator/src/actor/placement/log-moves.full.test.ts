@@ -3,7 +3,7 @@ import { NodeDisk } from '../../../../../tools/testkit/src/scripted/node-disk.ts
 import { describe, expect, it } from 'vitest';
 import { all, DiskScene, keys } from '../../../test/disk-scene.ts';
 import { told } from '../../../test/durable-scene.ts';
-import type { Cluster } from '../../api/cluster.ts';
+import type { Cluster } from '../../../../muster/src/cluster/cluster.ts';
 
 const countOn = async (scene: DiskScene, id: string) => (await scene.disk(id).logs.list?.('account/'))?.length;
 const refusals = (text: string): unknown[] => keys.map(() => expect.stringContaining(text) as unknown);

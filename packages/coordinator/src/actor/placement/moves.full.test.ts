@@ -3,7 +3,7 @@ import { actor } from '@muster/worker/jobs';
 import type { MemoryNode } from '../../../../../tools/testkit/src/scripted/memory-node.ts';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DurableScene, told } from '../../../test/durable-scene.ts';
-import type { Cluster } from '../../api/cluster.ts';
+import type { Cluster } from '../../../../muster/src/cluster/cluster.ts';
 import { formerHomes, homeOf, settling } from './actor-place.ts';
 
 const keys = Array.from('abcdefghijkl');

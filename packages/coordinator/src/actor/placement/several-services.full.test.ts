@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { actor } from '@muster/worker/jobs';
 import { expect, it } from 'vitest';
 import { DurableScene } from '../../../test/durable-scene.ts';
-import type { Cluster } from '../../api/cluster.ts';
+import type { Cluster } from '../../../../muster/src/cluster/cluster.ts';
 import { settling } from './actor-place.ts';
 
 const keys = Array.from('abcdef');

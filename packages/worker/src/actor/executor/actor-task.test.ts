@@ -14,7 +14,7 @@ import {
 } from '../agent/journal/journal-entry.ts';
 import { SnapshotWriter } from '../agent/snapshots/keeping.ts';
 import { overdue } from '../define/orders.ts';
-import { loadJobs } from '../../start/load-jobs.ts';
+import { loadJobs } from '../../../../muster/src/node/load-jobs.ts';
 import { Runtime } from '../../executor/runtime.ts';
 import { TickScheduler } from '../../executor/turn.ts';
 import type { FromExecutor } from '../../wire/messages.ts';

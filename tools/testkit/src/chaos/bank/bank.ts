@@ -1,4 +1,4 @@
-import { connect, type Cluster } from '@muster/coordinator';
+import { connect, type Cluster } from 'muster';
 import { ClusterError } from '@muster/rexi';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,5 +1,5 @@
 // The jobs module of the nodes in the bank workload.
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { actor } from '@muster/worker/jobs';
 import type { Booking, Transfer } from '../../scenario/bank.ts';
 

@@ -1,6 +1,6 @@
 // A service of the pipeline workload: it produces, consumes or reads rows, and records the results. It ends with its lab.
 import { BatchClient, BatchError, nodeUnits, type BatchErrorCode, type BatchMeta, type Claim } from '@muster/pipeline';
-import { connect } from '@muster/coordinator';
+import { connect } from 'muster';
 import { once } from 'node:events';
 import { openSync, writeSync } from 'node:fs';
 import { Random } from '../../simulation/random.ts';

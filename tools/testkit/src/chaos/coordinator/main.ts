@@ -1,7 +1,9 @@
 // A coordinator in its own process, controlled by its lab. It ends with the lab.
 import { orUndefined } from '@muster/base';
-import type { Cluster, ConnectOptions } from '@muster/coordinator';
-import { connect, ScatterError } from '@muster/coordinator';
+import type { Cluster } from 'muster';
+import type { ConnectOptions } from '@muster/coordinator';
+import { connect } from 'muster';
+import { ScatterError } from '@muster/coordinator';
 import { now } from '../process/child.ts';
 import type { CommandReply, Failure, LoadState, CoordinatorCommand, RequestState, Verb } from './words.ts';
 

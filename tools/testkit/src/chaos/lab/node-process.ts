@@ -13,7 +13,7 @@ import { until } from '../process/wait.ts';
 
 /** The installed command of the worker. */
 export function workerCommand(): string {
-  return createRequire(import.meta.url).resolve('@muster/worker/muster-worker');
+  return createRequire(import.meta.url).resolve('muster/muster-worker');
 }
 
 const ofLab = fileURLToPath(new URL('./node-main.js', import.meta.url));

@@ -1,5 +1,5 @@
 // The jobs of the queue workload. All ignore their abort signal.
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { later } from '@muster/queue';
 import { job, type JobContext } from '@muster/worker/jobs';
 import { spawn } from 'node:child_process';

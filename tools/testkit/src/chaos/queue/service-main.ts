@@ -1,5 +1,6 @@
 // A service that adds jobs when it is told to, and notes what the queue has answered.
-import { connect, type ConnectOptions } from '@muster/coordinator';
+import { connect } from 'muster';
+import { type ConnectOptions } from '@muster/coordinator';
 import { QueueError, type AddOptions } from '@muster/queue';
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-import { connect } from '@muster/coordinator';
+import { connect } from 'muster';
 import { fork, type ChildProcess } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';

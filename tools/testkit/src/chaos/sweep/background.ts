@@ -2,7 +2,8 @@
  * Faults and checks for background work, which no request waits for. A runner reaches its own node without a proxy, so the sweep
  * halts the runner instead of its traffic.
  */
-import { connect, noGuardian, type Cluster } from '@muster/coordinator';
+import { connect, type Cluster } from 'muster';
+import { noGuardian } from '@muster/coordinator';
 import { readFileSync } from 'node:fs';
 import type { NodeProcess } from '../lab/node-process.ts';
 import { now } from '../process/child.ts';

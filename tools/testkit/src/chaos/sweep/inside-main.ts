@@ -8,7 +8,7 @@
 //                           <-  'pass'
 //                           <-  'reload', and the orders of a lab
 import { formatRef, type Link, type LinkHandler, type Message, type Transport } from '@muster/rexi';
-import type { WorkerNode } from '@muster/worker';
+import type { WorkerNode } from 'muster';
 import { connect, type Socket } from 'node:net';
 import { NodeCommands, type NodeCommand } from '../lab/orders.ts';
 import { eachLine, now } from '../process/child.ts';

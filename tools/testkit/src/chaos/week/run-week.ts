@@ -1,5 +1,6 @@
 import { messageOf } from '@muster/base';
-import { connect, nodesFromFile } from '@muster/coordinator';
+import { connect } from 'muster';
+import { nodesFromFile } from '@muster/coordinator';
 import { Random } from '../../simulation/random.ts';
 import { storyOf } from '../batch/run-batch.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';

@@ -1,5 +1,5 @@
 import { messageOf } from '@muster/base';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { ChaosError } from '../chaos-error.ts';

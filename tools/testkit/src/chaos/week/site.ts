@@ -150,5 +150,5 @@ export class WeekCluster {
 }
 
 export function workerIn(checkout: string): string {
-  return resolve(checkout, 'lib/worker/bin/muster-worker.js');
+  return resolve(checkout, 'lib/muster/node/bin/muster-worker.js');
 }

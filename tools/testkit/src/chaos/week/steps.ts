@@ -1,5 +1,5 @@
 import { replaceUnflushed } from '@muster/base/files';
-import { connect } from '@muster/coordinator';
+import { connect } from 'muster';
 import { deepStrictEqual, rejects } from 'node:assert';
 import { cpSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /** The workload of the week-long test for each feature. It sets no option, and retries nothing. */
 import { BatchClient } from '@muster/pipeline';
-import type { Cluster } from '@muster/coordinator';
+import type { Cluster } from 'muster';
 import { Engine, Run } from '@muster/workflow';
 import { dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '@muster/stream';
 import { deepStrictEqual } from 'node:assert';

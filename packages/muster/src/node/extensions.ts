@@ -1,0 +1,46 @@
+/** The features that stand on the jobs of a node. Nothing below this folder knows which there are. */
+import { ActorExtension, loadLogCode, QueueExtension } from '@muster/worker';
+import type { BaseNodeOptions, CoreOptions, NodeParts, StorageOptions } from '@muster/worker';
+import { forkRunner } from './programs.ts';
+import type { Embedding } from './rules.ts';
+
+export interface NodeOptions extends BaseNodeOptions, StorageOptions {
+  /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
+  readonly hasService?: boolean;
+  /** The node runs in the process of its service. @internal */
+  readonly embedding?: Embedding;
+}
+
+type Extensions = readonly [ActorExtension, QueueExtension];
+
+/** Other things are more urgent at the start of a node. */
+const lateCodeMs = 1_000;
+
+/**
+ * Creates the extensions of a node from its options.
+ * @throws ClusterError `bad_options` if the stores of actors cannot be used
+ */
+export async function extend(options: CoreOptions & NodeOptions, node: NodeParts): Promise<Extensions> {
+  const actors = new ActorExtension({ ...node, places: options }, async (host) =>
+    (await import('../../../worker/src/actor/agent/open.ts')).openActors(options, host, node),
+  );
+  // A mistake in the options of such a store must stop the start.
+  if (typeof options.snapshots === 'object') await actors.load();
+  const startRunner = options.embedding?.startRunner ?? forkRunner;
+  return [actors, new QueueExtension({ ...options, startRunner }, node, actors)];
+}
+
+/**
+ * Loads the rest of their code soon after the start. A reload may bring the first actor, or a neighbour's drain a log, when another build is
+ * installed. Neither is worth the memory in a service whose node keeps no state.
+ */
+export function loadLater(
+  options: CoreOptions & StorageOptions,
+  { clock }: NodeParts['jobs'],
+  [, queues]: Extensions,
+): void {
+  if (options.rules?.expectsOtherState === false) return;
+  const loadLogs = (): void => loadLogCode(options.logs?.kind ?? 'lmdb');
+  // If that fails, the first use says why.
+  clock.after(lateCodeMs, () => void queues.loadAnyway(lateCodeMs).then(loadLogs, loadLogs));
+}

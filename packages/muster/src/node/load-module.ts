@@ -1,0 +1,24 @@
+import { actorMark, ContextWithQueues, hasMark, loadJobs, type Definitions, type LoadModule } from '@muster/worker';
+import type { ExtendedJob, Place } from '@muster/worker';
+
+/** Reads a jobs module with all extensions. The code of actors is loaded only if it has one. */
+export const loadModule: LoadModule = async (namespace, files) => {
+  // A CommonJS module is its own default export.
+  const exports = [namespace, Object((namespace as { readonly default?: unknown }).default) as object].flatMap(
+    Object.values,
+  );
+  const hasActors = exports.some((exported) => hasMark(exported, actorMark));
+  const actors = hasActors
+    ? (await import('../../../worker/src/actor/executor/definitions.ts')).actorDefinitions
+    : undefined;
+  return extendedJobs(namespace, files, actors);
+};
+
+export function extendedJobs(
+  namespace: object,
+  files: Place['files'],
+  actors: Definitions | undefined,
+): ReadonlyMap<string, ExtendedJob> {
+  const jobs = loadJobs(namespace, files, actors);
+  return new Map(Array.from(jobs, ([name, job]) => [name, { ...job, Context: ContextWithQueues }]));
+}

@@ -1,0 +1,34 @@
+import type { Registry } from '@muster/metrics';
+import type { Executors, NodeRules, RunnerChild, StorageOptions } from '@muster/worker';
+
+/** The parts that a node gets from the service in whose process it runs. @internal */
+export interface Embedding {
+  /** They were started first, since their jobs decide where the node keeps its data. */
+  readonly executors: Executors;
+  readonly metrics: Registry;
+  readonly startRunner: () => RunnerChild;
+}
+
+interface StartContext extends Pick<StorageOptions, 'copies' | 'logs'> {
+  readonly embedding?: Embedding;
+  readonly hasService?: boolean;
+}
+
+/**
+ * Derives a node's rules from how it was started: alone, for a service, or inside one. Code below this folder sees
+ * only the rules.
+ */
+export function rulesOf({ embedding, hasService, copies, logs }: StartContext): NodeRules {
+  const hasCopies = copies !== undefined && logs?.kind === 'postgres';
+  if (embedding === undefined) return { wakesActors: !hasService, hasCopies };
+  return {
+    executors: embedding.executors,
+    registry: embedding.metrics,
+    wakesActors: !hasService,
+    hasCopies,
+    // Nobody would restart it.
+    endsWithPool: false,
+    allowsDrain: false,
+    expectsOtherState: logs?.kind !== 'memory',
+  };
+}
