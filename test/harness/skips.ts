@@ -85,7 +85,7 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
     'only administrators can link to files',
   ],
   ['packages/store/src/connectors/file.full.test.ts', 'few open files', both, proc],
-  ['packages/worker/src/actor/agent/snapshots/snapshots.test.ts', 'a directory that the system does not', both, proc],
+  ['features/actor/src/node/agent/snapshots/snapshots.test.ts', 'a directory that the system does not', both, proc],
   [
     'packages/worker/src/executor/direct-sink.full.test.ts',
     '',

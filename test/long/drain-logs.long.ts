@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { lmdbLogs } from '@muster/log/lmdb';
-import { StoredActors } from '@muster/worker';
+import { StoredActors } from '@muster/actor/node';
 import { expect, it, onTestFinished } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 

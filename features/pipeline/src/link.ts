@@ -12,7 +12,7 @@ import {
   type SpacedWarnings,
   type Timer,
 } from '@muster/base';
-import { callWithRetry, isPassing, untracedActor } from '@muster/own-actor';
+import { callWithRetry, isPassing, untracedActor } from '@muster/actor/builtin';
 import { Catalog } from './catalog/catalog.ts';
 import { CatalogServer } from './catalog/catalog-server.ts';
 import { isRefused } from './catalog/ops.ts';

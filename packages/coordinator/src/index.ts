@@ -54,10 +54,7 @@ export type { BroadcastResult, MapOutcome, PartOutcome, PartReply } from './cont
 export { ScatterError } from './request/exit-error.ts';
 export type { MissingPart } from './contract/results.ts';
 export type { Wire } from './contract/sendable.ts';
-export type { ActorLink, LinkDown } from './actor/link.ts';
-export type { ActorDown, ActorMonitor } from './actor/monitor.ts';
 export type { ActorCallOptions, ActorStreamOptions } from './contract/options.ts';
-export type { ActorHandle, ActorOf, PlainActor, TypedActor } from './actor/typed-actor.ts';
 export type { NodeState } from './session/node.ts';
 
 // For people and their tools.
@@ -66,7 +63,6 @@ export type { Answers, JobSelection, KillOutcome, NodeAnswer, NodeFailure, Selec
 export type { OperateOptions, OperatingRole } from './operator/options.ts';
 
 // For `muster actors`.
-export { RosterAdmin } from './actor/placement/log-keepers.ts';
 
 // For the runner of queues.
 export { DirectCasts, warnWithoutMap } from './children/errand.ts';
@@ -82,12 +78,6 @@ export { observerOf, shutdownOf } from './operator/observer-of.ts';
 export type { FromGuardian, ToGuardian } from './guardian/pipe.ts';
 export type { GuardianEvents, GuardianProcess } from './guardian/guardianship.ts';
 
-export { ClusterActors } from './actor/cluster-actors.ts';
-export { checkActorOptions } from './actor/placement/actor-place.ts';
-export { logMovesOf, rostersOf, snapshotMovesOf } from './actor/placement/log-keepers.ts';
-export { subscribe } from './actor/subscription.ts';
-export type { ActorKinds } from './actor/typed-actor.ts';
-export { WakeUps } from './actor/wake-ups.ts';
 export { Children } from './children/children.ts';
 export type { ChildrenOptions } from './children/children.ts';
 export { coordinatorOf } from './children/errand.ts';
@@ -110,3 +100,8 @@ export { groups } from './operations/groups.ts';
 export { mapItems } from './operations/map.ts';
 export { all, broadcast, quorum } from './operations/replies.ts';
 export { cover, reduce, scatter, stream, streamAt } from './operations/scatter.ts';
+
+export type { ActorName } from './contract/actor-name.ts';
+export type { PartSpec } from './placement/placement.ts';
+export { ChildArgs } from './request/request-spec.ts';
+export type { RequestTarget } from './request/request-spec.ts';

@@ -1,8 +1,8 @@
 import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
 import { FragileLogs } from '../../../tools/testkit/src/scripted/fragile-logs.ts';
-import { memorySnapshots } from '@muster/worker/testing';
+import { memorySnapshots } from '../../../features/actor/src/node/agent/snapshots/snapshots.ts';
 import { onTestFinished } from 'vitest';
-import type { PlainActor } from '../src/actor/typed-actor.ts';
+import type { PlainActor } from '../../../features/actor/src/client/typed-actor.ts';
 import type { Cluster } from '../../muster/src/cluster/cluster.ts';
 import { InProcess } from './in-process.ts';
 

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/base';
-import type { MessageContext } from '@muster/worker/jobs';
-import { actor } from '@muster/worker/jobs';
+import type { MessageContext } from '../../../features/actor/src/node/define/actor.ts';
+import { actor } from '../../../features/actor/src/node/define/actor.ts';
 import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
 import { FragileLogs } from '../../../tools/testkit/src/scripted/fragile-logs.ts';
 import { onTestFinished } from 'vitest';

@@ -22,11 +22,6 @@ export {
 export type {
   AcceptOptions,
   ActorCallOptions,
-  ActorDown,
-  ActorHandle,
-  ActorLink,
-  ActorMonitor,
-  ActorOf,
   ActorStreamOptions,
   AdmissionLimits,
   AllOptions,
@@ -49,7 +44,6 @@ export type {
   GroupsOptions,
   HedgedOptions,
   InlineUpTo,
-  LinkDown,
   ListedNodes,
   MapOptions,
   MapOutcome,
@@ -69,7 +63,6 @@ export type {
   PartOutcome,
   PartPlan,
   PartReply,
-  PlainActor,
   Preference,
   ProgressBar,
   ProgressOptions,
@@ -86,10 +79,19 @@ export type {
   Shard,
   ShardMap,
   StreamOptions,
-  TypedActor,
   UnorderedOptions,
   Wire,
 } from '@muster/coordinator';
+export type {
+  ActorDown,
+  ActorHandle,
+  ActorLink,
+  ActorMonitor,
+  ActorOf,
+  LinkDown,
+  PlainActor,
+  TypedActor,
+} from '@muster/actor';
 export type { ClusterJobs, FunctionVerbs, GeneratorVerbs, QueuedJobs } from './cluster/typed.ts';
 export type { ClusterLoad } from './cluster/cluster.ts';
 export type { ShutdownOptions } from './cluster/shutdown.ts';

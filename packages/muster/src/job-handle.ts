@@ -1,5 +1,5 @@
 // The type of `ctx.cluster`: the part of `Cluster` that a job may use.
-import type { ActorHandle, ActorOf } from '@muster/coordinator';
+import type { ActorHandle, ActorOf } from '@muster/actor';
 import type { Cluster } from './cluster/cluster.ts';
 import type { ClusterJobs, QueuedJobs } from './cluster/typed.ts';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';

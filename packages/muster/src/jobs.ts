@@ -1,20 +1,18 @@
 // For those who write jobs: all that a module of jobs needs, and not what submits them or runs a node. An executor loads it at once.
-export { actor, job, onExecutorExit } from '@muster/worker/jobs';
+export { actor } from '@muster/actor';
+export { job, onExecutorExit } from '@muster/worker/jobs';
 export type {
   Actor,
   ActorContext,
   ActorEnd,
   ActorManner,
   ActorOptions,
-  ContextTypes,
-  Job,
-  JobContext,
-  JobLimits,
-  LinkedEnd,
   HandlerContext,
   InitContext,
+  LinkedEnd,
   MessageContext,
-} from '@muster/worker/jobs';
+} from '@muster/actor';
+export type { ContextTypes, Job, JobContext, JobLimits } from '@muster/worker/jobs';
 
 // The methods of `ctx.cluster`.
 export type { JobHandle } from './job-handle.ts';

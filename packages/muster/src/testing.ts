@@ -8,7 +8,8 @@ import { JobError, RowReader, rowsName, ValueCodec, kindsOf, verbsOf, withConver
 import { MemoryConnector, refHook, Store } from '@muster/store';
 import { Locals } from '@muster/worker';
 import { loadJobs } from './node/load-jobs.ts';
-import type { ActorContext, JobContext, HandlerContext, MessageContext } from '@muster/worker/jobs';
+import type { ActorContext, HandlerContext, MessageContext } from '@muster/actor';
+import type { JobContext } from '@muster/worker/jobs';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

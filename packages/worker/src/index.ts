@@ -11,12 +11,7 @@ export { importModule } from './imprint/typescript.ts';
 export { Locals } from './executor/locals.ts';
 
 // For `muster actors`.
-export { entriesOf, explain, StoredActors } from './actor/agent/archive/log-archive.ts';
-export { moveLogs } from './actor/agent/archive/move-logs.ts';
-export { expectMoved } from './actor/agent/archive/unmoved-folder.ts';
-export { isSharedKind } from './actor/log-code.ts';
 export { makeIgnoredDirectory } from './contract/ignored-directory.ts';
-export { moveSnapshots } from './actor/agent/archive/stored-snapshots.ts';
 
 // For processes that start nodes as their children.
 export { ownerOf } from './pool/life.ts';
@@ -44,10 +39,6 @@ export { removeTree } from './reaper/remove-tree.ts';
 export { supervisorChild } from './supervisor/nested.ts';
 export type * from './supervisor/spec.ts';
 
-export { ActorLogs } from './actor/agent/journal/actor-logs.ts';
-export { entryKinds, readPage } from './actor/agent/journal/journal-entry.ts';
-export type { StoreMemory } from './actor/agent/journal/store-memory.ts';
-export type { Snapshots } from './actor/agent/snapshots/snapshots.ts';
 export type { HandOver } from './contract/hand-over.ts';
 export type { StoreOperation } from './executor/agent-connector.ts';
 export { blaming } from './executor/blame.ts';
@@ -61,19 +52,6 @@ export type { Labels } from './node/labels.ts';
 export type { Shell } from './node/requests/requested-node.ts';
 export type { HoldingsStore } from './node/shards/holdings-file.ts';
 
-export type { ActorsOptions } from './actor/agent/actors-options.ts';
-export { Actors } from './actor/agent/actors.ts';
-export { heartbeatMs, showNodes } from './actor/agent/copies/rivals.ts';
-export { directoryLog } from './actor/agent/copies/roll.ts';
-export type { DirectoryEntry } from './actor/agent/copies/roll.ts';
-export { newestOf, withLog } from './actor/agent/journal/whole-log.ts';
-export { hasPlacedActors } from './actor/agent/open.ts';
-export { memorySnapshots } from './actor/agent/snapshots/snapshots.ts';
-export { actorMark } from './actor/define/actor.ts';
-export { actorDefinitions } from './actor/executor/definitions.ts';
-export { ActorExtension } from './actor/extension.ts';
-export { loadLogClient, loadLogCode, logKinds } from './actor/log-code.ts';
-export type { StorageOptions } from './actor/options.ts';
 export { limitKinds } from './contract/limits.ts';
 export type { LimitName } from './contract/limits.ts';
 export { useCompiled } from './executor/compile-cache.ts';
@@ -104,9 +82,6 @@ export type { LocalNodes } from './pool/neighbours.ts';
 export { poolSettings } from './pool/pool-options.ts';
 export type { PoolOptions } from './pool/pool-options.ts';
 export { startPool } from './pool/pool.ts';
-export { ContextWithQueues } from './queue/context.ts';
-export { QueueExtension } from './queue/extension.ts';
-export { queueKinds } from './queue/kinds.ts';
 export { parentOfGroups, parentOfMemoryGroups } from './reaper/group-parents.ts';
 export { startWatchdog } from './watchdog/watchdog.ts';
 export type { RunMessage } from './wire/messages.ts';

@@ -1,16 +1,4 @@
 // The exports that a jobs module needs. Executors that load nothing else start faster.
-export { actor } from './actor/define/actor.ts';
-export type {
-  Actor,
-  ActorContext,
-  ActorEnd,
-  ActorOptions,
-  LinkedEnd,
-  HandlerContext,
-  InitContext,
-  MessageContext,
-} from './actor/define/actor.ts';
-export type { ActorManner } from './actor/define/actor-rules.ts';
 export { onExecutorExit } from './job/exit-hook.ts';
 export { job } from './job/job.ts';
 export type { Job } from './job/job.ts';

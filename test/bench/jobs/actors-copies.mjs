@@ -1,5 +1,5 @@
 // @ts-check
-import { actor } from '@muster/worker/jobs';
+import { actor } from 'muster/jobs';
 
 export const account = actor({
   durable: true,

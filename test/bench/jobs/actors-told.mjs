@@ -1,5 +1,5 @@
 // @ts-check
-import { actor } from '@muster/worker/jobs';
+import { actor } from 'muster/jobs';
 
 /** Tells the benchmark of the last hop. */
 let over = () => {};

@@ -1,5 +1,5 @@
 // @ts-check
-import { actor } from '@muster/worker/jobs';
+import { actor } from 'muster/jobs';
 
 const handlers = {
   /** @param {{ sum: number }} state @param {number} by */

@@ -13,7 +13,7 @@ import { sealed, unsealed } from '../../../packages/store/src/serial/sealed.ts';
 import { storeCodec } from '../../../packages/store/src/serial/store-codec.ts';
 import { decodeFrame, encodeFrame } from '../../../features/stream/src/frame.ts';
 import { joined, split } from '../../../features/stream/src/server/parts.ts';
-import { packPage, readPage } from '../../../packages/worker/src/actor/agent/journal/journal-entry.ts';
+import { packPage, readPage } from '../../../features/actor/src/node/agent/journal/journal-entry.ts';
 import { attempt, rejected, same, samples, type Target, type Targets } from '../target.ts';
 
 const codec = storeCodec({ encode: () => undefined, decode: (key) => key });

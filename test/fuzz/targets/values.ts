@@ -13,8 +13,8 @@ import {
 } from '@muster/rexi';
 import { anyValue } from '../../../packages/rexi/test/arbitraries.ts';
 import { Malformed, naiveDecode, naiveParse } from '../../../packages/rexi/test/naive-decoder.ts';
-import { readAddress } from '../../../packages/worker/src/actor/agent/address.ts';
-import { readExit } from '../../../packages/worker/src/actor/define/orders.ts';
+import { readAddress } from '../../../features/actor/src/node/agent/address.ts';
+import { readExit } from '../../../features/actor/src/node/define/orders.ts';
 import { attempt, rejected, same, samples, type Targets } from '../target.ts';
 
 /** One codec for the whole run, because its tables are under test too. */

@@ -1,6 +1,6 @@
 import { onAbort, systemClock, wallClock } from '@muster/base';
-import { ownActor } from '@muster/own-actor';
-import type { Actor, ActorContext, MessageContext } from '@muster/worker/jobs';
+import { ownActor } from '@muster/actor/builtin';
+import type { Actor, ActorContext, MessageContext } from '@muster/actor';
 import { Catalog, type LoggedCall } from './catalog.ts';
 import { hideCatalog, showCatalog } from './catalog-figures.ts';
 import { CatalogServer, type Record } from './catalog-server.ts';

@@ -1,4 +1,4 @@
-import { untracedActor } from '@muster/own-actor';
+import { untracedActor } from '@muster/actor/builtin';
 import { anything, aText, checkOptions, ClusterError, shown } from '@muster/base';
 import { isObjectRef, StoreError, type ObjectRef, type Reply } from '@muster/store';
 import type { BlockStore, NamedBlock } from './block-store.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { systemClock } from '@muster/base';
 import { isObjectRef, openConnector, type ObjectRef } from '@muster/store';
-import { actor, type Actor, type MessageContext } from '@muster/worker/jobs';
+import { actor, type Actor, type MessageContext } from '@muster/actor';
 import { reasonOf } from '../errors.ts';
 import type { BlockStore } from './block-store.ts';
 import { connectorBlocks } from './connector-blocks.ts';

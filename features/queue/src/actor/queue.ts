@@ -1,5 +1,5 @@
 import { badOptions, shown } from '@muster/base';
-import { ownActor } from '@muster/own-actor';
+import { ownActor } from '@muster/actor/builtin';
 import {
   actorKey,
   giveHandler,

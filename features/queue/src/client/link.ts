@@ -1,5 +1,5 @@
 import { ClusterError, pause, type Carrier, type Clock, type Entropy, type ErrorCode } from '@muster/base';
-import { callWithRetry, isRetryable, untracedActor } from '@muster/own-actor';
+import { callWithRetry, isRetryable, untracedActor } from '@muster/actor/builtin';
 import { QueueError } from '../errors.ts';
 import { actorKey, type Handlers, type Refusal } from '../protocol.ts';
 

@@ -1,6 +1,6 @@
 // The queue as a durable actor: activations that may overlap, and the log that they share.
 import { ClusterError } from '@muster/base';
-import { LogCheck } from '@muster/own-actor';
+import { LogCheck } from '@muster/actor/builtin';
 import { seededEntropy } from '@muster/rexi/testing';
 import { workHandler, type AddMessage, type Handlers, type WorkMessage } from '../../src/protocol.ts';
 import { QueueOwner } from '../../src/state/queue-owner.ts';

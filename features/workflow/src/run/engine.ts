@@ -1,4 +1,4 @@
-import { untracedActor } from '@muster/own-actor';
+import { untracedActor } from '@muster/actor/builtin';
 import {
   aFunction,
   anInteger,

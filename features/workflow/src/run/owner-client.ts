@@ -1,5 +1,5 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
-import { callWithRetry, isPassing, untracedActor } from '@muster/own-actor';
+import { callWithRetry, isPassing, untracedActor } from '@muster/actor/builtin';
 import type { NodeInfo } from '@muster/coordinator';
 import { defaults, valueLimits, withConversion } from '@muster/rexi';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';

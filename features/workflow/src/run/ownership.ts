@@ -1,6 +1,6 @@
 /** Holds a run's lock for this process: no other executes the run until this process ends, or takes it over by force. */
 import { ClusterError, onAbort, pause, type Clock, type Timer } from '@muster/base';
-import { isPassing, untracedActor } from '@muster/own-actor';
+import { isPassing, untracedActor } from '@muster/actor/builtin';
 import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import { WakeUp } from '../wake-up.ts';

@@ -1,5 +1,5 @@
 import { ClusterError, isObject, pause, systemClock, wallClock, refuseUnknown, within, type Clock } from '@muster/base';
-import { isPassing } from '@muster/own-actor';
+import { isPassing } from '@muster/actor/builtin';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';

@@ -1,6 +1,6 @@
 import { onAbort, systemClock, systemEntropy } from '@muster/base';
-import type { Actor, MessageContext } from '@muster/worker/jobs';
-import { ownActor } from '@muster/own-actor';
+import type { Actor, MessageContext } from '@muster/actor';
+import { ownActor } from '@muster/actor/builtin';
 import type { Draft } from '../document/owner.ts';
 import type { Question } from '../document/queries.ts';
 import type { KeptRun } from './kept-run.ts';

@@ -1,7 +1,8 @@
 import { ClusterError, JobError, valueLimits } from '@muster/rexi';
 import { count } from '@muster/rexi/reduction';
 import type { JobContext } from '@muster/worker/jobs';
-import { actor, partials } from '@muster/worker/jobs';
+import { actor } from '../../../../features/actor/src/node/define/actor.ts';
+import { partials } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
 import type { Cluster } from '../../../muster/src/cluster/cluster.ts';

@@ -1,5 +1,5 @@
 import type { JobContext } from '@muster/worker/jobs';
-import { actor } from '@muster/worker/jobs';
+import { actor } from '../../../../features/actor/src/node/define/actor.ts';
 import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';

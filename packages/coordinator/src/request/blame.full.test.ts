@@ -1,5 +1,5 @@
 import { isInterruption, type ClusterError } from '@muster/base';
-import { actor } from '@muster/worker/jobs';
+import { actor } from '../../../../features/actor/src/node/define/actor.ts';
 import { describe, expect, it } from 'vitest';
 import { DiskScene } from '../../test/disk-scene.ts';
 

@@ -1,6 +1,6 @@
 import { valueLimits } from '@muster/rexi';
 import type { JobContext } from '@muster/worker/jobs';
-import { actor } from '@muster/worker/jobs';
+import { actor } from '../../../../features/actor/src/node/define/actor.ts';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
 import type { Cluster } from '../../../muster/src/cluster/cluster.ts';

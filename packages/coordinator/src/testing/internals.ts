@@ -11,7 +11,6 @@ export { RowGatherer } from '../request/intake.ts';
 export { MemberList } from '../members/member-list.ts';
 export { judging } from '../limits/silence.ts';
 export { ClusterNode } from '../session/node.ts';
-export { Rosters } from '../actor/placement/rosters.ts';
 export { Session } from '../session/session.ts';
 export { JobTimes } from '../limits/hedging.ts';
 export { AttemptPlan as Part } from '../request/attempt-plan.ts';

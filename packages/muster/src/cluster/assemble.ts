@@ -7,29 +7,25 @@ import {
   call,
   callAt,
   Children,
-  ClusterActors,
   Coordinator,
   coordinatorOf,
   cover,
   groups,
   hedged,
   isNodeSource,
-  logMovesOf,
   mapItems,
   moveShards,
   observeCluster,
   quorum,
   reduce,
-  rostersOf,
   scatter,
-  snapshotMovesOf,
   stream,
   streamAt,
-  subscribe,
-  WakeUps,
   whenUp,
 } from '@muster/coordinator';
-import type { ChildrenOptions, ClusterEvents, ConnectOptions, PlainActor, Seams } from '@muster/coordinator';
+import { ClusterActors, logMovesOf, rostersOf, snapshotMovesOf, subscribe, WakeUps } from '@muster/actor';
+import type { ChildrenOptions, ClusterEvents, ConnectOptions, Seams } from '@muster/coordinator';
+import type { PlainActor } from '@muster/actor';
 import { finishMessages, shutdown } from './shutdown.ts';
 import { followSessions } from './http2-sessions.ts';
 

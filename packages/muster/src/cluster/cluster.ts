@@ -6,16 +6,15 @@ import { kindsOf, parseRef, verbsOf, withConversion } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
 import { EventEmitter } from 'node:events';
-import { checkActorOptions, checkName, checkRequest, infoOf, shardMap } from '@muster/coordinator';
+import { checkActorOptions } from '@muster/actor';
+import { checkName, checkRequest, infoOf, shardMap } from '@muster/coordinator';
+import type { ActorKinds, ActorOf, ClusterActors, WakeUps } from '@muster/actor';
 import type {
-  ActorKinds,
-  ActorOf,
   AllOptions,
   BroadcastOptions,
   BroadcastResult,
   ByKey,
   CallOptions,
-  ClusterActors,
   ClusterEvents,
   ConnectOptions,
   Coordinator,
@@ -49,7 +48,6 @@ import type {
   ShardMap,
   StreamOptions,
   UnorderedOptions,
-  WakeUps,
   Wire,
 } from '@muster/coordinator';
 import type { ClusterParts, Handle, Operations } from './assemble.ts';

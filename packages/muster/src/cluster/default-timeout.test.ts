@@ -1,4 +1,4 @@
-import { actor } from '@muster/worker/jobs';
+import { actor } from '../../../../features/actor/src/node/define/actor.ts';
 import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../../coordinator/test/in-process.ts';
 import { up } from '../../../coordinator/test/up.ts';

@@ -5,7 +5,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { ConnectOptions } from '@muster/coordinator';
 import { connectionCode, constants as tableOf } from '@muster/rexi';
 import type { Supervisor } from '@muster/worker';
-import { isSharedKind } from '@muster/worker';
+import { isSharedKind } from '@muster/actor/node';
 import { join, resolve } from 'node:path';
 import type { Folder } from './default-folder.ts';
 import { folderOf } from './default-folder.ts';

@@ -13,7 +13,7 @@ import { hasPreloads, wordsOf } from '@muster/worker';
 import { loadServicePool } from '../node/load-service-pool.ts';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import type { Inside } from '../runner/node-runner.ts';
+import type { Inside } from '@muster/queue/node';
 import type { Folder } from './default-folder.ts';
 import { folderOf } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';

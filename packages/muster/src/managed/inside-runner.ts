@@ -3,8 +3,7 @@ import { connect } from '../cluster/connect.ts';
 import type { ToRunner } from '@muster/rexi';
 import type { RunnerChild } from '@muster/worker';
 import { EventEmitter } from 'node:events';
-import type { Inside } from '../runner/node-runner.ts';
-import type { ServedRunner } from '../runner/serve.ts';
+import type { Inside, ServedRunner } from '@muster/queue/node';
 
 /**
  * Runs a queue runner in this process. Its node sees it as a child process: commands and answers arrive asynchronously
@@ -29,7 +28,7 @@ export class InProcessRunner extends EventEmitter implements RunnerChild {
     }
     const exit = (error?: unknown): void => this.#exit(error);
     const say = (message: unknown): void => void Promise.resolve().then(() => this.emit('message', message));
-    this.#runner = import('../runner/serve.ts')
+    this.#runner = import('@muster/queue/serve')
       .then(({ serveRunner }) => serveRunner(order.setup, { connect, say, exit, inside: this.#inside }))
       .catch(exit);
   }

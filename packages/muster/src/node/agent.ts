@@ -1,18 +1,11 @@
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
 import { Registry } from '@muster/metrics';
-import type { ActorsOptions, Gate, Jobs } from '@muster/worker';
-import {
-  ActorExtension,
-  ActorLogs,
-  Actors,
-  Agent as BaseAgent,
-  memorySnapshots,
-  noLog,
-  queueKinds,
-  type AgentOptions as BaseAgentOptions,
-  type Snapshots,
-} from '@muster/worker';
+import type { ActorsOptions } from '@muster/actor/node';
+import type { Gate, Jobs } from '@muster/worker';
+import { ActorExtension, ActorLogs, Actors, memorySnapshots, type Snapshots } from '@muster/actor/node';
+import { Agent as BaseAgent, noLog, type AgentOptions as BaseAgentOptions } from '@muster/worker';
+import { queueKinds } from '@muster/queue/node';
 
 interface ExtensionOptions extends Pick<BaseAgentOptions, 'log' | 'metrics'> {
   /** The store for actors' snapshots. Default: memory. */

@@ -4,7 +4,8 @@ import { Keyring } from '@muster/rexi';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { bad, checkLimits, checkReuse, flawOf, logKinds } from '@muster/worker';
+import { bad, checkLimits, checkReuse, flawOf } from '@muster/worker';
+import { logKinds } from '@muster/actor/node';
 import type { NodeOptions } from './extensions.ts';
 
 /**

@@ -1,6 +1,8 @@
 /** The features that stand on the jobs of a node. Nothing below this folder knows which there are. */
-import { ActorExtension, loadLogCode, QueueExtension } from '@muster/worker';
-import type { BaseNodeOptions, CoreOptions, NodeParts, StorageOptions } from '@muster/worker';
+import { ActorExtension, loadLogCode } from '@muster/actor/node';
+import { QueueExtension } from '@muster/queue/node';
+import type { BaseNodeOptions, CoreOptions, NodeParts } from '@muster/worker';
+import type { StorageOptions } from '@muster/actor/node';
 import { forkRunner } from './programs.ts';
 import type { Embedding } from './rules.ts';
 
@@ -22,7 +24,7 @@ const lateCodeMs = 1_000;
  */
 export async function extend(options: CoreOptions & NodeOptions, node: NodeParts): Promise<Extensions> {
   const actors = new ActorExtension({ ...node, places: options }, async (host) =>
-    (await import('../../../worker/src/actor/agent/open.ts')).openActors(options, host, node),
+    (await import('../../../../features/actor/src/node/agent/open.ts')).openActors(options, host, node),
   );
   // A mistake in the options of such a store must stop the start.
   if (typeof options.snapshots === 'object') await actors.load();

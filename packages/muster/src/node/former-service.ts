@@ -4,8 +4,17 @@ import { orUndefined, pause } from '@muster/base';
 import { defaultFolder, holdsState, movedFile, nodeId } from '@muster/base/files';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ActorLogs, Actors, DirectoryEntry, Extension, Log, NodeTree } from '@muster/worker';
-import { directoryLog, expectMoved, hasPlacedActors, heartbeatMs, newestOf, showNodes, withLog } from '@muster/worker';
+import type { ActorLogs, Actors, DirectoryEntry } from '@muster/actor/node';
+import type { Extension, Log, NodeTree } from '@muster/worker';
+import {
+  directoryLog,
+  expectMoved,
+  hasPlacedActors,
+  heartbeatMs,
+  newestOf,
+  showNodes,
+  withLog,
+} from '@muster/actor/node';
 import { absolute } from './check-options.ts';
 import type { NodeOptions } from './extensions.ts';
 

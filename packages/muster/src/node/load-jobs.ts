@@ -1,4 +1,4 @@
-import { actorDefinitions } from '@muster/worker';
+import { actorDefinitions } from '@muster/actor/node';
 import type { LoadedJob } from '@muster/worker';
 import { extendedJobs } from './load-module.ts';
 

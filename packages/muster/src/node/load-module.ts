@@ -1,4 +1,6 @@
-import { actorMark, ContextWithQueues, hasMark, loadJobs, type Definitions, type LoadModule } from '@muster/worker';
+import { actorMark } from '@muster/actor';
+import { ContextWithQueues } from '@muster/queue/node';
+import { hasMark, loadJobs, type Definitions, type LoadModule } from '@muster/worker';
 import type { ExtendedJob, Place } from '@muster/worker';
 
 /** Reads a jobs module with all extensions. The code of actors is loaded only if it has one. */
@@ -9,7 +11,7 @@ export const loadModule: LoadModule = async (namespace, files) => {
   );
   const hasActors = exports.some((exported) => hasMark(exported, actorMark));
   const actors = hasActors
-    ? (await import('../../../worker/src/actor/executor/definitions.ts')).actorDefinitions
+    ? (await import('../../../../features/actor/src/node/executor/definitions.ts')).actorDefinitions
     : undefined;
   return extendedJobs(namespace, files, actors);
 };

@@ -1,5 +1,6 @@
 import type { Registry } from '@muster/metrics';
-import type { Executors, NodeRules, RunnerChild, StorageOptions } from '@muster/worker';
+import type { Executors, NodeRules, RunnerChild } from '@muster/worker';
+import type { StorageOptions } from '@muster/actor/node';
 
 /** The parts that a node gets from the service in whose process it runs. @internal */
 export interface Embedding {

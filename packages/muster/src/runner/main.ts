@@ -4,8 +4,8 @@
 import { holdProcess, messageOf } from '@muster/base';
 import { connect } from '../cluster/connect.ts';
 import type { FromRunner, ToRunner } from '@muster/rexi';
-import type { ServedRunner } from './serve.ts';
-import { serveRunner } from './serve.ts';
+import type { ServedRunner } from '@muster/queue/node';
+import { serveRunner } from '@muster/queue/node';
 
 function say(message: FromRunner): void {
   if (process.connected) process.send?.(message, () => undefined);

@@ -1,7 +1,7 @@
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterJobs, QueuedJobs } from '../cluster/typed.ts';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
-import type { MessageContext } from '@muster/worker/jobs';
+import type { MessageContext } from '@muster/actor';
 
 // Types only. Jobs always get `ctx` as their second argument, so `gross(net, rate = 0.25)` would take it for its rate.
 

@@ -3,7 +3,7 @@ import type { VirtualClock } from '@muster/rexi/testing';
 import { virtualClock } from '@muster/rexi/testing';
 import { holdTokenHook, ObjectRef, type Owned } from '@muster/store';
 import { describe, expect, it, vi } from 'vitest';
-import { actor } from '../actor/define/actor.ts';
+import { actor } from '../../../../features/actor/src/node/define/actor.ts';
 import type { JobContext } from '../job/context.ts';
 import { job } from '../job/job.ts';
 import { loadJobs } from '../../../muster/src/node/load-jobs.ts';

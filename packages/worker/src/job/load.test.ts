@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { actor } from '../actor/define/actor.ts';
+import { actor } from '../../../../features/actor/src/node/define/actor.ts';
 import { job } from './job.ts';
 import type { JobLimits } from '../contract/limits.ts';
 import { loadJobs } from '../../../muster/src/node/load-jobs.ts';

@@ -3,10 +3,6 @@ export { ObjectRef } from '@muster/store';
 
 // The parts of a node around its agent.
 export { laneIntensity, laneRules, LaneWatch } from '../node/lanes/lane-watch.ts';
-export { ActorLogs } from '../actor/agent/journal/actor-logs.ts';
-export { entryKinds, readEntry } from '../actor/agent/journal/journal-entry.ts';
-export { memorySnapshots } from '../actor/agent/snapshots/snapshots.ts';
-export { rulesOf } from '../actor/define/actor-rules.ts';
 
 // The decisions of a reaper, for simulations.
 export { interval, newReaper, reap } from '../reaper/reaper-core.ts';

@@ -1,9 +1,4 @@
 // The classes that make a node's decisions, for test builds that break one rule on purpose. These names are not stable.
-export { ActorCore } from '../actor/agent/life/actor-core.ts';
-export { Activation } from '../actor/agent/life/instance.ts';
-export { Journal } from '../actor/agent/journal/journal.ts';
-export { Mailbox } from '../actor/agent/life/mailbox.ts';
-export { Watchers } from '../actor/agent/life/watchers.ts';
 export { blaming } from '../executor/blame.ts';
 export { Locals } from '../executor/locals.ts';
 export { OpenResources } from '../executor/leftovers/open-resources.ts';

@@ -1,5 +1,5 @@
 import { memoryLogs } from '@muster/log';
-import { StoredActors } from '@muster/worker';
+import { StoredActors } from '../../../../features/actor/src/node/agent/archive/log-archive.ts';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -5,7 +5,7 @@ import { many, printable, table } from '@muster/base/text';
 import type { Cluster } from 'muster';
 import { LogError } from '@muster/log';
 import type { FailedMessage, FailedMessageCommand } from '@muster/rexi';
-import type { StoredActors } from '@muster/worker';
+import type { StoredActors } from '@muster/actor/node';
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import { printSaid, type Terminal } from '../command.ts';

@@ -1,6 +1,6 @@
 /** The actions about nodes and their logs. */
 import { many, printable, table } from '@muster/base/text';
-import { RosterAdmin } from '@muster/coordinator';
+import { RosterAdmin } from '@muster/actor';
 import { clusterOf } from '../looking.ts';
 import { ofNodes, type Action } from './action.ts';
 import { printSaid } from '../command.ts';

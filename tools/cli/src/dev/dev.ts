@@ -8,7 +8,7 @@ import type { Constants } from '@muster/rexi';
 import { constants } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
 import type { NodeOptions } from 'muster';
-import { isSharedKind } from '@muster/worker';
+import { isSharedKind } from '@muster/actor/node';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';

@@ -1,6 +1,8 @@
 /** The jobs of the tester's nodes. Each job follows the script in its arguments. */
-import type { Actor, JobContext } from '@muster/worker/jobs';
-import { actor, job, partials } from '@muster/worker/jobs';
+import type { Actor } from '@muster/actor';
+import type { JobContext } from '@muster/worker/jobs';
+import { actor } from '@muster/actor';
+import { job, partials } from '@muster/worker/jobs';
 import { average, count, distinct, frequent, max, min, quantiles, sum, top } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,7 +1,8 @@
 import { ScatterError } from '@muster/coordinator';
 import { ClusterError, JobError } from '@muster/rexi';
 import { MemoryConnector, resolveRefs, Store } from '@muster/store';
-import type { Actor, JobContext } from '@muster/worker/jobs';
+import type { Actor } from '@muster/actor';
+import type { JobContext } from '@muster/worker/jobs';
 import { copyOf, largeCopyOf } from './copy.ts';
 import { plainContext } from './plain-context.ts';
 import { PlainRows } from './plain-rows.ts';

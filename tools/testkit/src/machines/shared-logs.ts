@@ -2,7 +2,7 @@ import type { Clock, Entropy } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import type { LogStore } from '@muster/log';
 import { BackedLogs, LogError, MemoryBackend, readRecord } from '@muster/log';
-import { entryKinds, readEntry } from '@muster/worker/testing';
+import { entryKinds, readEntry } from '@muster/actor/node';
 import type { History } from '../history/history.ts';
 import type { Random } from '../simulation/random.ts';
 

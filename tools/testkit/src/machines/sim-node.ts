@@ -2,7 +2,7 @@ import type { Constants, Entropy } from '@muster/rexi';
 import { newIdentity } from '@muster/rexi';
 import { Agent } from 'muster/internal';
 import type { Script } from '../scripted/script.ts';
-import { ActorLogs } from '@muster/worker/testing';
+import { ActorLogs } from '@muster/actor/node';
 import { NodeDisk } from '../scripted/node-disk.ts';
 import type { History } from '../history/history.ts';
 import type { Network } from '../network/network.ts';

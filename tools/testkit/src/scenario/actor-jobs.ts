@@ -1,5 +1,5 @@
 import type { Script, Step } from '../scripted/script.ts';
-import { rulesOf } from '@muster/worker/testing';
+import { rulesOf } from '@muster/actor/node';
 
 /** Small limits, so that runs reach full mailboxes, too many restarts, and idle actors. */
 const rules = rulesOf('tally', {

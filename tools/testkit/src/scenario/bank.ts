@@ -1,7 +1,7 @@
 import { ValueCodec } from '@muster/rexi';
 import type { Script, Step } from '../scripted/script.ts';
 import { asksFor } from '../scripted/child-steps.ts';
-import { rulesOf } from '@muster/worker/testing';
+import { rulesOf } from '@muster/actor/node';
 import type { SimCoordinator } from '../machines/sim-coordinator.ts';
 import { Caller } from './request.ts';
 import { repeat, type CoordinatorRun } from './workload.ts';

@@ -1,5 +1,5 @@
 import type { Script } from '../scripted/script.ts';
-import { rulesOf } from '@muster/worker/testing';
+import { rulesOf } from '@muster/actor/node';
 import type { Listeners } from './request.ts';
 import { Caller } from './request.ts';
 import { repeat, type CoordinatorRun } from './workload.ts';

@@ -1,6 +1,6 @@
 import { ValueCodec } from '@muster/rexi';
 import type { Script } from '../scripted/script.ts';
-import { rulesOf } from '@muster/worker/testing';
+import { rulesOf } from '@muster/actor/node';
 import { Caller } from './request.ts';
 import { repeat, type CoordinatorRun } from './workload.ts';
 

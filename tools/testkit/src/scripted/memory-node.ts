@@ -1,9 +1,11 @@
 import type { LogStore } from '@muster/log';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Transport } from '@muster/rexi';
 import { constants as tableOf, newIdentity } from '@muster/rexi';
-import { ActorLogs, Lanes, noLog, Objects } from '@muster/worker';
+import { ActorLogs } from '@muster/actor/node';
+import { Lanes, noLog, Objects } from '@muster/worker';
 import { Agent } from 'muster/internal';
-import type { HandOver, HoldingsStore, Labels, LaneOptions, Log, Shell, Snapshots, StoreMemory } from '@muster/worker';
+import type { HandOver, HoldingsStore, Labels, LaneOptions, Log, Shell } from '@muster/worker';
+import type { Snapshots, StoreMemory } from '@muster/actor/node';
 import { liveJobs, scriptsOf } from './live-jobs.ts';
 import type { Script } from './script.ts';
 import type { ScriptedExecutorsOptions } from './scripted-executors.ts';

@@ -1,6 +1,6 @@
 import type { Log, LogStore } from '@muster/log';
 import { memoryLogs } from '@muster/log';
-import type { StoreMemory } from '@muster/worker';
+import type { StoreMemory } from '@muster/actor/node';
 import { overriding } from './fragile-logs.ts';
 
 /** The state of durable actors that a node keeps from one process to the next: its own logs, and which store it has used. */

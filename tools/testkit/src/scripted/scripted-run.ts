@@ -1,6 +1,7 @@
 import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
-import { entryKinds, Notices, readPage } from '@muster/worker';
+import { entryKinds, readPage } from '@muster/actor/node';
+import { Notices } from '@muster/worker';
 import type { ExecutorEvents, Task, Totals } from '@muster/worker';
 import { isObjectRef, ObjectRef } from '@muster/store';
 import type { Script, Step, StoreAnswer } from './script.ts';

@@ -1,9 +1,9 @@
 import { ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { JobsBench, newSession } from '../../../test/jobs-bench.ts';
-import { ActorLogs } from '../../actor/agent/journal/actor-logs.ts';
-import type { ActorManner } from '../../actor/define/actor-rules.ts';
-import { rulesOf } from '../../actor/define/actor-rules.ts';
+import { ActorLogs } from '../../../../../features/actor/src/node/agent/journal/actor-logs.ts';
+import type { ActorManner } from '../../../../../features/actor/src/node/define/actor-rules.ts';
+import { rulesOf } from '../../../../../features/actor/src/node/define/actor-rules.ts';
 import { FragileLogs } from '../../../../../tools/testkit/src/scripted/fragile-logs.ts';
 import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';
 

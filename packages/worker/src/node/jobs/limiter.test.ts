@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { JobsBench } from '../../../test/jobs-bench.ts';
 import { ValueCodec } from '@muster/rexi';
-import { rulesOf } from '../../actor/define/actor-rules.ts';
+import { rulesOf } from '../../../../../features/actor/src/node/define/actor-rules.ts';
 import type { Usage } from '../../contract/executor.ts';
 import type { JobLimits } from '../../contract/limits.ts';
 import type { Script } from '../../../../../tools/testkit/src/scripted/script.ts';

@@ -1,6 +1,6 @@
 // The jobs module of the nodes in the bank workload.
 import type { Cluster } from 'muster';
-import { actor } from '@muster/worker/jobs';
+import { actor } from '@muster/actor';
 import type { Booking, Transfer } from '../../scenario/bank.ts';
 
 interface Account {

@@ -1,7 +1,8 @@
 // The same jobs, and some that need more modules and therefore make executors start more slowly.
 import { serverConnector } from '@muster/store/server';
-import type { Actor, JobContext } from '@muster/worker/jobs';
-import { actor } from '@muster/worker/jobs';
+import type { Actor } from '@muster/actor';
+import type { JobContext } from '@muster/worker/jobs';
+import { actor } from '@muster/actor';
 import { readFileSync } from 'node:fs';
 import type { Beating } from './heart.ts';
 import { heart } from './heart.ts';

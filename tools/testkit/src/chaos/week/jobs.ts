@@ -1,7 +1,8 @@
 // The jobs of the week-long test. A copy of this file also runs on earlier builds, so it imports only what those have.
 import { checkpoint } from '@muster/workflow/jobs';
 import { queue } from '@muster/queue';
-import { actor, type JobContext } from '@muster/worker/jobs';
+import { actor } from '@muster/actor';
+import { type JobContext } from '@muster/worker/jobs';
 import { appendFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 

@@ -1,5 +1,5 @@
 // The jobs of the week-long test that earlier builds cannot run.
-import { actor } from '@muster/worker/jobs';
+import { actor } from '@muster/actor';
 
 export const payer: unknown = actor({
   durable: true,

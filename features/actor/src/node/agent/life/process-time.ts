@@ -1,0 +1,65 @@
+import type { Executor } from '@muster/worker/extension';
+
+/** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
+export const maxPackingMs = 60_000;
+
+/** How much longer a process with several actors may be silent while one is to end, in ms. Anyone may block it, and its kill would cost all their state. */
+const maxBlockedMs = 60_000;
+
+const times: WeakMap<Executor, HangDetector> = new WeakMap();
+
+/**
+ * Lets the agent tell an executor that hangs from one that is busy taking its actors' snapshots. All times are on the
+ * agent's clock.
+ */
+export class HangDetector {
+  /** Its actors. */
+  readonly residents: Set<object> = new Set();
+  /** The actors that end for a reload, a move or the end of the node, and have not sent their last snapshot yet. */
+  readonly savers: Set<object> = new Set();
+  /** The actors that were stopped for a handler which may still have effects. */
+  readonly halted: Set<object> = new Set();
+  /**
+   * A shared process enforces the deadlines of stops and snapshot probes itself. It has announced that it may be silent
+   * until this time.
+   */
+  watchedUntil = 0;
+  #packsUntil = 0;
+  /** The same without a packing that is under way. */
+  #graceUntil = 0;
+
+  static of(executor: Executor): HangDetector {
+    const time = times.get(executor) ?? new HangDetector();
+    times.set(executor, time);
+    return time;
+  }
+
+  /** Whether a kill would end such handlers, and cost no other actor its state. */
+  get hasOnlyHalted(): boolean {
+    return this.halted.size > 0 && this.halted.size === this.residents.size;
+  }
+
+  /** Packing blocks all actors of a process, so none of them is late before this. */
+  get packsUntil(): number {
+    return this.#packsUntil;
+  }
+
+  packs(now: number): void {
+    this.#packsUntil = now + maxPackingMs;
+  }
+
+  /** `terminate` and the other actors need their own time now. */
+  packed(graceUntil: number): void {
+    this.#packsUntil = this.#graceUntil = Math.max(this.#graceUntil, graceUntil);
+  }
+
+  /** Until when the process may be silent, for an actor that was asked to stop at `askedAt`. */
+  silentUntil(askedAt: number): number {
+    return Math.max(askedAt, this.watchedUntil) + (this.residents.size > 1 ? maxBlockedMs : 0);
+  }
+
+  /** Whether it is at work on last snapshots, which a kill would lose. */
+  isSaving(now: number): boolean {
+    return this.savers.size > 0 && now < Math.max(this.watchedUntil, this.#packsUntil);
+  }
+}

@@ -1,0 +1,25 @@
+import type { Queue, QueueHandleOptions } from '../client/queue.ts';
+import { Queues } from '../client/queues.ts';
+import { systemClock, systemEntropy } from '@muster/rexi';
+import { RecordingContext } from '@muster/actor/node';
+import { JobCluster } from '@muster/worker/extension';
+
+class ClusterWithQueues extends JobCluster {
+  #queues: Queues | undefined;
+
+  queue(name: string, options?: QueueHandleOptions): Queue {
+    this.#queues ??= new Queues({
+      clock: systemClock,
+      entropy: systemEntropy,
+      actor: (kind, key) => this.actor(kind, key),
+      unpack: (bytes) => this.unpack(bytes),
+      carrier: () => this.carrier(),
+    });
+    return this.#queues.get(name, options);
+  }
+}
+
+/** Adds `ctx.cluster.queue`. That is synchronous and works in any job, so its code is always loaded. */
+export class ContextWithQueues extends RecordingContext {
+  static override readonly Cluster: typeof JobCluster = ClusterWithQueues;
+}
