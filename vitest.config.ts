@@ -29,7 +29,7 @@ export const endToEnd = {
   server: { deps: { external: [built] } },
 };
 
-const unitFiles = (ending: string): string[] => [`{packages,apps}/*/{src,test}/**/*${ending}`];
+const unitFiles = (ending: string): string[] => [`{libs,packages,features,tools,apps}/*/{src,test}/**/*${ending}`];
 
 /** Unit tests that need a server, a process or real time, or that compute for more than about a second. */
 const fullUnitFiles = unitFiles('.full.test.ts');

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { root } from './test/harness/root.ts';
+import { parts, root } from './test/harness/root.ts';
 import { endToEnd, isLinux, reporters, unitTests } from './vitest.config.ts';
 
 /** The files below a folder that the other tiers run with few rounds. */
@@ -11,8 +11,8 @@ function withRounds(folder: string): string[] {
   return tests.filter((file) => /\brounds\(/.test(readFileSync(join(root, file), 'utf8')));
 }
 
-const sources = readdirSync(join(root, 'packages'))
-  .flatMap((name) => [`packages/${name}/src`, `packages/${name}/test`])
+const sources = parts
+  .flatMap((part) => [`${part}/src`, `${part}/test`])
   .filter((folder) => existsSync(join(root, folder)));
 const systems = ['test/long/systems.long.ts'];
 const sweeps = ['test/long/sweeps.long.ts'];

@@ -1,42 +1,28 @@
-// Which packages, and which folders of a package, may import which others: a configuration for oxlint, which `npm run lint` runs after the main one.
-// Imports of types count too; `type x` allows only those. Files directly in `src`, tests and `testing` are outside the table of folders.
+// Which parts, and which folders of a part, may import which others: a configuration for oxlint, which `npm run lint` runs after the main one.
+// Imports of types count too; `type x` allows only those. Files directly in `src` are outside the table of folders. Tests may import anything.
 
-/** Each package, and those that it may import besides `base`. Lowest first. Its tests may import all that come before it. */
-const packages = {
-  base: [],
-  rigs: [],
-  'own-actor': [],
-  backends: [],
-  rexi: [],
-  metrics: [],
-  store: ['backends', 'rexi', 'metrics'],
-  log: ['backends', 'metrics'],
-  stream: ['backends', 'rexi', 'metrics', 'store'],
-  queue: ['own-actor', 'backends', 'rexi', 'metrics', 'store'],
-  worker: ['backends', 'rexi', 'metrics', 'store', 'log', 'queue'],
-  batch: ['own-actor', 'rexi', 'metrics', 'store', 'worker/jobs'],
-  coordinator: ['rexi', 'metrics', 'store', 'queue'],
-  engine: ['own-actor', 'rexi', 'metrics', 'worker/jobs', 'coordinator'],
-  dashboard: ['rexi', 'store', 'stream', 'queue', 'batch', 'coordinator', 'engine'],
-  testkit: ['backends', 'rexi', 'store', 'log', 'stream', 'queue', 'worker', 'batch', 'coordinator', 'engine'],
-  muster: [
-    'backends',
-    'rexi',
-    'store',
-    'log',
-    'stream',
-    'queue',
-    'worker',
-    'batch',
-    'coordinator',
-    'engine',
-    'dashboard',
-    'testkit',
-  ],
-};
+/** The layers, lowest first. A part may import only those of lower layers. */
+const layers = [
+  ['libs/base'],
+  ['libs/backends', 'libs/metrics', 'libs/rigs'],
+  ['libs/log'],
+  ['packages/rexi'],
+  ['packages/store'],
+  ['packages/coordinator', 'packages/worker'],
+  ['features/actor'],
+  ['features/pipeline', 'features/queue', 'features/sql', 'features/stream', 'features/workflow'],
+  ['packages/muster'],
+  ['tools/dashboard', 'tools/plugins', 'tools/testkit'],
+  ['tools/cli'],
+];
 
 /** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */
 const mayImport = {
+  actor: {
+    builtin: [],
+    client: [],
+    node: [],
+  },
   backends: {
     lmdb: [],
     redis: [],
@@ -47,12 +33,21 @@ const mayImport = {
     os: [],
     files: ['os'],
   },
-  batch: {
+  pipeline: {
     arrow: ['columns'],
     catalog: ['columns'], // upward: columns
     columns: ['catalog'],
     storage: ['catalog', 'columns'],
     samplers: ['catalog', 'columns', 'storage'],
+  },
+  cli: {
+    actors: [],
+    batches: [],
+    bin: [],
+    certs: [],
+    dev: [],
+    queue: [],
+    runs: [],
   },
   coordinator: {
     failpoint: [],
@@ -70,21 +65,7 @@ const mayImport = {
     request: ['contract', 'cover', 'explain', 'hub', 'limits', 'members', 'placement', 'session'],
     operations: ['contract', 'explain', 'hub', 'limits', 'placement', 'request', 'session'],
     move: ['hub', 'operations', 'placement'],
-    actor: ['contract', 'placement', 'request'],
     children: ['contract', 'explain', 'type hub', 'request', 'session'],
-    api: [
-      'actor',
-      'children',
-      'contract',
-      'explain',
-      'guardian',
-      'hub',
-      'members',
-      'move',
-      'operations',
-      'placement',
-      'request',
-    ],
     operator: ['children', 'hub', 'limits', 'members', 'session'],
   },
   dashboard: {
@@ -94,7 +75,7 @@ const mayImport = {
     http: ['service', 'watch', 'wire'],
     login: ['http'],
   },
-  engine: {
+  workflow: {
     code: [],
     document: [],
     plan: ['document'],
@@ -110,14 +91,12 @@ const mayImport = {
   muster: {
     http: [],
     reduce: [],
-    sql: [],
-    runner: [],
-    managed: ['runner'],
-    local: ['managed'],
-    plugin: ['managed'],
-    start: ['managed', 'plugin'],
-    cli: ['managed', 'sql'],
-    bin: ['cli'],
+    cluster: [],
+    node: [],
+    runner: ['cluster'],
+    managed: ['cluster', 'node'],
+    local: ['type cluster', 'managed', 'type node'],
+    start: ['cluster', 'managed', 'node'],
   },
   queue: {
     state: [],
@@ -125,6 +104,8 @@ const mayImport = {
     client: ['inbox'],
     actor: ['inbox', 'state'],
     runner: [],
+    'node-runner': ['client', 'runner'],
+    node: ['client', 'node-runner'],
   },
   rexi: {
     failpoint: [],
@@ -148,6 +129,9 @@ const mayImport = {
     connectors: ['backend', 'objects', 'server'],
     bin: ['backend', 'connectors', 'server'],
   },
+  sql: {
+    tables: [],
+  },
   stream: {
     memory: [],
     nats: [],
@@ -161,16 +145,17 @@ const mayImport = {
   testkit: {
     network: ['type simulation'], // upward: simulation
     history: [],
-    scenario: ['history', 'type machines', 'type simulation'], // upward: simulation, machines
-    simulation: ['faults', 'history', 'machines', 'network', 'scenario'], // upward: machines, faults
-    machines: ['history', 'network', 'simulation'],
+    scripted: [],
+    scenario: ['history', 'scripted', 'type machines', 'type simulation'], // upward: simulation, machines
+    simulation: ['faults', 'history', 'machines', 'network', 'scenario', 'type scripted'], // upward: machines, faults
+    machines: ['history', 'network', 'scripted', 'simulation'],
     faults: ['history', 'machines', 'network', 'simulation'],
     planted: ['machines'],
     checker: ['history', 'scenario', 'simulation'],
     seeds: ['checker', 'faults', 'planted'],
     variants: ['checker', 'faults', 'machines', 'planted'],
     chaos: ['checker', 'history', 'type scenario', 'simulation'],
-    differ: ['chaos', 'simulation'],
+    differ: ['chaos', 'scripted', 'simulation'],
     bin: ['chaos', 'differ', 'faults', 'planted', 'seeds', 'variants'],
   },
   worker: {
@@ -188,35 +173,11 @@ const mayImport = {
     pool: ['contract', 'executor', 'imprint', 'job', 'log', 'native', 'reaper', 'wire'],
     inline: ['contract', 'executor', 'imprint', 'job', 'pool', 'wire'],
     node: ['contract', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
-    // The core ends here.
-    actor: ['contract', 'executor', 'job', 'log', 'node', 'supervisor', 'wire'],
-    queue: ['actor', 'contract', 'log', 'nested', 'node', 'supervisor'],
-    start: [
-      'actor',
-      'contract',
-      'executor',
-      'job',
-      'log',
-      'native',
-      'node',
-      'pool',
-      'queue',
-      'reaper',
-      'supervisor',
-      'watchdog',
-      'wire',
-    ],
-    bin: ['contract', 'job', 'log', 'native', 'node', 'pool', 'reaper', 'start'],
   },
 };
 
-/** Packages that only these folders of a package may import. */
-const reserved = {
-  worker: { backends: ['actor'], log: ['actor', 'start'], queue: ['queue'] },
-};
-
 /** Folders without the forms of plain.lint.mjs, and without long functions. Add each new folder. */
-const plain = ['muster/src/{managed,start,local,plugin}'];
+const plain = ['packages/muster/src/{managed,start,local}', 'tools/plugins/src'];
 
 /** Nodes are started in one place, so that their defaults, logs and ends cannot drift apart. */
 const startOfNodes = {
@@ -225,29 +186,40 @@ const startOfNodes = {
 };
 const mayStartNodes = ['managed', 'local'];
 
+const nameOf = (part) => part.split('/')[1];
+const idOf = (part) => (part === 'packages/muster' ? 'muster' : `@muster/${nameOf(part)}`);
+
 function restriction(files, ...patterns) {
   return { files: [files], rules: { 'eslint/no-restricted-imports': ['error', { patterns }] } };
 }
 
-/** Patterns that let a package import only these others, and only by their names. */
-function onlyPackages(name, allowed) {
-  const exceptions = [name, ...allowed].flatMap((other) => [`!@muster/${other}`, `!@muster/${other}/*`]);
+/** Patterns that let a part import only lower layers, and only by their names. */
+function onlyLowerLayers(part) {
+  const at = layers.findIndex((layer) => layer.includes(part));
+  const higher = layers
+    .slice(at)
+    .flat()
+    .filter((other) => other !== part);
+  const inWorker = {
+    group: ['@muster/worker', '@muster/worker/**', '!@muster/worker/{extension,jobs}'],
+    message: 'Features import worker/extension.',
+  };
   return [
-    {
-      group: ['@muster/**', ...(name === 'muster' ? [] : ['muster', 'muster/**']), ...exceptions],
-      message: `Here, ${name} may import ${allowed.join(', ')} (scripts/folders.lint.mjs).`,
-    },
-    { regex: String.raw`^(\.\./)+[a-z-]+/(src|test|dist)/`, message: 'Import another package by its name.' },
+    ...higher.map((other) => ({
+      regex: `^${idOf(other)}(/|$)`,
+      message: `${other} is not below ${part}. Pass in what it needs from above (ARCHITECTURE.md).`,
+    })),
+    ...(part.startsWith('features/') ? [inWorker] : []),
+    { regex: String.raw`^(\.\./)+([a-z-]+/){1,2}(src|test)/`, message: 'Import another part by its name.' },
   ];
 }
 
 const unlisted = { regex: String.raw`^\.\./`, message: 'Add this folder to scripts/folders.lint.mjs.' };
 
 /** Of the restrictions that match a file, only the last one counts. */
-function restrictionsOf(name, at, names) {
-  const [root, folders] = [`**/packages/${name}`, mayImport[name] ?? {}];
-  const ofProduct = onlyPackages(name, ['base', ...packages[name]]);
-  const ofTests = onlyPackages(name, names.slice(0, at));
+function restrictionsOf(part) {
+  const folders = mayImport[nameOf(part)] ?? {};
+  const ofPart = onlyLowerLayers(part);
   const ofFolders = Object.entries(folders).map(([folder, allowed]) => {
     const message = `${folder} may import ${allowed.join(', ') || 'no other folder'} (scripts/folders.lint.mjs).`;
     const others = Object.keys(folders).filter((other) => other !== folder && !allowed.includes(other));
@@ -256,16 +228,14 @@ function restrictionsOf(name, at, names) {
       allowTypeImports: allowed.includes(`type ${other}`),
       message,
     }));
-    if (name === 'muster' && !mayStartNodes.includes(folder)) patterns.push(startOfNodes);
-    const open = packages[name].filter((other) => reserved[name]?.[other]?.includes(folder) ?? true);
-    return restriction(`${root}/src/${folder}/**`, ...onlyPackages(name, ['base', ...open]), ...patterns);
+    if (part === 'packages/muster' && !mayStartNodes.includes(folder)) patterns.push(startOfNodes);
+    return restriction(`**/${part}/src/${folder}/**`, ...ofPart, ...patterns);
   });
-  const tests = ['**/*.{test,test-d,long}.ts', 'src/testing/**', 'test/**'];
   return [
-    restriction(`${root}/src/*`, ...ofProduct),
-    restriction(`${root}/src/*/**`, ...ofProduct, unlisted),
+    restriction(`**/${part}/src/*`, ...ofPart),
+    restriction(`**/${part}/src/*/**`, ...ofPart, unlisted),
     ...ofFolders,
-    ...tests.map((files) => restriction(`${root}/${files}`, ...ofTests)),
+    restriction(`**/${part}/src/testing/**`, ...ofPart),
   ];
 }
 
@@ -274,11 +244,14 @@ export default {
   categories: { correctness: 'off' },
   jsPlugins: ['./plain.lint.mjs'],
   overrides: [
-    ...Object.keys(packages).flatMap(restrictionsOf),
+    ...layers.flat().flatMap(restrictionsOf),
     {
-      files: plain.map((folder) => `**/packages/${folder}/**`),
+      files: plain.map((folder) => `**/${folder}/**`),
       rules: { 'plain/forms': 'error', 'eslint/max-lines-per-function': ['error', { max: 40 }] },
     },
-    { files: ['**/*.test.ts'], rules: { 'eslint/max-lines-per-function': 'off' } },
+    {
+      files: ['**/*.{test,test-d}.ts'],
+      rules: { 'eslint/no-restricted-imports': 'off', 'eslint/max-lines-per-function': 'off' },
+    },
   ],
 };

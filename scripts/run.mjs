@@ -58,6 +58,14 @@ function checkNode() {
 
 const hashOf = (value) => createHash('sha256').update(JSON.stringify(value)).digest('hex');
 
+/** The places of the packages that a folder's package.json names as its workspaces. */
+function workspacesIn(folder, { workspaces = [] }) {
+  const inside = (parent) =>
+    existsSync(folder + parent) ? readdirSync(folder + parent).map((name) => join(parent, name)) : [];
+  const places = workspaces.flatMap((place) => (place.endsWith('/*') ? inside(dirname(place)) : place));
+  return places.filter((place) => existsSync(join(folder, place, 'package.json')));
+}
+
 /** Hashes of what the packages in a folder and its lockfile ask for, and of what is installed. */
 function stateOf(folder) {
   const read = (file) => (existsSync(folder + file) ? readFileSync(folder + file, 'utf8') : '{}');
@@ -74,10 +82,7 @@ function stateOf(folder) {
   const versions = Object.keys(parsed('package-lock.json').packages ?? {})
     .filter((place) => place.includes('node_modules'))
     .map((place) => /"version": *"(.*?)"/.exec(read(`${place}/package.json`))?.[1]);
-  const inside = (parent) =>
-    existsSync(folder + parent) ? readdirSync(folder + parent).map((name) => join(parent, name)) : [];
-  const { workspaces = [] } = parsed('package.json');
-  const asked = ['', ...workspaces.flatMap((place) => (place.endsWith('/*') ? inside(dirname(place)) : place))]
+  const asked = ['', ...workspacesIn(folder, parsed('package.json'))]
     .map((place) => Object.entries(parsed(join(place, 'package.json'))))
     .flatMap((fields) => fields.filter(([key]) => /^name$|dependencies|overrides/i.test(key)));
   return { wanted: hashOf([asked, lock]), installed: hashOf([read('node_modules/.package-lock.json'), versions]) };
@@ -220,9 +225,9 @@ async function nx(words, { quiet = true } = {}) {
 }
 
 /** Node finds a part's built entries only inside its folder. So each part links to lib/, for the tests and the demo that import it by name. */
-async function linkParts() {
-  const { parts } = await import('./build/entries.mjs');
-  for (const folder of parts.keys()) {
+function linkParts() {
+  const described = JSON.parse(readFileSync(`${root}package.json`, 'utf8'));
+  for (const folder of workspacesIn(root, described).filter((place) => !/^(apps|test)\b/.test(place))) {
     const link = join(root, folder, 'lib');
     if (lstatSync(link, { throwIfNoEntry: false }) === undefined) symlinkSync('../../lib', link, 'junction');
   }
@@ -260,14 +265,14 @@ async function pack() {
   console.log(`npm install ${join(root, 'dist', packed)}`);
 }
 
-/** Random programs against the model of a package. They are a unit test, which takes its options from the environment. */
+/** Random programs against the model of a feature. They are a unit test, which takes its options from the environment. */
 function model() {
   const options = Object.fromEntries(['minutes', 'seed', 'programs', 'on'].map((name) => [name, { type: 'string' }]));
   const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
-  const known = readdirSync(`${root}packages`).filter((name) => existsSync(`${root}packages/${name}/test/model`));
+  const known = readdirSync(`${root}features`).filter((name) => existsSync(`${root}features/${name}/test/model`));
   const name = positionals.join(' ');
   if (known.includes(name))
-    return run(...tool('vitest', 'run', `packages/${name}/test/model`), {
+    return run(...tool('vitest', 'run', `features/${name}/test/model`), {
       env: { MUSTER_MODEL: JSON.stringify(values) },
     });
   console.error(`There is no model "${name}"; name one of ${known.join(', ')}.`);
@@ -299,7 +304,7 @@ if (task === 'docs') await install({ folder: `${root}scripts/site/`, what: 'the 
 // on asks anybody beyond this machine. But benchmarks install what they compare with, and long tests give them back to npm.
 if (process.env.NODE_EXTRA_CA_CERTS) process.env.REGISTRY_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
-await linkParts();
+linkParts();
 if (!isBuilt) await build();
 // Files that the user names are named from where npm was called.
 if (task === 'start')

@@ -1,9 +1,9 @@
 // Lets the built files check that Node is new enough, and that they are of the same build as those that were loaded before.
 import { createHash } from 'node:crypto';
-import { builtFrom, version } from './entries.mjs';
+import { buildCheck, builtFrom, version } from './entries.mjs';
 import { importedBy, pathFrom } from './rewrites.mjs';
 
-const check = builtFrom('libs/base/src/one-build.ts');
+const check = builtFrom(buildCheck);
 
 /** Runs before any other code of the package, which would fail at its first module of Node. */
 const needsNode = `try { process.getBuiltinModule("node:util"); } catch (cause) { throw new Error(${JSON.stringify(

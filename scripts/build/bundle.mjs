@@ -2,20 +2,18 @@
 // It checks no types, and writes no declarations.
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { dirname, isAbsolute, join, posix, relative, sep } from 'node:path';
+import { dirname, isAbsolute, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
 import { inAscii } from './ascii.mjs';
 import { markBuild } from './build-marks.mjs';
+import { chunksByModule } from './chunks.mjs';
 import { embeddedTexts } from './embedded.mjs';
-import { builtFrom, commands, failpoints, partEntries, parts, published, root, stages } from './entries.mjs';
+import { builtFrom, commands, failpoints, partEntries, parts, published, root, sourceOf } from './entries.mjs';
 import { commonJsEntries, msgpackrFiles, wsFile } from './extra-files.mjs';
 import { packageOf } from './manifest.mjs';
 import { directLateImports, rewriteImports, withPlaces } from './rewrites.mjs';
 import { addTracedFiles } from './traced.mjs';
-
-/** Paths become parts of URLs, also on Windows. */
-const sourceOf = (id) => relative(root, id).replaceAll(sep, '/');
 
 /** How a module names a program that it starts. */
 const byPlace = /new URL\('(\.[^']+)\.js', import\.meta\.url\)/g;
@@ -83,29 +81,6 @@ function bundlerOf(entries) {
   });
 }
 
-/** The chunk of each module that a stage needs. A build with one file for each module shows what it really imports. */
-async function chunksByModule(bundler) {
-  const { output } = await bundler.generate({ preserveModules: true, minify: false });
-  const byName = new Map(output.map((file) => [file.fileName, file]));
-  const found = new Map();
-  for (const [stage, sources] of Object.entries(stages)) {
-    const needed = new Set(sources.map((source) => fileOf(source, output)));
-    // Grows during the loop.
-    for (const { imports } of needed) for (const name of imports) if (byName.has(name)) needed.add(byName.get(name));
-    for (const file of needed) found.set(file, [...(found.get(file) ?? []), stage]);
-  }
-  // A program, or a module that is only imported late, may act when it is loaded. It keeps a file of its own.
-  const imported = new Set(output.flatMap(({ imports }) => imports));
-  const shared = [...found].filter(([file]) => imported.has(file.fileName));
-  return new Map(shared.flatMap(([file, names]) => file.moduleIds.map((id) => [id, names.join('-')])));
-}
-
-function fileOf(source, output) {
-  const file = output.find(({ facadeModuleId: id }) => id !== null && sourceOf(id) === source);
-  if (file === undefined) throw new Error(`entries.mjs names ${source}, which nothing imports. Has it moved?`);
-  return file;
-}
-
 /** The built files of the package, by their paths. */
 async function bundleParts() {
   const entries = new Set([
@@ -116,7 +91,7 @@ async function bundleParts() {
     ...partEntries.filter(({ isBuilt }) => isBuilt).map(({ source }) => source),
   ]);
   const bundler = await bundlerOf([...entries]);
-  const chunks = await chunksByModule(bundler);
+  const chunks = chunksByModule((await bundler.generate({ preserveModules: true })).output);
   const { output } = await bundler.generate({
     // They are a fifth of what each process reads at its start, and editors take them from the types.
     comments: { jsdoc: false },

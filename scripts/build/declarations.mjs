@@ -86,7 +86,7 @@ function exportsOf(checker, file) {
 const usedEntries = {
   'muster-index': ['queue/index', 'log/public', 'muster/reduce/index'],
   'muster-testing': ['muster/jobs'],
-  'engine-jobs': ['muster/jobs'],
+  'workflow-jobs': ['muster/jobs'],
 };
 
 function importsOf(entry) {

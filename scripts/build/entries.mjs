@@ -1,9 +1,12 @@
 // What the build makes: the one table of the package's entries and chunks. Paths start at the workspace's root.
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
-import { join, posix } from 'node:path';
+import { join, posix, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
+
+/** The path of a module from the root. Paths become parts of URLs, also on Windows. */
+export const sourceOf = (id) => relative(root, id).replaceAll(sep, '/');
 
 export const readJson = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
 
@@ -66,29 +69,47 @@ export const failpoints = {
   '#failpoint': 'packages/coordinator/src/failpoint',
 };
 
+/** Each stage loads this first: see build-marks.mjs. */
+export const buildCheck = 'libs/base/src/one-build.ts';
+
 const executor = 'packages/muster/src/node/executor.ts';
+const connectionCode = 'packages/muster/src/managed/connection-code.ts';
+const dialling = 'packages/rexi/src/transport/ws-dial.ts';
+const nodeCode = ['packages/worker/src/node/agent.ts', 'packages/muster/src/node/extensions.ts'];
 
 /**
  * The modules that are loaded at each stage of a process's start. Code that the same stages need becomes one chunk. So a process opens few
  * files, and loads no code that only others need. `test/behaviour/loading.e2e.ts` bounds the result.
  */
 export const stages = {
-  check: ['libs/base/src/one-build.ts'],
-  reaper: ['packages/worker/src/reaper/main.ts'],
-  watchdog: [executor],
+  // Reapers, and executors until their watchdogs run.
+  bare: ['packages/worker/src/reaper/main.ts', executor],
   executor: ['packages/worker/src/executor/serve.ts', 'packages/muster/src/node/load-module.ts', published['./jobs']],
   muster: [published['.']],
+  // Cluster.start
   service: [
     published['.'],
     'packages/muster/src/start/defaults.ts',
     'packages/muster/src/node/service-pool.ts',
     'packages/muster/src/node/start.ts',
-    'packages/muster/src/node/extensions.ts',
-    'packages/worker/src/node/agent.ts',
-    'packages/muster/src/cluster/open.ts',
+    connectionCode,
+    ...nodeCode,
   ],
-  coordinator: [published['.'], 'packages/muster/src/cluster/open.ts'],
-  agent: ['packages/muster/src/node/bin/command.ts'],
+  // connect and Cluster.local
+  coordinator: [published['.'], 'packages/muster/src/managed/children.ts', connectionCode, dialling],
+  // Until its first executor starts.
+  agent: ['packages/muster/src/node/bin/command.ts', 'packages/muster/src/local/node-main.ts'],
+  node: ['packages/muster/src/node/bin/command.ts', 'packages/rexi/src/transport/ws-listen.ts', dialling, ...nodeCode],
+  // A process may load any of these later, and should get no large chunk of another stage with it.
+  optional: [
+    ...Object.entries(published).flatMap(([path, source]) =>
+      /^\.\/(?!vite|nitro|next|dashboard|.*test)/.test(path) ? source : [],
+    ),
+    'features/actor/src/node/agent/open.ts',
+    'features/actor/src/node/executor/definitions.ts',
+    'features/queue/src/node/queue-runner.ts',
+    'features/sql/src/tables/stages.ts',
+  ],
 };
 
 /** A source's file in `lib/`: `./lib/store/connectors/file.js` for `packages/store/src/connectors/file.ts`. */
@@ -101,7 +122,6 @@ export function builtFrom(source) {
 /** The folders of the product's parts, with their `package.json`. */
 export const parts = new Map(
   ['libs', 'packages', 'features', 'tools']
-    .filter((layer) => existsSync(join(root, layer)))
     .flatMap((layer) => readdirSync(join(root, layer)).map((name) => `${layer}/${name}`))
     .filter((folder) => existsSync(join(root, folder, 'package.json')))
     .map((folder) => [folder, readJson(`${folder}/package.json`)]),

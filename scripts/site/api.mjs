@@ -75,7 +75,15 @@ const settings = {
  * TypeDoc lists all their fields in one place. It would leave out those that only some members of a union have, as in `MergeBy`.
  */
 function programOf(files) {
-  const options = { module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ESNext, strict: true, types: ['node'] };
+  const options = {
+    module: ts.ModuleKind.NodeNext,
+    target: ts.ScriptTarget.ESNext,
+    strict: true,
+    types: ['node'],
+    customConditions: ['@muster/source'],
+    allowImportingTsExtensions: true,
+    noEmit: true,
+  };
   const host = ts.createCompilerHost(options);
   const composed = /\/\*\*(?=(?:[^*]|\*(?!\/))*\*\/\s+export type \w+Options\b.* = (?:Omit<|\w+ &)(?!.*MergeBy))/g;
   host.getCurrentDirectory = () => root;
@@ -87,16 +95,16 @@ function programOf(files) {
 }
 
 /** A module with the names of a path. */
-function writeEntry({ id, types, names, page }, folder) {
-  const from = (file) => JSON.stringify(join(root, file).replace(/\.d\.ts$/, '.js'));
-  // `muster` adds `start` and `local` to the coordinator's class. They get entries of their own.
+function writeEntry({ id, source, names, page }, folder) {
+  const from = (file) => JSON.stringify(join(root, file).replace(/\.ts$/, '.js'));
+  // `muster` adds `start` and `local` to the class. They get entries of their own.
   const own = id === 'muster' ? names.filter((name) => name !== 'Cluster') : names;
-  const lines = [`export { ${own.join(', ')} } from ${from(types)};`];
+  const lines = [`export { ${own.join(', ')} } from ${from(source)};`];
   if (id === 'muster')
     lines.push(
-      `export { Cluster } from ${from('packages/coordinator/dist/index.d.ts')};`,
-      `export { startCluster as "Cluster.start" } from ${from('packages/muster/dist/start/start-cluster.d.ts')};`,
-      `export { localCluster as "Cluster.local" } from ${from('packages/muster/dist/local/local-cluster.d.ts')};`,
+      `export { Cluster } from ${from('packages/muster/src/cluster/cluster.ts')};`,
+      `export { startCluster as "Cluster.start" } from ${from('packages/muster/src/start/start-cluster.ts')};`,
+      `export { localCluster as "Cluster.local" } from ${from('packages/muster/src/local/local-cluster.ts')};`,
     );
   const file = join(folder, `${posix.basename(page, '.md')}.ts`);
   mkdirSync(folder, { recursive: true });

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { published } from '../build/entries.mjs';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -10,17 +11,16 @@ export const read = (file) => readFileSync(join(root, file), 'utf8').replaceAll(
 /** Where a Markdown file of the repository is in the site. */
 export const placeOf = (page) => page.replace(/(^|\/)README\.md$/, '$1index.md');
 
-/** Each path that users import, with its built declarations, its names, and its page. */
+/** Each path that users import, with its source, its names, and its page. */
 export function publicPaths() {
-  const { exports } = JSON.parse(read('package.json'));
   const lists = read('test/packaging/exports.txt').trim().split('\n\n');
   return lists.map((list) => {
     const [id, ...lines] = list.split('\n');
-    const [, name, file] = /^\.\/lib\/(\w+)\/(.*)$/.exec(exports[id.replace('muster', '.')].types);
+    const source = published[id.replace('muster', '.')];
     return {
       id,
-      types: `packages/${name}/dist/${file}`,
-      readme: placeOf(`packages/${name}/README.md`),
+      source,
+      readme: placeOf(source.replace(/src\/.*/, 'README.md')),
       names: lines.map((line) => line.split(' ').at(-1)),
       page: `api/${id.replaceAll('/', '-')}.md`,
     };

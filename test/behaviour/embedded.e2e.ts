@@ -21,7 +21,7 @@ import { failureOf, throughout, until } from '../harness/wait.ts';
 const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
 
-const built = (file: string): string => join(root, 'lib/muster', file);
+const built = (file: string): string => join(root, 'lib', file);
 const plainJobs = `
   import { existsSync, writeFileSync } from 'node:fs';
   import { setTimeout as sleep } from 'node:timers/promises';
@@ -37,7 +37,7 @@ const plainJobs = `
     return 'passed';
   }`;
 const withQueue = `${plainJobs}
-  import { queue } from '${pathToFileURL(built('queue.js')).href}';
+  import { queue } from '${pathToFileURL(built('queue/index.js')).href}';
   export const work = queue({ attempts: 1, concurrency: 1 });`;
 
 function project(code: string): string {
@@ -95,7 +95,7 @@ describe('Cluster.local in a service', () => {
     await logged(/^info asked .*"job":"pid"/);
 
     const command = async (name: string, cwd: string): Promise<string> => {
-      const child = spawnNode([built('bin/muster.js'), name, '--timeout', '30000'], { cwd });
+      const child = spawnNode([built('cli/bin/muster.js'), name, '--timeout', '30000'], { cwd });
       await child.ended;
       return child.output + child.errors;
     };
@@ -108,7 +108,7 @@ describe('Cluster.local in a service', () => {
   it('tells which crashes of an actor no caller has heard of, and that it was given up', async () => {
     const { cluster, logged, gate } = await embed(`
       import { existsSync } from 'node:fs';
-      import { actor } from '${pathToFileURL(built('jobs.js')).href}';
+      import { actor } from '${pathToFileURL(built('muster/jobs.js')).href}';
       const gate = new URL('gate', import.meta.url);
       export const frail = actor({
         restart: { maxRestarts: 1, withinMs: 600_000 },
@@ -126,7 +126,7 @@ describe('Cluster.local in a service', () => {
   it('abandons a listener that left, and kills one that starves its process', async () => {
     const { cluster, logged } = await embed(`
       import { setTimeout as sleep } from 'node:timers/promises';
-      import { actor } from '${pathToFileURL(built('jobs.js')).href}';
+      import { actor } from '${pathToFileURL(built('muster/jobs.js')).href}';
       const handlers = {
         pid: async () => process.pid,
         async *follow() { yield 'joined'; await new Promise(() => {}); },
@@ -177,7 +177,7 @@ describe('Cluster.local in a service', () => {
       writeFileSync(join(cwd, '.env'), 'ONLY_FOR_COMPOSE=1');
       writeFileSync(
         join(cwd, 'main.mjs'),
-        `import { Cluster } from '${pathToFileURL(built('index.js')).href}';
+        `import { Cluster } from '${pathToFileURL(built('muster/index.js')).href}';
       const cluster = await Cluster.local({ jobs: 'jobs.mjs', nodes: 1, spares: 0 });
       for (;;) console.log(await cluster.call('version'), await new Promise((go) => setTimeout(go, 100)));`,
       );
@@ -328,7 +328,7 @@ describe('A local cluster with a queue', () => {
 
   it('tells a program with only a schedule of keepAlive, which holds it until the cluster closes', async () => {
     const cwd = project(withQueue.replace('attempts: 1', "schedules: { rare: { job: 'pid', cron: '0 3 29 2 *' } }"));
-    const program = `import { Cluster } from '${pathToFileURL(built('index.js')).href}';
+    const program = `import { Cluster } from '${pathToFileURL(built('muster/index.js')).href}';
       function warn(_, message) {
         if (!message.includes('cluster.keepAlive()')) return;
         cluster.keepAlive();

@@ -9,7 +9,7 @@ afterAll(() => lab.close());
 const jobs = join(lab.dir, 'lanes.mjs');
 writeFileSync(
   jobs,
-  `import { job } from ${JSON.stringify(new URL('../../lib/worker/jobs.js', import.meta.url).href)};
+  `import { job } from ${JSON.stringify(new URL('../../lib/muster/jobs.js', import.meta.url).href)};
 export const crash = job({ lane: 'bad', run: () => process.kill(process.pid, 'SIGSEGV') });
 export const wait = job({ lane: 'bad', isolation: 'shared', run: () => new Promise(() => undefined) });
 export const add = async ({ a, b }) => a + b;\n`,

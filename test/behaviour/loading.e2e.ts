@@ -45,7 +45,7 @@ describe('a process that starts', () => {
     [890, 'a service that has not connected yet', () => loaded.sizes.imported],
     [1_820, 'a service', () => loaded.sizes.service],
     [230, 'a guardian', () => guardian.length],
-    [1_200, 'an agent before its first executor', () => bytesOf('worker/bin/muster-worker.js', '--version')],
+    [1_200, 'an agent before its first executor', () => bytesOf('muster/node/bin/muster-worker.js', '--version')],
     [2_100, 'an agent that serves', () => loaded.sizes.agent],
     [70, 'a reaper', () => bytesOf('worker/reaper/main.js')],
     [725, 'an executor', () => loaded.sizes.executor],
@@ -69,15 +69,18 @@ describe('a process that starts', () => {
     expect(JSON.parse(stdout)).toEqual([
       { service: [], executor: [] },
       {
-        service: ['actor/agent/', 'queue/queue-runner'],
-        executor: expect.arrayContaining(['actor/executor/']) as unknown,
+        service: ['actor/src/node/agent/', 'queue/src/node/queue-runner'],
+        executor: expect.arrayContaining(['actor/src/node/executor/']) as unknown,
       },
     ]);
   }, 60_000);
 
   it('loads that code only after it listens if it is a node of plain jobs, so that a reload may bring its first actor', async () => {
     const { stdout } = await promisify(execFile)(process.execPath, [withParts, 'node']);
-    expect(JSON.parse(stdout)).toEqual({ listening: [], later: ['actor/agent/', 'queue/queue-runner'] });
+    expect(JSON.parse(stdout)).toEqual({
+      listening: [],
+      later: ['actor/src/node/agent/', 'queue/src/node/queue-runner'],
+    });
   }, 60_000);
 
   it('loads nothing for connections if it is an executor', () => {

@@ -7,9 +7,10 @@ import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createRequire } from 'node:module';
 import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
-import { blocksOf, root } from '../harness/pages.ts';
+import { blocksOf } from '../harness/pages.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -298,7 +299,7 @@ describe('muster reload --rolling', () => {
 
 it('The commands of the guide release jobs under systemd, with their files, and roll them back', async () => {
   const app = join(lab.dir, 'app');
-  const bin = (name: string): string => join(root, `lib/muster/bin/${name}.js`);
+  const bin = (name: string): string => createRequire(import.meta.url).resolve(`muster/${name}`);
   mkdirSync(join(lab.dir, 'installed/.bin'), { recursive: true });
   symlinkSync(bin('muster-worker'), join(lab.dir, 'installed/.bin/muster-worker'));
   writeFileSync(join(lab.dir, 'installed/.bin/muster'), `#!/bin/sh\nexec node '${bin('muster')}' "$@"`, {

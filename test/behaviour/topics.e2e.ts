@@ -71,7 +71,7 @@ it.for(['redis-server', 'nats-server'] as const)(
     ]);
     const [file, opener] = [join(dir, 'events.mjs'), isRedis ? 'redisStreams' : 'jetStream'];
     const lines = [
-      `import { registerStore } from ${built('store/index.js')};`,
+      `import { registerStore } from ${built('store/public.js')};`,
       `import { ${opener} } from ${built(`stream/${isRedis ? 'redis' : 'nats'}/index.js`)};`,
       `registerStore(${JSON.stringify(config)});`,
       `export default ${opener}(${JSON.stringify(isRedis ? { url: server.url } : { servers: [server.url] })});`,

@@ -134,7 +134,7 @@ it('A service ends by itself while it delivers a reminder', async () => {
   const program = `
     import { readFileSync } from 'node:fs';
     import { setTimeout } from 'node:timers/promises';
-    import { connect } from '@muster/coordinator';
+    import { connect } from 'muster';
     const cluster = await connect({ nodes: [process.argv[1]], secret: readFileSync(process.argv[2], 'utf8').trim() });
     const sleeper = cluster.actor('sleeper', 'a');
     await sleeper.call('remind', { ms: 0 });

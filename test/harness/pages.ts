@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSy
 import { dirname, join, relative } from 'node:path';
 import { compileIn } from './compiler.ts';
 import { installMuster } from './installed.ts';
-import { root } from './root.ts';
+import { parts, root } from './root.ts';
 
 export { root } from './root.ts';
 
@@ -18,7 +18,7 @@ export const pages: readonly string[] = [
   'docs/guides',
   'docs/guarantees',
   'docs/reference',
-  ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}`),
+  ...parts,
   'monitoring',
   'examples',
   ...readdirSync(join(root, 'examples')).map((name) => `examples/${name}`),

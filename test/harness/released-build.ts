@@ -27,7 +27,9 @@ export interface Build {
 
 export const cache: string = join(root, 'node_modules/.cache/muster-released');
 const packages =
-  'base backends own-actor rexi metrics store log stream queue worker batch coordinator engine muster'.split(' ');
+  'base backends own-actor rexi metrics store log stream queue worker batch coordinator engine dashboard testkit muster'.split(
+    ' ',
+  );
 
 /** The release that must work beside this build: 0.6.0. */
 export const lastRelease = '8f9dd76';
@@ -36,7 +38,7 @@ const jobs = join(root, 'test/released', lastRelease, 'jobs.mjs');
 /** What is checked out here. */
 export const ownBuild: Build = {
   name: 'this build',
-  worker: join(root, 'lib/worker/bin/muster-worker.js'),
+  worker: join(root, 'lib/muster/node/bin/muster-worker.js'),
   muster: join(root, 'lib/muster/index.js'),
   jobs,
 };

@@ -108,7 +108,9 @@ it('npm start installs only what the demo needs, another task completes that, an
   const cwd = testFolder('muster-install-');
   for (const name of ['scripts/run.mjs', 'scripts/tools.mjs']) cpSync(join(root, name), join(cwd, name));
   mkdirSync(join(cwd, 'apps/demo/dist'), { recursive: true });
-  for (const name of ['scripts/bundle-all.mjs', 'apps/demo/dist/main.js']) writeFileSync(join(cwd, name), '');
+  mkdirSync(join(cwd, 'scripts/build'));
+  for (const name of ['scripts/build/bundle.mjs', 'apps/demo/dist/main.js']) writeFileSync(join(cwd, name), '');
+  writeFileSync(join(cwd, 'package.json'), '{}');
   const npm = `const fs = require('node:fs');
     fs.mkdirSync('node_modules');
     fs.appendFileSync('installed', process.argv[3] + ' ');`;

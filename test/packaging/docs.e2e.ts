@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -23,6 +23,7 @@ import {
 } from '../harness/pages.ts';
 import { expectPrints, readerIn } from '../harness/prints.ts';
 import { until, within } from '../harness/wait.ts';
+import { parts } from '../harness/root.ts';
 
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 const printed = new Printed(join(lab.dir, 'pages'));
@@ -88,29 +89,9 @@ describe('The code in the pages', () => {
   });
 });
 
-it('Each package imports only those that the table in ARCHITECTURE.md allows', () => {
-  const rows = [...readPage('ARCHITECTURE.md').matchAll(/^\| \[?`packages\/([\w-]+)`\S* \|.*\| (.*) \|$/gm)];
-  const names = rows.map(([, name = '']) => name);
-  // Another branch may have left an ignored folder.
-  const packages = readdirSync(join(root, 'packages')).filter((name) =>
-    existsSync(join(root, 'packages', name, 'package.json')),
-  );
-  expect(names.toSorted()).toEqual(packages.toSorted());
-  const forbidden = rows.flatMap(([, name = '', cell = ''], at) => {
-    const named = Array.from(cell.matchAll(/`(.+?)`/g), ([, one]) => one);
-    const above = names.slice(0, at).filter((one) => !named.includes(one));
-    const allowed = ['base', name, ...(cell.startsWith('all of the above') ? above : named)];
-    const sources = readdirSync(join(root, 'packages', name, 'src'), { recursive: true, encoding: 'utf8' });
-    return sources
-      .filter((file) => file.endsWith('.ts') && !/\.(?:test|test-d|long)\.ts$|(?:^|\/)testing\//.test(file))
-      .flatMap((file) => {
-        const code = readPage(`packages/${name}/src/${file}`).replaceAll(/^\s*(?:\/?\*|\/\/).*$/gm, '');
-        return Array.from(code.matchAll(/(?:from |import ?\(?)'@muster\/(.+?)'/g), ([, path = '']) => path)
-          .filter((path) => !allowed.includes(path) && !allowed.includes(path.replace(/\/.*/, '')))
-          .map((path) => `${name}/src/${file}: ${path}`);
-      });
-  });
-  expect(forbidden).toEqual([]);
+it('Each part has a README, and a row in ARCHITECTURE.md', () => {
+  const rows = readPage('ARCHITECTURE.md').matchAll(/^\| \[`(\w+\/[\w-]+)`\]\(\1\/README\.md\) \|/gm);
+  expect(Array.from(rows, ([, part = '']) => part).toSorted()).toEqual(parts.toSorted());
 });
 
 describe('A program prints what its page says', () => {

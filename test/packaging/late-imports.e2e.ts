@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript
-import { inAscii } from '../../scripts/ascii.mjs';
+import { inAscii } from '../../scripts/build/ascii.mjs';
 import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
 import { packedIn } from '../harness/packed.ts';

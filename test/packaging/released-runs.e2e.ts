@@ -1,7 +1,7 @@
-import { appendFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type * as Coordinator from '@muster/coordinator';
+import type * as Muster from 'muster';
 import type * as Engines from '@muster/workflow';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { codeAndText } from '../harness/command.ts';
@@ -11,10 +11,13 @@ import { root } from '../harness/root.ts';
 
 const release = 'b9d60ac';
 
-const source = `
+/** The files of a build that this test loads. */
+type Files = Readonly<Record<'worker' | 'coordinator' | 'engine' | 'jobs', string>>;
+
+const sourceFor = (entry: string): string => `
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { checkpoint } from '@muster/engine/jobs';
-export { runs } from '@muster/engine/jobs';
+import { checkpoint } from '${entry}';
+export { runs } from '${entry}';
 export const keep = checkpoint(({ file }) => readFileSync(file, 'utf8'));
 export const restore = checkpoint(({ file, token }) => writeFileSync(file, token));
 export const migrate = checkpoint(async ({ file, name }, ctx) => {
@@ -26,31 +29,36 @@ export const migrate = checkpoint(async ({ file, name }, ctx) => {
 describe.skipIf(lacksRelease(release))('With a real build of 0.2,', () => {
   const lab = new Lab({ spares: 0, timeouts: 'real' });
   afterAll(() => lab.close());
-  const [jobs, file, link] = ['jobs.mjs', 'database', 'node_modules/@muster'].map((name) => join(lab.dir, name)) as [
-    string,
-    string,
-    string,
-  ];
+  const jobs = join(lab.dir, 'jobs.mjs');
+  const file = join(lab.dir, 'database');
 
-  const own = join(root, 'packages');
-  let old: string;
+  const own: Files = {
+    worker: join(root, 'lib/muster/node/bin/muster-worker.js'),
+    coordinator: join(root, 'lib/muster/index.js'),
+    engine: join(root, 'lib/workflow/public.js'),
+    jobs: join(root, 'lib/workflow/jobs.js'),
+  };
+  let old: Files;
   beforeAll(async () => {
-    old = await releasedPackages(release, ['metrics', 'rexi', 'store', 'log', 'worker', 'coordinator', 'engine']);
-    writeFileSync(jobs, source);
+    const names = ['metrics', 'rexi', 'store', 'log', 'worker', 'coordinator', 'engine'];
+    const packages = await releasedPackages(release, names);
+    old = {
+      worker: join(packages, 'worker/dist/bin/muster-worker.js'),
+      coordinator: join(packages, 'coordinator/dist/index.js'),
+      engine: join(packages, 'engine/dist/index.js'),
+      jobs: join(packages, 'engine/dist/jobs.js'),
+    };
   });
 
-  async function startNode(packages: string, folder: string) {
-    mkdirSync(join(lab.dir, 'node_modules'), { recursive: true });
-    rmSync(link, { force: true });
-    symlinkSync(packages, link);
-    const command = join(packages, 'worker/dist/bin/muster-worker.js');
-    return lab.node('a', { jobs, command, dataDir: join(lab.dir, folder) });
+  async function startNode(build: Files, folder: string) {
+    writeFileSync(jobs, sourceFor(pathToFileURL(build.jobs).href));
+    return lab.node('a', { jobs, command: build.worker, dataDir: join(lab.dir, folder) });
   }
 
   /** A service of a build. `execute` executes the run with a new engine, and tells what document and resource have then. */
-  async function serviceOf(packages: string, address: string) {
-    const load = (name: string): Promise<unknown> => import(pathToFileURL(join(packages, name, 'dist/index.js')).href);
-    const { connect } = (await load('coordinator')) as typeof Coordinator;
+  async function serviceOf(build: Files, address: string) {
+    const load = (name: keyof Files): Promise<unknown> => import(pathToFileURL(build[name]).href);
+    const { connect } = (await load('coordinator')) as typeof Muster;
     const { Engine } = (await load('engine')) as typeof Engines;
     const cluster = await connect(lab.options([address], { constants: { connect: 30_000 } }));
     const execute = async (options: Engines.ExecuteOptions): Promise<string[]> => {

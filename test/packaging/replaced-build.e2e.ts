@@ -5,10 +5,12 @@ import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+// @ts-expect-error -- plain JavaScript
+import { copyPackage } from '../../scripts/build/manifest.mjs';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/pages.ts';
 import type { Build } from '../harness/released-build.ts';
-import { ownBuild, lastRelease, releasedBuild, lacksRelease } from '../harness/released-build.ts';
+import { lastRelease, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
 const isMissing = lacksRelease(lastRelease);
@@ -24,40 +26,38 @@ class Folder {
     this.#modules = join(path, 'node_modules');
   }
 
-  /** The command of the nodes that are started from there. */
+  /** The command of the nodes that are started from there, while it has this build. */
   get command(): string {
-    return join(this.#modules, 'muster/dist/bin/muster-worker.js');
+    return join(this.#modules, 'muster/lib/muster/node/bin/muster-worker.js');
   }
 
   remove(): void {
     rmSync(this.#modules, { recursive: true, force: true });
   }
 
-  put({ muster }: Build): void {
-    this.remove();
-    mkdirSync(join(this.#modules, '@muster'), { recursive: true });
-    for (const name of readdirSync(modules))
-      if (!/^(\..*|muster|@muster)$/.test(name)) symlinkSync(join(modules, name), join(this.#modules, name));
+  putOwn(): void {
+    this.#empty();
+    copyPackage(join(this.#modules, 'muster'));
+  }
+
+  /** A released build is a workspace of several packages. */
+  putReleased({ muster }: Build): void {
+    this.#empty();
     const packages = resolve(muster, '../../..');
-    for (const name of [
-      'base',
-      'backends',
-      'own-actor',
-      'rexi',
-      'metrics',
-      'store',
-      'log',
-      'queue',
-      'worker',
-      'coordinator',
-      'muster',
-    ])
-      for (const part of existsSync(join(packages, name)) ? ['package.json', 'dist'] : [])
+    for (const name of readdirSync(packages).filter((one) => existsSync(join(packages, one, 'dist'))))
+      for (const part of ['package.json', 'dist'])
         cpSync(join(packages, name, part), join(this.#modules, name === 'muster' ? name : `@muster/${name}`, part), {
           recursive: true,
-          dereference: true,
           filter: (path) => !/\.(d\.ts|map)$/.test(path),
         });
+  }
+
+  /** Leaves only the libraries. */
+  #empty(): void {
+    this.remove();
+    mkdirSync(this.#modules, { recursive: true });
+    for (const name of readdirSync(modules))
+      if (!/^(\..*|muster|@muster)$/.test(name)) symlinkSync(join(modules, name), join(this.#modules, name));
   }
 }
 
@@ -73,7 +73,7 @@ async function killOwn(...pids: readonly number[]): Promise<void> {
 
 /** Jobs that share a store with their executor, through a package that is installed beside them. */
 const jobs = `
-  import { registerSerializer } from '@muster/store';
+  import { registerSerializer } from 'muster/store';
   class Point { constructor(x) { this.x = x; } }
   registerSerializer('point', {
     accepts: (value) => value instanceof Point,
@@ -120,9 +120,9 @@ describe.skipIf(isMissing)('While a node works', () => {
   });
   afterAll(() => lab.close());
 
-  async function start(id: string, build: Build) {
+  async function start(id: string) {
     const folder = new Folder(join(lab.dir, id));
-    folder.put(build);
+    folder.putOwn();
     writeFileSync(join(folder.path, 'jobs.mjs'), jobs);
     writeFileSync(join(folder.path, 'service.mjs'), service);
     const env = { ...lab.env, NODE_DEBUG: 'muster' };
@@ -131,12 +131,12 @@ describe.skipIf(isMissing)('While a node works', () => {
   }
 
   it('its build can be removed and replaced by an older one: executors, reapers and guardians start as before', async () => {
-    const { folder, node, pid, address } = await start('a', ownBuild);
+    const { folder, node, pid, address } = await start('a');
     const child = fork(join(folder.path, 'service.mjs'), [lab.secret, address], { env: lab.env, execArgv: [] });
     await once(child, 'message');
     await until('the node has read its build', () => node.errors.includes('The node keeps its build.'));
     const stop = load(await lab.cluster([address]));
-    for (const [x, replace] of [() => folder.remove(), () => folder.put(old)].entries()) {
+    for (const [x, replace] of [() => folder.remove(), () => folder.putReleased(old)].entries()) {
       replace();
       await killOwn(pid, child.pid ?? 0);
       child.send(x);

@@ -40,7 +40,7 @@ it('Each file that asks for rounds is in the long run', () => {
 });
 
 it('Each package has the targets by which nx checks it', () => {
-  const described = all.filter((file) => /^(packages|apps)\/[^/]+\/package\.json$/.test(file));
+  const described = all.filter((file) => /^(libs|packages|features|tools|apps)\/[^/]+\/package\.json$/.test(file));
   expect(described).not.toEqual([]);
   for (const file of described)
     expect(JSON.parse(readFileSync(join(root, file), 'utf8')), file).toMatchObject({

@@ -1,3 +1,4 @@
+// Declares actors, and calls them from a coordinator.
 export { ClusterActors } from './client/cluster-actors.ts';
 export type { ActorLink, LinkDown } from './client/link.ts';
 export type { ActorDown, ActorMonitor } from './client/monitor.ts';

@@ -1,15 +1,8 @@
 // The API that users import as `muster/metrics`. The other packages import `index.ts`, which may change.
-export { metricProducer, MetricsSnapshot } from './index.ts';
-export type {
-  Exemplar,
-  HistogramValue,
-  LabelValues,
-  MetricFamily,
-  MetricName,
-  MetricSample,
-  MetricType,
-  NameOf,
-  Observation,
-  OpenTelemetryProducer,
-  TextFormat,
-} from './index.ts';
+export { metricProducer } from './producer.ts';
+export { MetricsSnapshot } from './snapshot.ts';
+export type { LabelValues, MetricName, MetricType, NameOf } from './catalogue.ts';
+export type { Exemplar, HistogramValue } from './instruments.ts';
+export type { OpenTelemetryProducer } from './producer.ts';
+export type { MetricFamily, MetricSample, Observation } from './registry.ts';
+export type { TextFormat } from './text.ts';

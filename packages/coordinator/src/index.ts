@@ -62,8 +62,6 @@ export { operate, Operator } from './operator/operator.ts';
 export type { Answers, JobSelection, KillOutcome, NodeAnswer, NodeFailure, Selection } from './operator/operator.ts';
 export type { OperateOptions, OperatingRole } from './operator/options.ts';
 
-// For `muster actors`.
-
 // For the runner of queues.
 export { DirectCasts, warnWithoutMap } from './children/errand.ts';
 export type { DirectCastEnd } from './children/errand.ts';
@@ -72,12 +70,11 @@ export type { DirectCastEnd } from './children/errand.ts';
 export { noGuardian } from './guardian/no-guardian.ts';
 export { observerOf, shutdownOf } from './operator/observer-of.ts';
 
-// For `Cluster.local`.
-
 // For simulations, which put another guardian behind the same pipe.
 export type { FromGuardian, ToGuardian } from './guardian/pipe.ts';
 export type { GuardianEvents, GuardianProcess } from './guardian/guardianship.ts';
 
+// The parts from which `muster` assembles a cluster handle, and actors their requests.
 export { Children } from './children/children.ts';
 export type { ChildrenOptions } from './children/children.ts';
 export { coordinatorOf } from './children/errand.ts';

@@ -1,3 +1,4 @@
+// What the tools need of this package beyond the names that users get.
 export { announcementFile, shardsFile } from './managed/announcement.ts';
 export type { Announcement } from './managed/announcement.ts';
 export { ClusterDirectory } from './managed/directory.ts';

@@ -2,8 +2,6 @@ export type { LaneOptions } from './node/lanes/lanes.ts';
 export type { Facts, Log } from './log/log.ts';
 export * from './jobs.ts';
 
-// For other commands that read a secret from a file.
-
 // For commands that load a module of the user.
 export { importModule } from './imprint/typescript.ts';
 
@@ -39,6 +37,7 @@ export { removeTree } from './reaper/remove-tree.ts';
 export { supervisorChild } from './supervisor/nested.ts';
 export type * from './supervisor/spec.ts';
 
+// The parts from which `muster` and the testkit assemble a node.
 export type { HandOver } from './contract/hand-over.ts';
 export type { StoreOperation } from './executor/agent-connector.ts';
 export { blaming } from './executor/blame.ts';

@@ -17,7 +17,7 @@ export async function client(options) {
   };
 }
 
-/** @param {import('@muster/coordinator').Cluster} cluster @param {{ bytes: number, size: number }} order */
+/** @param {import('muster').Cluster} cluster @param {{ bytes: number, size: number }} order */
 async function read(cluster, { bytes, size }) {
   const count = Math.ceil(bytes / size);
   const began = performance.now();
@@ -28,7 +28,7 @@ async function read(cluster, { bytes, size }) {
   return { megabytes: (count * size) / (performance.now() - began) / 1_000 };
 }
 
-/** Calls beside endless streams. @param {import('@muster/coordinator').Cluster} cluster @param {{ ms: number, streams: number }} order */
+/** Calls beside endless streams. @param {import('muster').Cluster} cluster @param {{ ms: number, streams: number }} order */
 async function call(cluster, { ms, streams }) {
   const stop = new AbortController();
   const all = Array.from({ length: streams }, async () => {

@@ -6,7 +6,7 @@ import { nameOf } from './node.mjs';
 
 export { serve } from './node.mjs';
 
-/** @typedef {import('@muster/coordinator').Cluster} Cluster */
+/** @typedef {import('muster').Cluster} Cluster */
 
 const width = 64;
 /** @type {{ merge: import('@muster/coordinator').MergeBy<any> }} */

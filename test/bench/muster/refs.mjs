@@ -18,7 +18,7 @@ export async function client(options) {
 
 /** @typedef {{ count: number, size: number, result: 'key' | 'value' }} Passing */
 
-/** Milliseconds that it takes to have one job make bytes and another one use them. @param {import('@muster/coordinator').Cluster} cluster @param {Passing} order */
+/** Milliseconds that it takes to have one job make bytes and another one use them. @param {import('muster').Cluster} cluster @param {Passing} order */
 async function pass(cluster, { count, size, result }) {
   const times = [];
   for (let i = 0; i < count; i += 1) {
@@ -34,7 +34,7 @@ async function pass(cluster, { count, size, result }) {
   return { passed: median(times) };
 }
 
-/** Milliseconds, as jobs see them. @param {import('@muster/coordinator').Cluster} cluster @param {{ count: number }} order */
+/** Milliseconds, as jobs see them. @param {import('muster').Cluster} cluster @param {{ count: number }} order */
 async function look(cluster, { count }) {
   const { create, resolve } = /** @type {{ create: number, resolve: number }} */ (
     await cluster.call('refs', { count })

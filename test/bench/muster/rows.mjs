@@ -11,7 +11,7 @@ export async function client(options) {
 }
 
 /**
- * @param {import('@muster/coordinator').Cluster} cluster
+ * @param {import('muster').Cluster} cluster
  * @param {{ nodes: number, count: number, size: number, shape?: string, by: 'row' | 'batch' }} order
  */
 async function measure(cluster, { nodes, count, size, shape, by }) {

@@ -16,7 +16,7 @@ export async function client({ addresses, secret }) {
 }
 
 /**
- * @param {import('@muster/coordinator').Cluster} cluster
+ * @param {import('muster').Cluster} cluster
  * @param {{ width: number, job: string, ms: number, args: unknown, times?: number }} order
  */
 function measure(cluster, { width, job, ms, args, times }) {

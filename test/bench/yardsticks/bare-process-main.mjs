@@ -7,7 +7,7 @@ const spin = () => {
   for (;;);
 };
 
-await import('@muster/worker/jobs');
+await import('muster/jobs');
 // Without native code, only a worker thread can end a process that spins when nobody else is left to do it.
 const thread = 'setInterval(() => undefined, 60_000); require("node:worker_threads").parentPort.postMessage("up")';
 if (process.argv.includes('thread')) await once(new Worker(thread, { eval: true }), 'message');

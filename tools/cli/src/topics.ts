@@ -3,6 +3,8 @@ import { badUsage, group, needed, option, whole, type Given } from '@muster/base
 import { many, printable, table } from '@muster/base/text';
 import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
 import { pathToFileURL } from 'node:url';
+import { importModule } from '@muster/worker';
+import { openStores, StoreError } from '@muster/store';
 import { command, jsonFlag, printSaid, type Terminal } from './command.ts';
 import { Subcommands, type Subcommand } from './verbs.ts';
 
@@ -90,7 +92,6 @@ async function open(args: Arguments, terminal: Terminal): Promise<Topics> {
 
 /** The default export of a module. */
 async function load(path: string): Promise<unknown> {
-  const { importModule } = await import('@muster/worker');
   try {
     return await ((await importModule(pathToFileURL(path).href)) as { readonly default?: unknown }).default;
   } catch (error) {
@@ -149,10 +150,7 @@ async function removeGroup(
 
 async function resend(events: Topics, args: Arguments, terminal: Terminal): Promise<number> {
   const [topic = ''] = args.words;
-  const [stream, { openStores, StoreError }] = await Promise.all([
-    import('@muster/stream/topics'),
-    import('@muster/store'),
-  ]);
+  const stream = await import('@muster/stream/topics');
   const options = { group: args.group, limit: args.limit, signal: terminal.end };
   await known(events, topic);
   const tally: Resent = { sent: 0, stayed: new Map() };

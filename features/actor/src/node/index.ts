@@ -1,3 +1,4 @@
+// What a node needs to run actors, and what queues use of that.
 export type { ActorsOptions } from './agent/actors-options.ts';
 export { Actors } from './agent/actors.ts';
 export { StoredActors } from './agent/archive/log-archive.ts';

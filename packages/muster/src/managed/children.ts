@@ -72,7 +72,7 @@ async function connectTo<Jobs>(
   options: Partial<ConnectOptions> & { readonly secret: string },
 ): Promise<Cluster<Jobs>> {
   // The nodes load their own code meanwhile.
-  const { connectWhen, RosterAdmin } = await connectionCode(import('@muster/coordinator'));
+  const { connectWhen, RosterAdmin } = await connectionCode(import('./connection-code.ts'));
   const cluster = await connectWhen<Jobs>(
     nodes.ready().then((all) => ({ ...options, nodes: all, minNodes: all.length })),
   );

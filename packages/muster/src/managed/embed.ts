@@ -31,6 +31,7 @@ import type { State } from './state.ts';
 import { databaseState, expectNothingLeft, folderState, statefulKinds, withoutFolder } from './state.ts';
 import type { Tap } from './under-chaos.ts';
 import type { Reloader } from './watcher.ts';
+import { connect } from '../cluster/connect.ts';
 
 type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
 type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
@@ -195,7 +196,7 @@ class EmbeddedNode {
   /** Starts the rest of the node, and the service's handle. */
   async #connect<Jobs>(pool: Pool, state: State, pageSecret: PageSecret): Promise<Cluster<Jobs>> {
     const directory = this.#directory;
-    const [, { connect, RosterAdmin, noGuardian }, { directTransport }] = await loadRest(this.#code);
+    const [, { directTransport, noGuardian, RosterAdmin }] = await loadRest(this.#code);
     const direct = directTransport({ clock, entropy });
     const transport = this.#tap?.transportOf(direct) ?? direct;
     const { warn } = this.#serviceLog.hooks;
@@ -325,5 +326,5 @@ class EmbeddedNode {
 }
 
 function loadRest({ loadNode }: PoolCode) {
-  return Promise.all([loadNode(), import('@muster/coordinator'), import('@muster/rexi')]);
+  return Promise.all([loadNode(), import('./connection-code.ts')]);
 }

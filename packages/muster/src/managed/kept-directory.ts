@@ -5,6 +5,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { readdir, readFile, realpath, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ownerOf } from '@muster/worker';
 import { markedIn } from './marks.ts';
 import { absolute } from './settings.ts';
 
@@ -63,8 +64,6 @@ function storeOf(temporary: string): Promise<string | undefined> {
 
 /** Gives up silently, since the next node says who uses its directory. */
 async function whenLeft(dir: string, drainMs: number): Promise<void> {
-  // That module loads a whole node.
-  const { ownerOf } = await import('@muster/worker');
   for (let look = 0; look * 50 < shutdownMs + drainMs + beyondDrainMs; look += 1) {
     const pid = await ownerOf(dir);
     if (pid === undefined || (look >= maxPolls && !isEnding(dir, pid))) return;

@@ -11,6 +11,7 @@ import type { NodeOptions } from '../node/extensions.ts';
 import type { WorkerFlag } from '../node/bin/options.ts';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { checkLimits } from '@muster/worker';
 import type { SharedOptions } from './options.ts';
 
 /** The resolved options of an entry. An absent value leaves the choice to the node. */
@@ -163,8 +164,6 @@ async function laneFlags(lanes: NonNullable<Settings['lanes']>): Promise<string[
 
 /** @throws ClusterError `bad_options` */
 async function limitFlags(lane: string, limits: object): Promise<string[]> {
-  // That module loads a whole node.
-  const checkLimits: (limits: unknown, whose: string) => void = (await import('@muster/worker')).checkLimits;
   return Object.entries<number | undefined>({ ...limits }).flatMap(([name, most]) => {
     if (most !== undefined && most > Number.MAX_SAFE_INTEGER) return []; // Infinity means no limit.
     checkLimits({ [name]: most }, `The lane "${lane}"`);

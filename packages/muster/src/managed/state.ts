@@ -6,6 +6,7 @@ import type { NodeOptions } from '../node/extensions.ts';
 import { makeIgnoredDirectory } from '@muster/worker';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { ownerOf } from '@muster/worker';
 import type { Folder } from './default-folder.ts';
 import { keptDirectory, sharedSnapshots } from './kept-directory.ts';
 import type { Settings } from './settings.ts';
@@ -54,7 +55,7 @@ export async function expectNothingLeft(
 ): Promise<void> {
   // The state of earlier tests is of no use.
   if (folder === undefined || folder.isOfTest || !holdsState(folder.path)) return;
-  await (await import('@muster/worker')).expectMoved(folder.path, logs);
+  await (await import('@muster/actor/archive')).expectMoved(folder.path, logs);
 }
 
 /** @throws ClusterError `bad_options` for a wrong address, or without the driver */
@@ -111,8 +112,8 @@ function makeFolder(folder: string, count: number): Promise<string> {
   return sharedSnapshots(folder);
 }
 
-async function ownerIn(folder: string): Promise<number | undefined> {
-  return (await import('@muster/worker')).ownerOf(join(folder, nodeId));
+function ownerIn(folder: string): Promise<number | undefined> {
+  return ownerOf(join(folder, nodeId));
 }
 
 /** `option`: the one that names a database. */

@@ -24,7 +24,7 @@ const lateCodeMs = 1_000;
  */
 export async function extend(options: CoreOptions & NodeOptions, node: NodeParts): Promise<Extensions> {
   const actors = new ActorExtension({ ...node, places: options }, async (host) =>
-    (await import('../../../../features/actor/src/node/agent/open.ts')).openActors(options, host, node),
+    (await import('@muster/actor/agent')).openActors(options, host, node),
   );
   // A mistake in the options of such a store must stop the start.
   if (typeof options.snapshots === 'object') await actors.load();

@@ -10,9 +10,7 @@ export const loadModule: LoadModule = async (namespace, files) => {
     Object.values,
   );
   const hasActors = exports.some((exported) => hasMark(exported, actorMark));
-  const actors = hasActors
-    ? (await import('../../../../features/actor/src/node/executor/definitions.ts')).actorDefinitions
-    : undefined;
+  const actors = hasActors ? (await import('@muster/actor/executor')).actorDefinitions : undefined;
   return extendedJobs(namespace, files, actors);
 };
 

@@ -1,6 +1,3 @@
-/** A reference to an object in the arguments or results of a script. */
-export { ObjectRef } from '@muster/store';
-
 // The parts of a node around its agent.
 export { laneIntensity, laneRules, LaneWatch } from '../node/lanes/lane-watch.ts';
 

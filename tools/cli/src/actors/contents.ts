@@ -52,7 +52,7 @@ export const show: Action = {
     const [actor = ''] = args.words;
     if (actor.indexOf('/') < 1) throw badUsage('Name one actor, as in muster actors show account/ada.');
     return withSource(args, async (source) => {
-      const { explain } = await import('@muster/worker');
+      const { explain } = await import('@muster/actor/archive');
       const whole = { depth: null, breakLength: Infinity, compact: true, maxArrayLength: null, maxStringLength: null };
       for (const line of explain(await existing(source, actor)))
         terminal.out(`${line.is}${'value' in line ? ` ${printable(inspect(line.value, whole))}` : ''}\n`);
@@ -66,7 +66,7 @@ export const failed: Action = {
   flags: [...ofSources, 'json'],
   run: (args, terminal) =>
     withSource(args, async (source) => {
-      const { explain } = await import('@muster/worker');
+      const { explain } = await import('@muster/actor/archive');
       const all: FailedMessage[] = [];
       for await (const actor of namesOf(source, args.words, terminal))
         for (const { is, value } of explain(await source.read(actor))) {
@@ -126,7 +126,7 @@ export const discard: Action = {
   flags: ofNodes,
   async run(args, terminal) {
     const { actor, number: done } = chosenBy(args.words);
-    const { entriesOf, explain } = await import('@muster/worker');
+    const { entriesOf, explain } = await import('@muster/actor/archive');
     await using cluster = await clusterOf(args);
     const count = await resolveFailed(cluster, actor, { do: 'discard', number: done });
     if (count > 0 || done === undefined) {
@@ -287,7 +287,7 @@ async function withSource(args: Arguments, work: (source: Source) => Promise<voi
   if ((args.logs === undefined) === (locatedAtAnyCopy(args).nodes === undefined))
     throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
   if (args.logs !== undefined) return withStore(args, 'read', work);
-  const { entriesOf } = await import('@muster/worker');
+  const { entriesOf } = await import('@muster/actor/archive');
   await using cluster = await clusterOf(args);
   await work({
     async *names(kind) {
@@ -309,7 +309,7 @@ async function withStore(
   work: (stored: StoredActors) => Promise<void>,
 ): Promise<0> {
   const word = needed(args, 'logs');
-  const { StoredActors } = await import('@muster/worker');
+  const { StoredActors } = await import('@muster/actor/archive');
   try {
     const store = await openStore(word, use === 'read');
     try {

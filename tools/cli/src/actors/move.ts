@@ -8,6 +8,7 @@ import { isStoreFile, readStoreFile } from '@muster/store';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { movePageSecret, nodesIn, sharedSnapshots } from 'muster/internal';
+import { ownerOf } from '@muster/worker';
 import type { Action } from './action.ts';
 
 /** `muster actors move`: moves the logs of actors to another store. */
@@ -15,7 +16,7 @@ export const move: Action = {
   words: 'FROM... TO',
   says: 'moves the logs of stopped nodes, or the dataDir of a stopped service, to another store',
   async run({ words }, terminal) {
-    const { moveLogs, moveSnapshots } = await import('@muster/worker');
+    const { moveLogs, moveSnapshots } = await import('@muster/actor/archive');
     const [from, to = ''] = [words.slice(0, -1), words.at(-1)];
     const services = from.filter((word) => existsSync(join(word, 'n1')) && !existsSync(join(word, 'logs.mdb')));
     const sources = await Promise.all(from.map(async (word) => (services.includes(word) ? logsOfService(word) : word)));
@@ -78,6 +79,6 @@ async function logsOfService(dataDir: string): Promise<string[]> {
 
 /** A node opens its logs only when it needs them. */
 async function expectStopped(dataDir: string, named: string): Promise<void> {
-  const pid = await (await import('@muster/worker')).ownerOf(dataDir);
+  const pid = await ownerOf(dataDir);
   if (pid !== undefined) throw badUsage(`The node of ${named} runs as process ${pid}. Stop it first.`);
 }

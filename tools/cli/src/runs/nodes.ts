@@ -12,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Terminal } from '../command.ts';
 import { clusterOf, followStoredMap, serviceFlags } from '../looking.ts';
 import { InProcessNodes, inScratch, Lifecycle, nodeLog, settingsOf } from 'muster/internal';
+import { ownerOf } from '@muster/worker';
 
 /** The flags that say where the runs are. */
 export const nodeFlags = {
@@ -212,11 +213,6 @@ function find(dir: string, pid: number | undefined): Found | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** The process whose node has the directory. Only commands with a node on this machine load the code of nodes. */
-async function ownerOf(dataDir: string): Promise<number | undefined> {
-  return (await import('@muster/worker')).ownerOf(dataDir);
 }
 
 function nodeIn(dir: string): string {

@@ -27,6 +27,7 @@ import type {
 import { existsSync, realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
+import { importModule } from '@muster/worker';
 import { command, type Terminal } from '../command.ts';
 import { located } from '../whereabouts.ts';
 import { nodeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
@@ -270,7 +271,6 @@ async function definitionIn(
   wanted: string | undefined,
 ): Promise<{ readonly name: string; readonly definition: RunDefinition }> {
   const { runsIn } = await import('@muster/workflow');
-  const { importModule } = await import('@muster/worker');
   let module: object;
   try {
     module = await importModule(pathToFileURL(path).href);

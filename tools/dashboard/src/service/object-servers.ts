@@ -1,4 +1,5 @@
 import type { ObjectServerCoreStats } from '@muster/store';
+import { openStores } from '@muster/store';
 import type { ObjectServerInfo } from '../wire/answers.ts';
 
 interface WithStats {
@@ -10,7 +11,6 @@ const answerMs = 2_000;
 
 /** The object servers behind the named stores of this process. */
 export async function objectServers(): Promise<ObjectServerInfo[]> {
-  const { openStores } = await import('@muster/store');
   const found = (await openStores()).flatMap(({ name, connector }) =>
     hasStats(connector) ? [{ store: name, connector }] : [],
   );

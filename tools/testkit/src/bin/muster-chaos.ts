@@ -16,7 +16,7 @@ import { rulesLookedAt } from '../chaos/runs/history.ts';
 import type { Scenario } from '../chaos/runs/scenario.ts';
 import { lacking } from '../chaos/runs/needs.ts';
 import { scenarios, skipped } from '../chaos/runs/table.ts';
-import { workerIn } from '../chaos/week/site.ts';
+import { entryIn } from '../chaos/week/site.ts';
 import { steps } from '../chaos/week/steps.ts';
 import { orRefuse, say, wholeNumber } from './command.ts';
 
@@ -95,8 +95,8 @@ function weekOrder(from: readonly Scenario[]): WeekRequest {
     throw badUsage(`--${ofWeeks[0]} needs --scenario week, week-postgres or both.`);
   const unknown = given.steps?.find((name) => !Object.hasOwn(steps, name));
   if (unknown !== undefined) throw badUsage(`Unknown step "${unknown}" (see --help).`);
-  if (given.from !== undefined && !existsSync(workerIn(given.from)))
-    throw badUsage(`--from must name a built checkout of Muster; there is no ${workerIn(given.from)}.`);
+  if (given.from !== undefined && entryIn(given.from, '@muster/testkit/chaos') === undefined)
+    throw badUsage(`--from must name a built checkout of Muster; ${given.from} is none.`);
   return { say, steps: given.steps, from: given.from };
 }
 

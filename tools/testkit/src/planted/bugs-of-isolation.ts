@@ -1,9 +1,10 @@
+import { ActorCore } from '@muster/actor/testing';
 import { CallerContext } from '@muster/base';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, override, swap } from './breaking.ts';
 
-const { ActorCore, Lane, KillPolicy, FairJobQueue } = worker;
+const { Lane, KillPolicy, FairJobQueue } = worker;
 
 /** Bugs that let one job harm another one. */
 export const bugsOfIsolation: readonly Planted[] = [

@@ -1,10 +1,8 @@
-import { internals as coordinator } from '@muster/coordinator/testing';
+import { Journal, Rosters } from '@muster/actor/testing';
 import { MemoryBackend, readRecord } from '@muster/log';
-import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, override, swap } from './breaking.ts';
 
-const { Rosters } = coordinator;
 const showsIn = { scenario: 'bank' } as const;
 
 /** The search for a log ignores the nodes that are in doubt for this reason. */
@@ -34,13 +32,13 @@ export const bugsOfLogs: readonly Planted[] = [
   {
     name: 'reply-before-the-log',
     breaks: 'A durable actor replies only after the log has stored all its earlier records.',
-    plant: () => fix(internals.Journal.prototype, 'isSaved', () => true),
+    plant: () => fix(Journal.prototype, 'isSaved', () => true),
   },
   {
     name: 'call-before-the-log',
     breaks: 'A request of a durable actor leaves only after the log has stored all its earlier records.',
     showsIn,
-    plant: () => swap(internals.Journal.prototype, 'whenOwned', () => (run) => run()),
+    plant: () => swap(Journal.prototype, 'whenOwned', () => (run) => run()),
   },
   {
     name: 'unlisted-node-has-no-logs',

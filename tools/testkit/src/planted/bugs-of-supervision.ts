@@ -1,9 +1,10 @@
+import { Activation, ActorCore, Mailbox, Watchers } from '@muster/actor/testing';
 import { Agent } from 'muster/internal';
 import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { all, fix, override, swap } from './breaking.ts';
 
-const { ActorCore, Activation, Intensity, LaneWatch, Mailbox, SupervisorCore, Watchers } = internals;
+const { Intensity, LaneWatch, SupervisorCore } = internals;
 
 /** Bugs in restarts, and in the order in which things stop. */
 export const bugsOfSupervision: readonly Planted[] = [

@@ -1,6 +1,6 @@
 import { storeCodec } from '@muster/store';
 import type { Script, ScriptCall, Step } from '../scripted/script.ts';
-import { ObjectRef } from '@muster/worker/testing';
+import { ObjectRef } from '@muster/store';
 
 const codec = storeCodec({ encode: () => undefined, decode: (key) => key });
 

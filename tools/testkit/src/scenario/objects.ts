@@ -1,4 +1,4 @@
-import type { ObjectRef } from '@muster/worker/testing';
+import type { ObjectRef } from '@muster/store';
 import { contentOf } from './object-jobs.ts';
 import { Caller } from './request.ts';
 import { stored } from './stored.ts';

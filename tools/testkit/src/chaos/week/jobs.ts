@@ -1,4 +1,4 @@
-// The jobs of the week-long test. A copy of this file also runs on earlier builds, so it imports only what those have.
+// The jobs of the week-long test. Nodes of an earlier build run that build's version of this file, so the names and results stay.
 import { checkpoint } from '@muster/workflow/jobs';
 import { queue } from '@muster/queue';
 import { actor } from '@muster/actor';

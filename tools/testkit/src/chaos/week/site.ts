@@ -1,11 +1,12 @@
 import { replaceUnflushed } from '@muster/base/files';
 import { defaults, type TlsOptions } from '@muster/rexi';
 import { execFile } from 'node:child_process';
-import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { orUndefined } from '@muster/base';
 import { ChaosError } from '../chaos-error.ts';
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import { workerCommand } from '../lab/node-process.ts';
@@ -137,18 +138,24 @@ export class WeekCluster {
 
   #install(number: number, from: string | undefined): Release {
     const dir = join(this.lab.dir, `release-${number}`);
-    const [file, copy] = [join(dir, 'jobs.mjs'), join(dir, 'copy.mjs')];
+    const file = join(dir, 'jobs.mjs');
     mkdirSync(dir);
-    const modules = from === undefined ? [jobs, sendingJobs] : [pathToFileURL(copy)];
-    const lines = modules.map((module) => `export * from ${JSON.stringify(module)};\n`);
-    writeFileSync(file, `${lines.join('')}export async function onlyIn${number}() {}\n`);
-    if (from === undefined) return { jobs: file, command: workerCommand() };
-    copyFileSync(jobs, copy);
-    symlinkSync(resolve(from, 'node_modules'), join(dir, 'node_modules'));
-    return { jobs: file, command: workerIn(from) };
+    const testkit = from && entryIn(from, '@muster/testkit/chaos');
+    const modules = testkit ? [new URL('week/jobs.js', pathToFileURL(testkit))] : [jobs, sendingJobs];
+    const lines = modules.map(
+      (module) => `export * from ${JSON.stringify(module)};
+`,
+    );
+    writeFileSync(
+      file,
+      `${lines.join('')}export async function onlyIn${number}() {}
+`,
+    );
+    return { jobs: file, command: (from && entryIn(from, 'muster/muster-worker')) || workerCommand() };
   }
 }
 
-export function workerIn(checkout: string): string {
-  return resolve(checkout, 'lib/muster/node/bin/muster-worker.js');
+/** Where a built checkout of Muster has one of its entries. Undefined: it is none. */
+export function entryIn(checkout: string, id: string): string | undefined {
+  return orUndefined(() => createRequire(resolve(checkout, 'test/package.json')).resolve(id));
 }
