@@ -2,7 +2,7 @@
 import { Coverage } from './coverage.ts';
 import { getHeapStatistics } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
-import { LongRun } from '../../packages/rexi/src/testing/life.ts';
+import { LongRun } from '../../packages/rexi/src/testing/long-run.ts';
 import { mutate } from './mutate.ts';
 import type { Order, Report } from './supervise.ts';
 import { links } from './targets/links.ts';

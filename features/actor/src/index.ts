@@ -3,7 +3,7 @@ export { ClusterActors } from './client/cluster-actors.ts';
 export type { ActorLink, LinkDown } from './client/link.ts';
 export type { ActorDown, ActorMonitor } from './client/monitor.ts';
 export { checkActorOptions } from './client/placement/actor-place.ts';
-export { RosterAdmin, logMovesOf, rostersOf, snapshotMovesOf } from './client/placement/log-keepers.ts';
+export { RosterAdmin, logMovesOf, rostersOf, snapshotMovesOf } from './client/placement/roster-admin.ts';
 export { subscribe } from './client/subscription.ts';
 export type { ActorHandle, ActorKinds, ActorOf, PlainActor, TypedActor } from './client/typed-actor.ts';
 export { WakeUps } from './client/wake-ups.ts';

@@ -8,7 +8,7 @@ import { asideWarning, BatchError, reasonOf } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { boundsIn } from './options.ts';
-import { rowMetrics } from './row-figures.ts';
+import { rowMetrics } from './row-metrics.ts';
 import type { Remaining } from './seen-rows.ts';
 import { handedOut, isOptions, originOf, rowsIn, runsFrom, type Holder, type SomeRows } from './some-rows.ts';
 import type { StorageManager } from './storage/storage-manager.ts';

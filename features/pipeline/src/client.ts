@@ -37,7 +37,7 @@ import { Stage, type StageCounts, type StageWork } from './stage.ts';
 import { readSetAside, readStatus, readWhole, retrySetAside } from './status.ts';
 import { handedOut, mustNameRows, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
 import { Room } from './room.ts';
-import { rowMetrics } from './row-figures.ts';
+import { rowMetrics } from './row-metrics.ts';
 import { openStorage, type StorageConfig } from './storage/open-storage.ts';
 import { StorageManager } from './storage/storage-manager.ts';
 

@@ -13,7 +13,7 @@ import { dispatch, StreamConsumer, StreamProducer, type StreamEvent } from './in
 import { MemoryEvents } from './memory/memory-events.ts';
 import { Attempts } from './nats/attempts.ts';
 import { jetStream } from './nats/index.ts';
-import { ackWait, TopicLayout } from './nats/places.ts';
+import { ackWait, TopicLayout } from './nats/topic-layout.ts';
 import { redisStreams } from './redis/index.ts';
 import { acknowledge, bytesOf, messages, take } from './testing/messages.ts';
 

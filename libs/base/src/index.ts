@@ -37,7 +37,7 @@ export {
 export type { Rule, Rules } from './rules.ts';
 export type { Clock, Entropy, Keys, Timer } from './seams.ts';
 export { SerialMap } from './serial-map.ts';
-export { Semaphore } from './slots.ts';
+export { Semaphore } from './semaphore.ts';
 export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';
 export {
   activeContext,
@@ -53,7 +53,7 @@ export {
   untracedServer,
 } from './tracing.ts';
 export type { Carrier, TraceContext } from './tracing.ts';
-export { ShortLivedMap } from './turnover-map.ts';
+export { ShortLivedMap } from './short-lived-map.ts';
 export { asBuffer, orUndefined, survivesJson } from './values.ts';
 export { isDoneWithin, untilAborted, within } from './wait.ts';
 export { messageOf, warn } from './warn.ts';

@@ -1,4 +1,4 @@
-import { ShortLivedMap } from './turnover-map.ts';
+import { ShortLivedMap } from './short-lived-map.ts';
 
 /** Maximum length of the list, and of a gap in it. */
 const maxListed = 512;

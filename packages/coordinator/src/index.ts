@@ -63,8 +63,8 @@ export type { Answers, JobSelection, KillOutcome, NodeAnswer, NodeFailure, Selec
 export type { OperateOptions, OperatingRole } from './operator/options.ts';
 
 // For the runner of queues.
-export { DirectCasts, warnWithoutMap } from './children/errand.ts';
-export type { DirectCastEnd } from './children/errand.ts';
+export { DirectCasts, warnWithoutMap } from './children/direct-cast.ts';
+export type { DirectCastEnd } from './children/direct-cast.ts';
 
 // For the dashboard.
 export { noGuardian } from './guardian/no-guardian.ts';
@@ -72,12 +72,12 @@ export { observerOf, shutdownOf } from './operator/observer-of.ts';
 
 // For simulations, which put another guardian behind the same pipe.
 export type { FromGuardian, ToGuardian } from './guardian/pipe.ts';
-export type { GuardianEvents, GuardianProcess } from './guardian/guardianship.ts';
+export type { GuardianEvents, GuardianProcess } from './guardian/guardian-supervisor.ts';
 
 // The parts from which `muster` assembles a cluster handle, and actors their requests.
 export { Children } from './children/children.ts';
 export type { ChildrenOptions } from './children/children.ts';
-export { coordinatorOf } from './children/errand.ts';
+export { coordinatorOf } from './children/direct-cast.ts';
 export { checkName, checkRequest } from './contract/check-options.ts';
 export type { ByKey, GroupStreamOptions } from './contract/options.ts';
 export type { GroupStream } from './contract/results.ts';

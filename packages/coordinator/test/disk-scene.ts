@@ -4,7 +4,7 @@ import { actor } from '../../../features/actor/src/node/define/actor.ts';
 import type { MemoryNode } from '../../../tools/testkit/src/scripted/memory-node.ts';
 import { NodeDisk } from '../../../tools/testkit/src/scripted/node-disk.ts';
 import { onTestFinished } from 'vitest';
-import { RosterAdmin } from '../../../features/actor/src/client/placement/log-keepers.ts';
+import { RosterAdmin } from '../../../features/actor/src/client/placement/roster-admin.ts';
 import type { Cluster } from '../../muster/src/cluster/cluster.ts';
 import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import { told } from './durable-scene.ts';

@@ -161,7 +161,7 @@ export { resume } from './channel/resume.ts';
 export type { ResumeAnswer } from './channel/resume.ts';
 
 export { BatchWriter } from './value/batch-writer.ts';
-export { isShortAscii, StringCache, writeAscii } from './value/fast/known-texts.ts';
+export { isShortAscii, StringCache, writeAscii } from './value/fast/string-cache.ts';
 export { isLoadingNativeStrings } from './value/native-strings.ts';
 export { withConversion } from './value/conversion.ts';
 export { ValueCodec } from './value/value-codec.ts';
@@ -221,6 +221,6 @@ export { isFoundBy } from './failure-search.ts';
 export { failureCodes, verdictOf } from './verdict.ts';
 export type { AttemptEnd } from './verdict.ts';
 export type { Delivery, Receipt, SubscriptionPosition, SubscriptionRow, WakeArgs } from './parts/actor-mail.ts';
-export { featuresOfKinds, firstQuestions } from './own-actors.ts';
-export { movingMark } from './snapshot-orders.ts';
-export type { SnapshotAnswer, SnapshotCommand, SnapshotPiece, SnapshotState } from './snapshot-orders.ts';
+export { featuresOfKinds, firstQuestions } from './builtin-actors.ts';
+export { movingMark } from './snapshot-commands.ts';
+export type { SnapshotAnswer, SnapshotCommand, SnapshotPiece, SnapshotState } from './snapshot-commands.ts';

@@ -18,7 +18,7 @@ export { resolveRefs, swapRefs } from './lazy/swap.ts';
 export { UnresolvedRefs } from './lazy/unresolved.ts';
 export { Owners } from './owned/owners.ts';
 export { holdTokenHook, isHoldToken, lookingHook } from './owned/arrived.ts';
-export { TransferPin, forOneJob } from './owned/escort.ts';
+export { TransferPin, forOneJob } from './owned/transfer-pin.ts';
 export { pinOf, forwardHolds, handOver, repack, repeatable, takeBack } from './owned/handover.ts';
 export type { Owned, BorrowOptions, OwnOptions } from './owned/owned.ts';
 export type { Borrowed } from './owned/borrowed.ts';
@@ -57,14 +57,14 @@ export type { StorageEngine } from './connectors/storage-engine.ts';
 // The object server: owners, borrowers, leases and futures.
 export { ServerConnector } from './server/server-connector.ts';
 export type { HoldOptions, KeepOptions } from './server/server-connector.ts';
-export type { ObjectServerCoreStats } from './server/keeper.ts';
-export type { WhenFull } from './server/room.ts';
+export type { ObjectServerCoreStats } from './server/object-server-core.ts';
+export type { WhenFull } from './server/memory-evictor.ts';
 
 // For nodes that hold objects.
 export { IdSource } from './id-source.ts';
 export { objectOverhead, ObjectTable } from './objects/object-table.ts';
 export type { Dropped, Found, ObjectOwner } from './objects/object-table.ts';
-export { passingSole, FinalizedRefs } from './objects/sole-refs.ts';
+export { passingSole, FinalizedRefs } from './objects/finalized-refs.ts';
 export { ObjectService } from './objects/object-service.ts';
 export {
   atService,

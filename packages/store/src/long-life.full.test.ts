@@ -5,7 +5,7 @@ import { describe, it } from 'vitest';
 import { MemoryConnector } from './connectors/memory.ts';
 import { IdSource } from './id-source.ts';
 import { referencesIn, storeCodec } from './serial/store-codec.ts';
-import { Batch, readMessages } from './server/line-codec.ts';
+import { Batch, readMessages } from './server/channel-codec.ts';
 import { RingReader, RingWriter, ringsOf } from './server/ring.ts';
 import { Store } from './store.ts';
 import { accessTo } from '../test/shared-bytes.ts';

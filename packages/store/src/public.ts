@@ -37,7 +37,7 @@ export type { BorrowOptions, Owned, OwnOptions } from './owned/owned.ts';
 export type { FollowOptions, Topic, TopicOptions } from './owned/topic.ts';
 export type { Algorithm, CompressOptions } from './serial/compress.ts';
 export type { Serializer } from './serial/serializers.ts';
-export type { WhenFull } from './server/room.ts';
+export type { WhenFull } from './server/memory-evictor.ts';
 export type { HoldOptions, KeepOptions } from './server/server-connector.ts';
 export type { OpenStoreOptions, StoreConfig } from './store-registry.ts';
 export type { GetOptions } from './store.ts';

@@ -14,7 +14,7 @@ import { checkCompress, compressed, expanded, type CompressOptions } from './ser
 import { NewerFormat } from './serial/form.ts';
 import { sealed, unsealed } from './serial/sealed.ts';
 import { storeCodec } from './serial/store-codec.ts';
-import { StoreMetricsSource } from './store-figures.ts';
+import { StoreMetricsSource } from './store-metrics-source.ts';
 import { bounded, SingleFlight } from './single-flight.ts';
 import { routed, storePrefix } from './store-names.ts';
 

@@ -47,7 +47,7 @@ export { JobEvents } from './node/jobs/job-events.ts';
 export { isHandedOver } from './node/jobs/job.ts';
 export type { Gate, Job, JobHost, JobKind, Reason } from './node/jobs/job.ts';
 export { Jobs } from './node/jobs/jobs.ts';
-export { blockWatch, blockedLoop, killExecutor, lingerTime, lingered } from './node/jobs/stopping.ts';
+export { blockWatch, blockedLoop, killExecutor, lingerTime, lingered } from './node/jobs/kill-policy.ts';
 export { drained } from './node/jobs/termination.ts';
 export { ofOption } from './node/options.ts';
 export type { BaseNodeOptions, CoreOptions, RunnerChild } from './node/options.ts';

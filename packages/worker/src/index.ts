@@ -12,7 +12,7 @@ export { Locals } from './executor/locals.ts';
 export { makeIgnoredDirectory } from './contract/ignored-directory.ts';
 
 // For processes that start nodes as their children.
-export { ownerOf } from './pool/life.ts';
+export { ownerOf } from './pool/incarnation.ts';
 export { hasPreloads, inheritedFlags, sortFlags, wordsOf } from './pool/node-flags.ts';
 export { checkReuse } from './contract/reuse.ts';
 export type { ReuseOptions } from './contract/reuse.ts';
@@ -46,7 +46,7 @@ export { InlineExecutor } from './inline/inline-executor.ts';
 export { WithInline } from './inline/with-inline.ts';
 export { noLog } from './log/log.ts';
 export type { AskOperation } from './nested/child-call.ts';
-export { joinAsk, splitAsk } from './nested/pieces.ts';
+export { joinAsk, splitAsk } from './nested/chunks.ts';
 export type { Labels } from './node/labels.ts';
 export type { Shell } from './node/requests/requested-node.ts';
 export type { HoldingsStore } from './node/shards/holdings-file.ts';
@@ -76,8 +76,8 @@ export { describeSystem } from './node/system.ts';
 export { NodeTree } from './node/tree.ts';
 export type { NodeParts } from './node/tree.ts';
 export type { ActorSuspension, ServiceOptions } from './pool/launcher.ts';
-export { beginIncarnation, residentOf } from './pool/life.ts';
-export type { LocalNodes } from './pool/neighbours.ts';
+export { beginIncarnation, residentOf } from './pool/incarnation.ts';
+export type { LocalNodes } from './pool/cpu-shares.ts';
 export { poolSettings } from './pool/pool-options.ts';
 export type { PoolOptions } from './pool/pool-options.ts';
 export { startPool } from './pool/pool.ts';

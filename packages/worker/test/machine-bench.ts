@@ -1,10 +1,10 @@
 import { virtualClock } from '@muster/base/testing';
 import type { VirtualClock } from '@muster/base/testing';
 import type { Executor, Usage } from '../src/contract/executor.ts';
-import { CpuShares } from '../src/pool/neighbours.ts';
+import { CpuShares } from '../src/pool/cpu-shares.ts';
 import { Pool } from '../src/pool/pool.ts';
 import type { PoolSettings } from '../src/pool/pool-options.ts';
-import type { ExecutorListener, PooledExecutor } from '../src/pool/pool-slot.ts';
+import type { ExecutorListener, PooledExecutor } from '../src/pool/pool-entry.ts';
 
 /** What a job does, in this order. Times are milliseconds. */
 export interface Work {

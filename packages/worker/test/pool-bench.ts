@@ -4,7 +4,7 @@ import type { VirtualClock } from '@muster/base/testing';
 import type { Isolation, JobEntry, SpawnLimits, Usage, ExecutorRequest } from '../src/contract/executor.ts';
 import { Pool } from '../src/pool/pool.ts';
 import type { PoolSettings } from '../src/pool/pool-options.ts';
-import type { ExecutorListener, ExecutorSource, PooledExecutor } from '../src/pool/pool-slot.ts';
+import type { ExecutorListener, ExecutorSource, PooledExecutor } from '../src/pool/pool-entry.ts';
 
 /** How the processes of a bench behave. Times are milliseconds; Infinity: never. */
 export interface Habits {

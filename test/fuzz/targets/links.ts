@@ -7,7 +7,7 @@ import { anyMessage } from '../../../packages/rexi/test/spoken.ts';
 import { FrameReader, writeClose } from '../../../packages/rexi/src/transport/plain-frame.ts';
 import { WsReader } from '../../../packages/rexi/src/transport/fast/ws-reader.ts';
 import type { ServerCall } from '../../../packages/store/src/server/calls.ts';
-import { Batch, readMessages } from '../../../packages/store/src/server/line-codec.ts';
+import { Batch, readMessages } from '../../../packages/store/src/server/channel-codec.ts';
 import {
   decodeAnswer,
   decodeCall,
@@ -15,7 +15,7 @@ import {
   encodeCall,
   encodeError,
 } from '../../../packages/store/src/server/wire.ts';
-import { joinAsk, splitAsk } from '../../../packages/worker/src/nested/pieces.ts';
+import { joinAsk, splitAsk } from '../../../packages/worker/src/nested/chunks.ts';
 import { announced } from '../../../packages/worker/src/wire/messages.ts';
 import { Inbox, InvalidFrame } from '../../../packages/worker/src/wire/inbox.ts';
 import type { MessageCodec } from '../../../packages/worker/src/wire/message-codec.ts';

@@ -14,7 +14,7 @@ import {
 import { anyValue } from '../../../packages/rexi/test/arbitraries.ts';
 import { Malformed, naiveDecode, naiveParse } from '../../../packages/rexi/test/naive-decoder.ts';
 import { readAddress } from '../../../features/actor/src/node/agent/address.ts';
-import { readExit } from '../../../features/actor/src/node/define/orders.ts';
+import { readExit } from '../../../features/actor/src/node/define/commands.ts';
 import { attempt, rejected, same, samples, type Targets } from '../target.ts';
 
 /** One codec for the whole run, because its tables are under test too. */

@@ -28,7 +28,7 @@ import { watch } from './watch.ts';
 //
 //   main            finds the command, prints its help, and turns its error into an exit code
 //   command.ts      reads the line with the command's table of flags. To add a flag, add a row to `flags` in the command's file
-//   verbs.ts        finds the subcommand of a command that has several, and checks its arguments. A flag for only some verbs also goes into their `flags`
+//   subcommands.ts        finds the subcommand of a command that has several, and checks its arguments. A flag for only some verbs also goes into their `flags`
 //   looking.ts      has the flags that commands share to reach nodes, and connects with them
 //   whereabouts.ts  finds the nodes and the secret that the line leaves out
 //

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { importModule } from '@muster/worker';
 import { openStores, StoreError } from '@muster/store';
 import { command, jsonFlag, printSaid, type Terminal } from './command.ts';
-import { Subcommands, type Subcommand } from './verbs.ts';
+import { Subcommands, type Subcommand } from './subcommands.ts';
 
 const flags = {
   ...group('Broker (one of the first three)', {

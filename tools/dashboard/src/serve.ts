@@ -7,7 +7,7 @@ import { badOptions, checkOptions, systemClock } from '@muster/base';
 import { aListOfHosts, dashboard } from './dashboard.ts';
 import { foreignHost, isOwnHost } from './http/same-origin.ts';
 import { send, sendFailure } from './http/serve-node.ts';
-import { LoginGuard } from './login/gate.ts';
+import { LoginGuard } from './login/login-guard.ts';
 import { Logins } from './login/logins.ts';
 import { TokenGate } from './login/token-gate.ts';
 import type { DashboardOptions } from './options.ts';

@@ -5,7 +5,7 @@ import { jobsOf } from '../../../../packages/coordinator/test/in-process.ts';
 import { up } from '../../../../packages/coordinator/test/up.ts';
 import type { RequestTarget } from '../../../../packages/coordinator/src/request/request-spec.ts';
 import { ClusterActors } from './cluster-actors.ts';
-import { ActorLocationCache } from './placement/homes.ts';
+import { ActorLocationCache } from './placement/actor-location-cache.ts';
 import type { PlainActor } from './typed-actor.ts';
 
 interface Asked {

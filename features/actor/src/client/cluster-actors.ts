@@ -7,8 +7,8 @@ import type { ActorCallOptions, ActorName, ActorStreamOptions, RequestTarget, Ro
 import type { ActorHost } from './placement/actor-place.ts';
 import { keysOf } from './placement/actor-keys.ts';
 import { actorPart, checkActorName, formerHomes, hasKind, homeOf, mayRun, withKey } from './placement/actor-place.ts';
-import { LogLocator } from './placement/holders.ts';
-import { ActorLocationCache } from './placement/homes.ts';
+import { LogLocator } from './placement/log-locator.ts';
+import { ActorLocationCache } from './placement/actor-location-cache.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
 import { linkOf } from './link.ts';
 import type { LogAnswer } from './placement/log-answer.ts';

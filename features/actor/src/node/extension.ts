@@ -22,7 +22,7 @@ import {
 } from '@muster/worker/extension';
 import type { ActorsHost } from './agent/actors-options.ts';
 import type { Actors } from './agent/actors.ts';
-import { commandEntry } from './define/orders.ts';
+import { commandEntry } from './define/commands.ts';
 import { type LazyActors, Messages } from './messages.ts';
 
 const logged: EventTexts = new Map([

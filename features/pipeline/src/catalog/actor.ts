@@ -2,7 +2,7 @@ import { onAbort, systemClock, wallClock } from '@muster/base';
 import { ownActor } from '@muster/actor/builtin';
 import type { Actor, ActorContext, MessageContext } from '@muster/actor';
 import { Catalog, type LoggedCall } from './catalog.ts';
-import { hideCatalog, showCatalog } from './catalog-figures.ts';
+import { hideCatalog, showCatalog } from './catalog-metrics.ts';
 import { CatalogServer, type Record } from './catalog-server.ts';
 import type { OpOutcome, Change } from './ops.ts';
 import { restoreInto, snapshotOf, type StoredCatalog } from './snapshot.ts';

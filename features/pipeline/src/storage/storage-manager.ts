@@ -17,7 +17,7 @@ import { layoutOf, mustBeSame, placesOf, placesWithout, unpacked, type Packed } 
 import { moveAll, settle, type Mover } from './settle.ts';
 import { absenceBehind, SpreadBlocks } from './spread-blocks.ts';
 import { ChangedRows } from './changed-rows.ts';
-import { rowMetrics } from '../row-figures.ts';
+import { rowMetrics } from '../row-metrics.ts';
 import { handedOut } from '../some-rows.ts';
 import { readWhole } from '../status.ts';
 

@@ -13,7 +13,7 @@ import type { Fact } from '../state/facts.ts';
 import { restoreInto, snapshotOf, type Snapshot } from '../state/snapshot.ts';
 import { Table } from '../state/table.ts';
 import { settingsOf, type QueueOptions } from './declaration.ts';
-import { QueueActivation, type ActorContext, type Declared } from './life.ts';
+import { QueueActivation, type ActorContext, type Declared } from './activation.ts';
 
 /** A queue, exported from a jobs module. `cluster.queue(NAME)` reaches it. */
 export interface QueueDeclaration {

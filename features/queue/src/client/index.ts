@@ -1,5 +1,5 @@
 // For coordinators and executors, which make the handles. It is small, since each of them loads it.
 export { Queues, queuesAt } from './queues.ts';
 export type { Queue, QueuedJob, QueueHandleOptions } from './queue.ts';
-export { overviewOf } from './glance.ts';
-export type { QueueOverview, SeenJob } from './glance.ts';
+export { overviewOf } from './overview.ts';
+export type { QueueOverview, SeenJob } from './overview.ts';

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { lacksPgBouncer, sql, startPgBouncer, startPostgres } from '@muster/rigs/postgres';
 import { newFolder, type TestServer } from '@muster/rigs/servers';
 import type { QueueOptions } from '../actor/declaration.ts';
-import type { ActorContext } from '../actor/life.ts';
+import type { ActorContext } from '../actor/activation.ts';
 import { queue } from '../actor/queue.ts';
 import type { Queue } from '../client/queue.ts';
 import { Queues } from '../client/queues.ts';

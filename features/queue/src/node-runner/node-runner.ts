@@ -3,7 +3,7 @@ import type { ConnectOptions, DirectCastEnd, DiscoveryInfo, NodeInfo, ShardMap }
 import type { PlainActor } from '@muster/actor';
 import { DirectCasts } from '@muster/coordinator';
 import { RosterAdmin } from '@muster/actor';
-import { overviewOf } from '../client/glance.ts';
+import { overviewOf } from '../client/overview.ts';
 import { queuesAt } from '../client/queues.ts';
 import type { Outcome } from '../protocol.ts';
 import type { RunnerPort } from '../runner/runner.ts';
@@ -13,7 +13,7 @@ import { Renames } from '../runner/renames.ts';
 import { Runner } from '../runner/runner.ts';
 import type { FromRunner, QueueRequest, QueueTrouble, RunnerSetup, ToRunner } from '@muster/rexi';
 import { Keyring, queuedPart, surelyDeadAfter, workHandler } from '@muster/rexi';
-import { DuplicateQueues } from './doubles.ts';
+import { DuplicateQueues } from './duplicate-queues.ts';
 import { doubtOf, isUnheard, nodesOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
 

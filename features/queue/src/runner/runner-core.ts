@@ -1,7 +1,7 @@
 import { backoffDelay } from '@muster/base';
 import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
-import { PrefetchedJobs } from './ahead.ts';
+import { PrefetchedJobs } from './prefetched-jobs.ts';
 import { refusedMs } from './outcomes.ts';
 
 export type RunnerEffect =

@@ -3,7 +3,7 @@ import { inlineBytes, messageBytes } from '../protocol.ts';
 import type { AddAnswer, AddMessage, AttemptError, Ended, JobState, NewJob, Outcome, Refusal } from '../protocol.ts';
 import type { Fact, Finished } from './facts.ts';
 import { bytesOf, isDelayed, isTimed, isTimedByCrash, historyOf, type Job } from './job.ts';
-import { ReadyQueue } from './lineup.ts';
+import { ReadyQueue } from './ready-queue.ts';
 import { Scheduler } from './scheduler.ts';
 import type { Keeping, Settings } from './settings.ts';
 import type { JobList, Table } from './table.ts';

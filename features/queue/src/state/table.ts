@@ -3,7 +3,7 @@ import type { AddAnswer, Attempt, ScheduleSpec } from '../protocol.ts';
 import type { Fact, Finished, Gates } from './facts.ts';
 import { bytesOf, isStored, kept, historyOf, type Job, type Kept, type Run } from './job.ts';
 import type { Settings } from './settings.ts';
-import { RateWindow } from './starts.ts';
+import { RateWindow } from './rate-window.ts';
 
 type Of<Kind> = Extract<Fact, readonly [Kind, ...unknown[]]>;
 

@@ -3,7 +3,7 @@ import { inlineBytes, workHandler, type Outcome, type Start, type WorkAnswer } f
 import { Runner, type AttemptEvents, type RunnerPort, type RunningAttempt } from '../../src/runner/runner.ts';
 import { packValue } from '../../src/values.ts';
 import type { Numbered } from './ledger.ts';
-import type { Activations } from './lives.ts';
+import type { Activations } from './activations.ts';
 import { Machine, type World } from './world.ts';
 
 /** How long a runner waits for a kill, on its own clock. */

@@ -1,7 +1,7 @@
 // One seed: a random queue with its nodes and services, a time of faults, and a calm in which everything has to finish.
 import { settingsOf, type QueueOptions } from '../../src/actor/declaration.ts';
 import { Ledger } from './ledger.ts';
-import { jobNames, Activations } from './lives.ts';
+import { jobNames, Activations } from './activations.ts';
 import { SimulatedNode } from './node.ts';
 import type { Bug } from './planted.ts';
 import { Calls, Service } from './service.ts';

@@ -4,7 +4,7 @@ import type { AddOptions, Queue } from '../../src/client/queue.ts';
 import { Queues } from '../../src/client/queues.ts';
 import { QueueError } from '../../src/errors.ts';
 import { unpack, type Entry, type Ledger, type Numbered } from './ledger.ts';
-import { jobNames, type Activations } from './lives.ts';
+import { jobNames, type Activations } from './activations.ts';
 import { padding } from './node.ts';
 import { Machine, type World } from './world.ts';
 

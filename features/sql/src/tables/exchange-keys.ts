@@ -1,7 +1,7 @@
 // Proposes the columns by which to exchange rows. The planner then checks what each bucket can do alone, so a poor choice costs only time.
 import type { Functions } from './functions.ts';
 import type { Typed } from './messages.ts';
-import { type Column, type NameResolver, resolve, type Scope } from './names.ts';
+import { type Column, type NameResolver, resolve, type Scope } from './name-resolver.ts';
 import { isInteger } from './schema.ts';
 import { clausesOf, equated, groupsOf } from './spread.ts';
 import type { Expression, Query, Select } from './tree.ts';

@@ -5,7 +5,7 @@ import type { Session, Settings } from './engine.ts';
 import { type Keys, keysFor } from './exchange-keys.ts';
 import { check } from './guard.ts';
 import type { Bound, Rewrite, Typed } from './messages.ts';
-import { NameResolver } from './names.ts';
+import { NameResolver } from './name-resolver.ts';
 import { bucketColumn, inputName } from './parts.ts';
 import { type Fetch, type Plan, Planner } from './plan.ts';
 import { cast, noRows, type Table } from './schema.ts';

@@ -19,7 +19,7 @@ import {
   writingTime,
 } from './file-ends.ts';
 import { type Piece, queryOf, rangeOf } from './file-list.ts';
-import { cachePathOf } from './file-memory.ts';
+import { cachePathOf } from './file-cache.ts';
 import { printed } from './file-options.ts';
 import { findFiles } from './file-paths.ts';
 import { parquetList, textList } from './file-types.ts';

@@ -7,11 +7,11 @@ import { areSuccessiveYears, blankLinesIn, isUnnamed, overlap, unrelatedAmong } 
 import { type LocalFile, textAt } from './file-ends.ts';
 import { mixOf } from './file-folders.ts';
 import { addedBy, checkType, markedLayouts, partitioning, shareBytes, sum } from './file-list.ts';
-import { recall, remember } from './file-memory.ts';
+import { recall, remember } from './file-cache.ts';
 import { escaped, type FileKind, kindOf, readerOf, type ReaderOptions } from './file-options.ts';
 import { kindIn } from './file-paths.ts';
 import { namesColumns, shapesOf, thoroughly } from './file-scan.ts';
-import { type Analysis, type Analyser, analyse } from './file-study.ts';
+import { type Analysis, type Analyser, analyse } from './file-analysis.ts';
 import { type Cells, type FileList, isFaultOfStatement, type Layout, type ListedFile, type Typed } from './messages.ts';
 import { noRows } from './schema.ts';
 import { folded } from './tree.ts';

@@ -3,7 +3,7 @@
 import { need } from './declined.ts';
 import type { Session } from './engine.ts';
 import type { Delegation, Description, Typed } from './messages.ts';
-import { NameResolver, resolve } from './names.ts';
+import { NameResolver, resolve } from './name-resolver.ts';
 import { hasOnlyConditions, usesIn } from './reads.ts';
 import type { Table } from './schema.ts';
 import { type Split, splitGroups, splitTop } from './splits.ts';

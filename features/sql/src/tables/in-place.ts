@@ -8,7 +8,7 @@ import { isShared, leftOutBy, withProofs } from './file-tables.ts';
 import { type Description, type KnownFiles, type Rows, type Shard, Stale } from './messages.ts';
 import { atShard, checkHeld } from './other-shards.ts';
 import { compareIds, hasAll } from './placement.ts';
-import { SandboxedDuckDb, versionOf } from './reader.ts';
+import { SandboxedDuckDb, versionOf } from './sandboxed-duckdb.ts';
 import { batchesOf } from './results.ts';
 import { asUnified, projection, type Table } from './schema.ts';
 import { ShardData, type Stored } from './shard-data.ts';

@@ -18,7 +18,7 @@ import type {
   ShardId,
   Typed,
 } from './messages.ts';
-import { NameResolver, type Scope, type Source } from './names.ts';
+import { NameResolver, type Scope, type Source } from './name-resolver.ts';
 import { inputName, type View, withRows } from './parts.ts';
 import { conditionsOf, filteredBy, type Placed, readsOf, usesIn } from './reads.ts';
 import { asUnified, cast, type Table, travelling } from './schema.ts';

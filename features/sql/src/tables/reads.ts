@@ -1,6 +1,6 @@
 // Finds the columns that a statement needs of each table, and the conditions that concern that table alone.
 import type { Condition, Read, Typed } from './messages.ts';
-import { type NameResolver, resolve, rootOf, type Scope, type Source } from './names.ts';
+import { type NameResolver, resolve, rootOf, type Scope, type Source } from './name-resolver.ts';
 import { type Knowledge, optionsOf } from './spread.ts';
 import type { Expression, From, Query, Select } from './tree.ts';
 import {

@@ -3,7 +3,7 @@ import { basicAggregates, partsOf } from './aggregates.ts';
 import { need } from './declined.ts';
 import type { Session } from './engine.ts';
 import type { Typed } from './messages.ts';
-import { type Column, expands, resolve, rootOf, type Scope } from './names.ts';
+import { type Column, expands, resolve, rootOf, type Scope } from './name-resolver.ts';
 import { clausesOf, groupsOf, keyTest, type Knowledge, shardedSpreadOf } from './spread.ts';
 import type { Expression, From, Modifier, Query, Select } from './tree.ts';
 import {

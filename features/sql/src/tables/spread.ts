@@ -1,7 +1,7 @@
 // Decides whether each shard can run a query on its own rows.
 import { need, reasonOf } from './declined.ts';
 import type { Functions } from './functions.ts';
-import { type Column, type NameResolver, resolve, rootOf, type Scope } from './names.ts';
+import { type Column, type NameResolver, resolve, rootOf, type Scope } from './name-resolver.ts';
 import type { Expression, From, Join, Query, Select } from './tree.ts';
 import { column, conjunctsOf, folded, isColumn, isJoin, isSelect, modifierOf, ownNodesIn, valueOf } from './tree.ts';
 

@@ -5,7 +5,7 @@ import { homeOf } from '../borrowed.ts';
 import { isDurable, type Delivery, type Publisher } from '../events.ts';
 import { encodeFrame, type PackedEvent } from '../frame.ts';
 import { isRetryable, retryWhileUnavailable } from '../pause.ts';
-import { Verbatim } from '../producer/drafts.ts';
+import { Verbatim } from '../producer/staged-values.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { endsWithin } from '../stopping.ts';
 import { warn } from '../warning.ts';

@@ -50,17 +50,17 @@ import {
   type Subscription,
 } from '../events.ts';
 import { keysIn } from '../frame.ts';
-import { EndOfTopicTracker } from '../heard-producers.ts';
+import { EndOfTopicTracker } from '../end-of-topic-tracker.ts';
 import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin } from '../stopping.ts';
-import { receivedMetrics, type ReceivedMetrics } from '../topic-figures.ts';
+import { receivedMetrics, type ReceivedMetrics } from '../topic-metrics.ts';
 import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
-import { Settlements } from './decisions.ts';
-import { EventFetcher } from './intake.ts';
+import { Settlements } from './settlements.ts';
+import { EventFetcher } from './event-fetcher.ts';
 import { addConsumer, removeConsumer } from './open-consumers.ts';
-import { PendingRetries } from './owed-retries.ts';
+import { PendingRetries } from './pending-retries.ts';
 import type { Handler, RetryOptions, StreamEvent } from './stream-event.ts';
 
 export interface StreamConsumerOptions {

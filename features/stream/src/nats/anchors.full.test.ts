@@ -6,8 +6,8 @@ import { lacks } from '@muster/rigs/servers';
 import { producerTimes } from '../brokers.ts';
 import { encodeFrame } from '../frame.ts';
 import { Nats } from './connection.ts';
-import { takeAbandoned } from './drafts.ts';
-import { TopicLayout } from './places.ts';
+import { takeAbandoned } from './staged-values.ts';
+import { TopicLayout } from './topic-layout.ts';
 import { Producers } from './producers.ts';
 
 /** One producer has ended the topic. The record of "one" is gone, as after a sign of life that a full account has refused. */

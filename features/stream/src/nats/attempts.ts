@@ -1,5 +1,5 @@
 import type { Nats } from './connection.ts';
-import type { TopicLayout } from './places.ts';
+import type { TopicLayout } from './topic-layout.ts';
 
 /** One delivery of a message. */
 export interface Sent {

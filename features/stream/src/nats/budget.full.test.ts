@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { Nats } from './connection.ts';
-import { TopicLayout } from './places.ts';
+import { TopicLayout } from './topic-layout.ts';
 
 describe.skipIf(lacks('nats-server'))('The stream of producers with a budget', { timeout: 60_000 }, () => {
   async function open(url: string, storage: 'file' | 'memory' = 'file') {

@@ -2,7 +2,7 @@ import type { Delivery } from '../events.ts';
 import { endsWithin } from '../stopping.ts';
 import type { Note, Sent } from './attempts.ts';
 import type { Nats } from './connection.ts';
-import { timeOf, type TopicLayout } from './places.ts';
+import { timeOf, type TopicLayout } from './topic-layout.ts';
 
 /** A message of the stream, with the subject that acknowledges it; empty if the server has forgotten to whom it was delivered. */
 export interface Held extends Delivery, Sent {

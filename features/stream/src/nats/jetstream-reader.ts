@@ -7,13 +7,13 @@ import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileUnavailable } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
-import { forgetRemoved, takeAbandoned } from './drafts.ts';
+import { forgetRemoved, takeAbandoned } from './staged-values.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
-import { ackWait, isLog, trusted, type TopicLayout } from './places.ts';
+import { ackWait, isLog, trusted, type TopicLayout } from './topic-layout.ts';
 import { Producers } from './producers.ts';
-import { Redelivery } from './reminders.ts';
-import { ReaderCursor } from './trail.ts';
+import { Redelivery } from './redelivery.ts';
+import { ReaderCursor } from './reader-cursor.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamReaderOptions {

@@ -17,11 +17,11 @@ import type {
 import { isRetryable, orUnsent, waitForCapacity } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
-import { ProducerStagedValues } from './drafts.ts';
+import { ProducerStagedValues } from './staged-values.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { fillLostEnd } from './lost-end.ts';
 import { Move } from './move.ts';
-import { isBounded, isLog, nameOf, TopicLayout, timeOf, trusted, type Survey } from './places.ts';
+import { isBounded, isLog, nameOf, TopicLayout, timeOf, trusted, type Survey } from './topic-layout.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 

@@ -2,7 +2,7 @@ import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import { isRetryable } from '../pause.ts';
 import { endsWithin } from '../stopping.ts';
 import type { Nats } from './connection.ts';
-import { isBounded, type TopicLayout } from './places.ts';
+import { isBounded, type TopicLayout } from './topic-layout.ts';
 
 /** Fillers that are stored together. */
 const chunk = 512;

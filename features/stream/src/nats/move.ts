@@ -3,7 +3,7 @@ import { badOptions, ClusterError, pause } from '@muster/base';
 import type { ConsumerConfig, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 import { labelled, labelOf } from './label.ts';
-import { isLog, positionOf, type TopicLayout } from './places.ts';
+import { isLog, positionOf, type TopicLayout } from './topic-layout.ts';
 import { Producers } from './producers.ts';
 
 /** The last message of a copy: all that is needed to make the topic again. */

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { Nats } from './connection.ts';
-import { TopicLayout } from './places.ts';
+import { TopicLayout } from './topic-layout.ts';
 import { Producers } from './producers.ts';
 
 const account = (bytes: number): string =>

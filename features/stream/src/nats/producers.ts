@@ -1,8 +1,8 @@
 import { encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
-import { draftTtl, isFull } from './drafts.ts';
-import { anchor, type TopicLayout } from './places.ts';
+import { draftTtl, isFull } from './staged-values.ts';
+import { anchor, type TopicLayout } from './topic-layout.ts';
 
 /** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
 interface Registration {

@@ -5,7 +5,7 @@ import { manage, natsServer } from '@muster/rigs/nats-servers';
 import { lacks } from '@muster/rigs/servers';
 import { bytesOf, messages, take } from '../testing/messages.ts';
 import { jetStream } from './index.ts';
-import { ackWait } from './places.ts';
+import { ackWait } from './topic-layout.ts';
 
 const producer = 'one';
 /** A process with this clock sends no signs of life. */

@@ -12,7 +12,7 @@ import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { jetStream } from './index.ts';
-import { TopicLayout } from './places.ts';
+import { TopicLayout } from './topic-layout.ts';
 import { Trimmer } from './trimmer.ts';
 
 const producer = 'one';

@@ -5,7 +5,7 @@ import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { labelOf } from './label.ts';
-import { isGroup, positionOf, timeOf, waitingFor, type TopicLayout, type Stored, type Survey } from './places.ts';
+import { isGroup, positionOf, timeOf, waitingFor, type TopicLayout, type Stored, type Survey } from './topic-layout.ts';
 
 /** Removes the objects of deleted messages. */
 type Remove = (objects: readonly Stored[]) => void;

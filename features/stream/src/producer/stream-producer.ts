@@ -18,15 +18,15 @@ import { Borrowed } from '../borrowed.ts';
 import { signsOfLife } from '../brokers.ts';
 import { isDurable, type Draft, type Message, type PublishOptions } from '../events.ts';
 import { encodeFrame, eventBytes, frameBytes, keysOf, type Frame, type PackedEvent } from '../frame.ts';
-import { idWithName } from '../heard-producers.ts';
+import { idWithName } from '../end-of-topic-tracker.ts';
 import { holding, isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, Pending } from '../stopping.ts';
-import { sentMetrics, type SentMetrics } from '../topic-figures.ts';
+import { sentMetrics, type SentMetrics } from '../topic-metrics.ts';
 import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
-import { StagedValues, putBody, Verbatim, withKey } from './drafts.ts';
+import { StagedValues, putBody, Verbatim, withKey } from './staged-values.ts';
 import { checked, type StreamProducerOptions } from './options.ts';
 import { notSent, Outbox, type Batch } from './outbox.ts';
 

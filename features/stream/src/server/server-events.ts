@@ -5,7 +5,7 @@ import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } f
 import { Inbox } from '../inbox.ts';
 import { warn } from '../warning.ts';
 import { joined, split } from './parts.ts';
-import { TopicSequences, unless } from './places.ts';
+import { TopicSequences, unless } from './topic-sequences.ts';
 
 /** Milliseconds for which messages stay: a reader that falls back further misses some. */
 const stay = 60_000;

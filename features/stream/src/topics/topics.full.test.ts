@@ -8,7 +8,7 @@ import { RedisLab, userFor } from '@muster/rigs/redis-servers';
 import { lacks, poll, startBroker, type TestServer } from '@muster/rigs/servers';
 import { deadLetterGroup, deadLetterTopic } from '../consumer/dead-letters.ts';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
-import { TopicLayout } from '../nats/places.ts';
+import { TopicLayout } from '../nats/topic-layout.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { jetStreamTopics, redisTopics, resend, type Resent, type Topics } from './index.ts';

@@ -12,11 +12,11 @@ import type { DocumentNode, Question } from './queries.ts';
 import { ensuredId, hasNodes } from './queries.ts';
 import type { NodeRef } from './reader.ts';
 import { idOf, Reader } from './reader.ts';
-import { ReadSet } from './readings.ts';
+import { ReadSet } from './read-set.ts';
 import type { Scope } from './scope.ts';
 import type { ChildPosition, Fields } from './tree.ts';
 import { rootId } from './tree.ts';
-import { OrderedSender } from './turns.ts';
+import { OrderedSender } from './ordered-sender.ts';
 import type { Size } from './values.ts';
 import { copiedError, givenFields, storedFields } from './values.ts';
 

@@ -4,7 +4,7 @@ import { orUndefined, systemClock, systemEntropy, type Entropy, type Timer } fro
 import type { JobContext } from '@muster/worker/jobs';
 import { types } from 'node:util';
 import type { Draft } from '../document/owner.ts';
-import { ReadSet, type PackedReadSet } from '../document/readings.ts';
+import { ReadSet, type PackedReadSet } from '../document/read-set.ts';
 import type { Scope } from '../document/scope.ts';
 import { Transaction } from '../document/transaction.ts';
 import { EngineError } from '../errors.ts';

@@ -22,7 +22,7 @@ import type { CheckpointOptions } from '../plan/registration.ts';
 import { aName, bad, copyOf, Registrations } from '../plan/registration.ts';
 import type { Amendment } from './amendment.ts';
 import { amendment } from './amendment.ts';
-import { WorkflowRunner } from './conductor.ts';
+import { WorkflowRunner } from './workflow-runner.ts';
 import type { Described } from './describe.ts';
 import { checkAgreement, checkRecord, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Placed } from '../document/operations.ts';
 import { applied } from '../document/operations.ts';
-import { differIn } from '../document/readings.ts';
+import { differIn } from '../document/read-set.ts';
 import type { Tree } from '../document/tree.ts';
 import { differences, emptyTree, isWithin, recordIn } from '../document/tree.ts';
 import type { Completed } from '../plan/changes.ts';

@@ -1,6 +1,6 @@
 /** The events and records that the owner of a run writes to its log. */
 import type { DocumentEvent } from '../document/owner.ts';
-import type { PackedReadSet } from '../document/readings.ts';
+import type { PackedReadSet } from '../document/read-set.ts';
 import type { Completed } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
 import type { Level, LogLine } from './lines.ts';

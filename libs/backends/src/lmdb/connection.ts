@@ -7,7 +7,7 @@ import type * as Lmdb from 'lmdb';
 import { importPeer } from '../import-peer.ts';
 import { isFullDisk, reasonOf } from '../reason.ts';
 import type { Database, DatabaseOptions } from './open-file.ts';
-import type { Change, Pages } from './reserve.ts';
+import type { Change, Pages } from './preallocator.ts';
 import { fileAt, hold, release, type SharedDatabase } from './shared-database.ts';
 
 const { EDQUOT, EFBIG, EIO, ENOSPC } = constants.errno;

@@ -2,7 +2,7 @@ import { statSync } from 'node:fs';
 import { flush } from '@muster/base/files';
 import type * as Lmdb from 'lmdb';
 import { checkFile } from './check-file.ts';
-import type { Flag } from './gate.ts';
+import type { Flag } from './open-lock.ts';
 import { openFile, type Database } from './open-file.ts';
 
 /** An atomic change of it keeps the processor from looking at other flags before the own one can be seen. */

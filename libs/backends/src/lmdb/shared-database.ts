@@ -5,9 +5,9 @@ import { systemClock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { checkFile } from './check-file.ts';
 import { openFlags } from './flags.ts';
-import { OpenLock } from './gate.ts';
+import { OpenLock } from './open-lock.ts';
 import { openFile, type Database, type DatabaseOptions } from './open-file.ts';
-import { Preallocator } from './reserve.ts';
+import { Preallocator } from './preallocator.ts';
 
 /**
  * An open LMDB database that all users in this process share. LMDB's locks belong to the process, so it opens each file only

@@ -1,6 +1,6 @@
 import { LogError } from '../errors.ts';
 import type { LogBackend, Span } from './backend.ts';
-import type { LogMetricsSource } from '../log-figures.ts';
+import type { LogMetricsSource } from '../log-metrics-source.ts';
 import type { RecordIds } from './record.ts';
 import { bytesPerValue, draftOf, idOf, joinDrafts, readRecord, stamp } from './record.ts';
 import { backOff, counted, retryWhileUnavailable, type RetryLimits } from './waiting.ts';

@@ -10,7 +10,7 @@ import {
   type Timer,
 } from '@muster/base';
 import { LogError } from '../errors.ts';
-import { LogMetricsSource } from '../log-figures.ts';
+import { LogMetricsSource } from '../log-metrics-source.ts';
 import type { Log, LogStore } from '../log.ts';
 import { BackedLog } from './backed-log.ts';
 import type { LogBackend } from './backend.ts';

@@ -9,7 +9,7 @@ import type { RowStream } from '../request/row-stream.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ChildNotices } from './child-notices.ts';
 import { ChildRows } from './child-rows.ts';
-import type { Descendants } from './kin.ts';
+import type { Descendants } from './descendants.ts';
 
 /** The answer to a job: its head, and a packed value or rows. */
 export interface ChildReply {

@@ -13,7 +13,7 @@ import { ReleasePin } from '../session/release-pin.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
 import { breakCycles, waitsFor } from './cycles.ts';
-import { Descendants } from './kin.ts';
+import { Descendants } from './descendants.ts';
 import type { IsLeaving, Parent } from './parents.ts';
 import { nameOf, Parents } from './parents.ts';
 import { Unawaited } from './unawaited.ts';

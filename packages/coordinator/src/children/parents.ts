@@ -3,7 +3,7 @@ import type { ChildBegin } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
 import type { ReleasePin } from '../session/release-pin.ts';
 import type { Casts, ChildRequest } from './child-request.ts';
-import { ChunkedTransfers } from './pieces.ts';
+import { ChunkedTransfers } from './chunked-transfers.ts';
 
 /** A running job that has made requests. */
 export class Parent {

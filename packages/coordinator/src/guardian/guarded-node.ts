@@ -1,4 +1,4 @@
-import type { GuardianSupervisor } from './guardianship.ts';
+import type { GuardianSupervisor } from './guardian-supervisor.ts';
 
 /** One node as the guardian knows it, under a name of its own. */
 export class GuardedNode {

@@ -1,4 +1,4 @@
-import type { SpawnGuardian } from './guardianship.ts';
+import type { SpawnGuardian } from './guardian-supervisor.ts';
 import type { FromGuardian, ToGuardian } from './pipe.ts';
 
 /** Stands in for the guardian of a coordinator whose only node is in its process. That node's reaper ends the jobs, and no lease runs out. */

@@ -1,7 +1,7 @@
 import type { ClusterError } from '@muster/base';
 import type { OpenWaiting } from '@muster/rexi';
 import type { Socket } from 'node:net';
-import type { GuardianEvents, GuardianProcess } from './guardianship.ts';
+import type { GuardianEvents, GuardianProcess } from './guardian-supervisor.ts';
 import type { FromProcess, ToProcess, Wants } from './pipe.ts';
 
 /** A started process for guardians. */

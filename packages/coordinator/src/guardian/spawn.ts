@@ -8,7 +8,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import type { Duplex, Readable, Writable } from 'node:stream';
-import type { SpawnGuardian } from './guardianship.ts';
+import type { SpawnGuardian } from './guardian-supervisor.ts';
 import type { FromProcess } from './pipe.ts';
 import { lineReader, toLine } from './pipe.ts';
 import type { ProcessEvents, StartedProcess } from './shared-process.ts';

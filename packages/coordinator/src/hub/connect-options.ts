@@ -16,7 +16,7 @@ import type { Constants, Keyring, TlsOptions, Transport } from '@muster/rexi';
 import { authorityOf } from '@muster/rexi';
 import { resolve } from 'node:path';
 import { countOf, milliseconds } from '../contract/check-options.ts';
-import type { SpawnGuardian } from '../guardian/guardianship.ts';
+import type { SpawnGuardian } from '../guardian/guardian-supervisor.ts';
 import type { AdmissionLimits } from '../limits/admission.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { checkedMapOf } from '../placement/ring.ts';

@@ -3,23 +3,23 @@ import { ClusterError, ShortLivedMap, within } from '@muster/base';
 import type { Constants, Identity, Message, Transport, ValueCodec } from '@muster/rexi';
 import { formatRef, graceAtEnd } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import type { GuardianSupervisorOptions } from '../guardian/guardianship.ts';
-import { GuardianSupervisor } from '../guardian/guardianship.ts';
+import type { GuardianSupervisorOptions } from '../guardian/guardian-supervisor.ts';
+import { GuardianSupervisor } from '../guardian/guardian-supervisor.ts';
 import type { AdmissionEffect, AdmissionLimits } from '../limits/admission.ts';
 import { Admission } from '../limits/admission.ts';
 import { Dials } from '../limits/dials.ts';
-import { ReadBudget } from '../limits/read-time.ts';
+import { ReadBudget } from '../limits/read-budget.ts';
 import { WindowBudget } from '../limits/window-budget.ts';
-import { IdleSessionCloser } from '../members/idleness.ts';
+import { IdleSessionCloser } from '../members/idle-session-closer.ts';
 import type { NodeList } from '../members/member-list.ts';
 import { Members } from '../members/members.ts';
 import { keepsObjects } from '../members/node-info.ts';
 import type { RequestMetrics } from '../metrics/request-metrics.ts';
 import { NodeSpeeds } from '../placement/node-speeds.ts';
-import { CallRebalancer } from '../placement/recalls.ts';
+import { CallRebalancer } from '../placement/call-rebalancer.ts';
 import { ClusterNode } from '../session/node.ts';
 import type { Note } from '../session/session.ts';
-import { PauseDetector } from '../session/standstill.ts';
+import { PauseDetector } from '../session/pause-detector.ts';
 
 export interface IncarnationOptions extends Omit<GuardianSupervisorOptions, 'fenced'> {
   /** The nodes that are known at its start. */

@@ -1,7 +1,7 @@
 import { anInteger, ClusterError } from '@muster/base';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import type { Discovery } from '../members/discovery.ts';
-import { hasActors } from '../members/idleness.ts';
+import { hasActors } from '../members/idle-session-closer.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { tooFewUp } from '../session/trouble.ts';
 import type { Incarnation } from './incarnation.ts';

@@ -4,7 +4,7 @@ import { surelyDeadAfter } from '@muster/rexi';
 import type { KnownNodes } from '../placement/candidates.ts';
 import type { ClusterNode, NodeOptions } from '../session/node.ts';
 import { duplicateNode } from '../session/trouble.ts';
-import { JobCatalog } from './job-facts.ts';
+import { JobCatalog } from './job-catalog.ts';
 import type { Member, MemberEffect, NodeList, MemberActivity } from './member-list.ts';
 import { MemberList } from './member-list.ts';
 

@@ -8,7 +8,7 @@ import { streamAt } from '../operations/scatter.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 import type { Shard } from '../placement/shard-map.ts';
-import { MoveLock } from './claim.ts';
+import { MoveLock } from './move-lock.ts';
 import type { MoveOptions, MoveProgress, MoveResult } from './options.ts';
 import { checkMove } from './options.ts';
 import type { Copy, NodeSteps } from './steps.ts';

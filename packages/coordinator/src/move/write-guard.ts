@@ -1,4 +1,4 @@
-import type { MoveLock } from './claim.ts';
+import type { MoveLock } from './move-lock.ts';
 
 /** Keeps jobs that write away from shards that move. Nodes without such jobs get no commands. */
 export class WriteGuard {

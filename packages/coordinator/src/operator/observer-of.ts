@@ -1,4 +1,4 @@
-import { coordinatorOf } from '../children/errand.ts';
+import { coordinatorOf } from '../children/direct-cast.ts';
 import { isNodeSource } from '../members/node-source.ts';
 import { operate, type Operator } from './operator.ts';
 

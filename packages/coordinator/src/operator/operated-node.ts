@@ -3,7 +3,7 @@ import { ClusterError } from '@muster/base';
 import type { Identity, Link, LinkEnd, Message, Peer, Response } from '@muster/rexi';
 import { Channel, CloseCode, ValueCodec } from '@muster/rexi';
 import type { Dials } from '../limits/dials.ts';
-import { ControlRequestLimiter } from '../session/questions.ts';
+import { ControlRequestLimiter } from '../session/control-request-limiter.ts';
 import { lostSession } from '../session/trouble.ts';
 import type { ResolvedOptions } from './options.ts';
 

@@ -13,7 +13,7 @@ import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
 import { resolveOptions } from './options.ts';
-import { ProxiedNodeSource } from './passing-service.ts';
+import { ProxiedNodeSource } from './proxied-node-source.ts';
 
 /** The answer of one node. */
 export interface NodeAnswer<T> {

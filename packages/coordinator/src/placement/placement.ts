@@ -11,7 +11,7 @@ import { Candidates, maxCandidates } from './candidates.ts';
 import type { Ring } from './ring.ts';
 import { overlaps, shardAt } from './ring.ts';
 import type { Shard, ShardMap } from './shard-map.ts';
-import { NodeRanking } from './standings.ts';
+import { NodeRanking } from './node-ranking.ts';
 
 /** One part of a request: its replicas, and how the job is told about it. */
 export interface PartSpec {

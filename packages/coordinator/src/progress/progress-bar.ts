@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '@muster/base';
 import { systemClock, refuseUnknown } from '@muster/base';
 import type { NoticeSource } from '../contract/options.ts';
-import { ProgressTotal } from './tally.ts';
+import { ProgressTotal } from './progress-total.ts';
 import { progressText } from './text.ts';
 
 /** Where a bar is drawn: `process.stderr`, or any other writable stream. */

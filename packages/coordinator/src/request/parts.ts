@@ -4,7 +4,7 @@ import type { MissingPart } from '../contract/results.ts';
 import type { PlanRecord } from '../explain/plan-record.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { Reservation } from '../limits/reservation.ts';
-import type { JobCatalog } from '../members/job-facts.ts';
+import type { JobCatalog } from '../members/job-catalog.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import { resumeAdvice } from './attempt-plan.ts';
 import type { AttemptsEvents, AttemptsOwner, SentCast } from './attempts.ts';
@@ -12,13 +12,13 @@ import { Attempts } from './attempts.ts';
 import { commonPosition } from './bookmark.ts';
 import { canCover, Covering } from './covering.ts';
 import { areLasting, retold, ScatterError } from './exit-error.ts';
-import { RowGatherer } from './intake.ts';
+import { RowGatherer } from './row-gatherer.ts';
 import { PartTimeouts } from './part-timeouts.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';
 import { isRepeatable } from './repeats.ts';
 import type { RequestSpec } from './request-spec.ts';
-import { StreamScheduler } from './turns.ts';
+import { StreamScheduler } from './stream-scheduler.ts';
 
 /** A request, as its parts see it. */
 export interface PartsOwner<T> extends AttemptsOwner {

@@ -2,7 +2,7 @@
 // run it. Otherwise only the caller's `retry` does.
 import type { ClusterError } from '@muster/base';
 import { isOwnName } from '@muster/rexi';
-import type { JobCatalog } from '../members/job-facts.ts';
+import type { JobCatalog } from '../members/job-catalog.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { RequestSpec } from './request-spec.ts';
 

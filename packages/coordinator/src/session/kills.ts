@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { Kill } from '@muster/rexi';
 import { maxListed, maxTombstones } from '@muster/rexi';
-import { ControlRequestLimiter } from './questions.ts';
+import { ControlRequestLimiter } from './control-request-limiter.ts';
 
 /** A kill that is sent after its cast. */
 interface Held {

@@ -2,7 +2,7 @@ import type { Clock } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import type { Response, ValueCodec } from '@muster/rexi';
 import type { ClusterNode } from './node.ts';
-import { ControlRequestLimiter } from './questions.ts';
+import { ControlRequestLimiter } from './control-request-limiter.ts';
 
 export interface NodeRequestsOptions {
   readonly clock: Clock;

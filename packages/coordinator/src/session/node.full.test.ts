@@ -16,7 +16,7 @@ import { describe, expect, it, vi } from 'vitest';
 import type { CastHandler } from './casts.ts';
 import { Dials } from '../limits/dials.ts';
 import { ClusterNode } from './node.ts';
-import { GuardianSupervisor } from '../guardian/guardianship.ts';
+import { GuardianSupervisor } from '../guardian/guardian-supervisor.ts';
 import { SimulatedGuardians } from '../testing/simulated-guardians.ts';
 
 const table = constants();

@@ -7,7 +7,7 @@ import type { Dials } from '../limits/dials.ts';
 import type { CircuitState } from './circuit.ts';
 import { Circuit } from './circuit.ts';
 import { Dialler } from './dialler.ts';
-import { SessionResumer } from './rejoin.ts';
+import { SessionResumer } from './session-resumer.ts';
 import type { SessionOptions } from './session.ts';
 import { Session } from './session.ts';
 import { endedProcess, isPermanent, isViolation, lostSession, refusedSession, versionError } from './trouble.ts';

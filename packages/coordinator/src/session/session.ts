@@ -4,13 +4,13 @@ import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } fr
 import { Channel, CloseCode, formatRef, largeMemory, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
-import type { GuardianSupervisor } from '../guardian/guardianship.ts';
+import type { GuardianSupervisor } from '../guardian/guardian-supervisor.ts';
 import { cutWhenSilent } from '../limits/silence.ts';
 import type { CastHandler, CastSpec } from './casts.ts';
 import { argsFollow, castMessage, Casts } from './casts.ts';
 import { Kills } from './kills.ts';
-import type { LostSession } from './surely-dead.ts';
-import { LeaseExpiryWaiter } from './surely-dead.ts';
+import type { LostSession } from './lease-expiry-waiter.ts';
+import { LeaseExpiryWaiter } from './lease-expiry-waiter.ts';
 
 /** An event with its subjects: `ref` and `refs` are printable references, `node` is a name. */
 export type Note = (event: string, facts: Record<string, unknown>) => void;

@@ -1,7 +1,7 @@
 import type { Clock, Entropy, Transport } from '@muster/rexi';
 import { Guardian } from '../guardian/guardian.ts';
 import type { FromGuardian, ToGuardian } from '../guardian/pipe.ts';
-import type { GuardianEvents, GuardianProcess, SpawnGuardian } from '../guardian/guardianship.ts';
+import type { GuardianEvents, GuardianProcess, SpawnGuardian } from '../guardian/guardian-supervisor.ts';
 
 export interface SimulatedGuardiansOptions {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 import type { JobContext } from '@muster/worker/jobs';
 import { expect, it, vi } from 'vitest';
 import { up } from '../../../coordinator/test/up.ts';
-import { coordinatorOf } from '../../../coordinator/src/children/errand.ts';
+import { coordinatorOf } from '../../../coordinator/src/children/direct-cast.ts';
 
 /** A cluster whose job has replied, and whose late work goes on until `finish` is called. */
 async function scene() {

@@ -18,7 +18,7 @@ import type { Folder } from './default-folder.ts';
 import { folderOf } from './default-folder.ts';
 import { ClusterDirectory } from './directory.ts';
 import { InProcessNodes } from './in-process.ts';
-import { InProcessRunner } from './inside-runner.ts';
+import { InProcessRunner } from './in-process-runner.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { nodeLog, ServiceLog } from './log.ts';
 import { mark } from './marks.ts';

@@ -9,7 +9,7 @@ import { dirname } from 'node:path';
 import { initOfChildren } from '@muster/worker';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { TailBuffer } from './latest.ts';
+import { TailBuffer } from './tail-buffer.ts';
 import type { LogLine } from './log.ts';
 import { isWarningOfProcess, ServiceLog } from './log.ts';
 

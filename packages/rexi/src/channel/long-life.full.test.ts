@@ -7,7 +7,7 @@ import type { Message } from '../message/message.ts';
 import { writeMessage } from '../../test/spoken.ts';
 import { formatRef } from '../ref.ts';
 import { SerialMap } from '@muster/base';
-import { LongRun } from '../testing/life.ts';
+import { LongRun } from '../testing/long-run.ts';
 import { FrameBuffers } from '../transport/fast/frame-buffers.ts';
 import { WsReader } from '../transport/fast/ws-reader.ts';
 import { Inbox } from './inbox.ts';

@@ -7,7 +7,7 @@ import { virtualClock } from '@muster/base/testing';
 import { requestTo } from '../transport/memory.ts';
 import { readBuild, writeBuild } from './build.ts';
 import { reply } from './client.ts';
-import { HandshakeAcceptor } from './gate.ts';
+import { HandshakeAcceptor } from './handshake-acceptor.ts';
 import { newIdentity } from './identity.ts';
 import { parseRoleKey, formatRoleKey } from './role-key.ts';
 import type { Transcript } from './transcript.ts';

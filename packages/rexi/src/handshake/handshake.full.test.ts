@@ -6,7 +6,7 @@ import { virtualClock, type VirtualClock } from '@muster/base/testing';
 import type { Certificate, Underlay } from './certificate.ts';
 import { everyRole } from './claim.ts';
 import { reply, type HandshakeAnswer, type Reply } from './client.ts';
-import { HandshakeAcceptor, type HandshakeAcceptorOptions, type UpgradeRequest } from './gate.ts';
+import { HandshakeAcceptor, type HandshakeAcceptorOptions, type UpgradeRequest } from './handshake-acceptor.ts';
 import { newIdentity, privateKey, publicKeyOf } from './identity.ts';
 import { answerOf, type Verdict } from './verdict.ts';
 

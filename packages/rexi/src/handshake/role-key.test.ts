@@ -3,7 +3,7 @@ import type { Credential, Role } from '../seams.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
 import { virtualClock } from '@muster/base/testing';
 import { reply, type Reply } from './client.ts';
-import { HandshakeAcceptor } from './gate.ts';
+import { HandshakeAcceptor } from './handshake-acceptor.ts';
 import { newIdentity } from './identity.ts';
 import { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './role-key.ts';
 import { answerOf } from './verdict.ts';

@@ -1,7 +1,7 @@
 import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
-import { isShortAscii, StringCache, writeAscii } from '../value/fast/known-texts.ts';
+import { isShortAscii, StringCache, writeAscii } from '../value/fast/string-cache.ts';
 
 /** Reads the fields of one message, and never beyond its end. */
 export class Reader {

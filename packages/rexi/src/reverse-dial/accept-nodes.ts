@@ -6,7 +6,7 @@ import { nonceBytes } from '../handshake/transcript.ts';
 import type { Clock, Entropy, Refusal, Timer } from '../seams.ts';
 import { listenFailed } from '../transport/failure.ts';
 import { wsDefaults, type WsLimits } from '../transport/ws-limits.ts';
-import { UnauthenticatedSockets } from '../transport/ws-lobby.ts';
+import { UnauthenticatedSockets } from '../transport/unauthenticated-sockets.ts';
 import { hereLine, readAnswer, readLines, useLine, waitLine, writeGreeting, writeRefusal } from './greeting.ts';
 import { passOperator, type OperatorRequest, readQuestion } from './operator-lines.ts';
 import { WaitingConnections, type WaitingConnection } from './waiting-connections.ts';

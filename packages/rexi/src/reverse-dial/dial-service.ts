@@ -3,7 +3,7 @@ import { authority, hostAndPort, isLoopback } from '@muster/base';
 import { backoff } from '../backoff.ts';
 import type { ServiceDial, Timer } from '../seams.ts';
 import { dialFailed } from '../transport/failure.ts';
-import { StandbyConnection, type StandbyConnectionOptions } from './waiting-line.ts';
+import { StandbyConnection, type StandbyConnectionOptions } from './standby-connection.ts';
 
 /** How often the addresses of a name are looked up, in ms. */
 const interval = 30_000;

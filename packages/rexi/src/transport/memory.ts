@@ -2,7 +2,7 @@ import { authority, hostAndPort, refuseUnknown } from '@muster/base';
 import { defaults } from '../constants.ts';
 import { authorityOf, authoritySet } from '../handshake/authority.ts';
 import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
-import { HandshakeAcceptor, type UpgradeRequest } from '../handshake/gate.ts';
+import { HandshakeAcceptor, type UpgradeRequest } from '../handshake/handshake-acceptor.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import { answerOf, type Verdict } from '../handshake/verdict.ts';
 import type { Clock, DialOptions, Entropy, Link, Listener, ListenOptions, Transport } from '../seams.ts';

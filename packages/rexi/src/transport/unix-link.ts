@@ -5,7 +5,7 @@ import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts
 import { largeMemory } from '../large-memory.ts';
 import { keepPieces, piecesOf, sizeOf } from './frame-pieces.ts';
 import { FrameReader, frontBytes, writeClose } from './plain-frame.ts';
-import { LinkReadBudget } from './read-turn.ts';
+import { LinkReadBudget } from './link-read-budget.ts';
 import type { SocketReads } from './socket-reads.ts';
 import { cutReason } from './ws-codes.ts';
 

@@ -13,7 +13,7 @@ import type { AddressCache } from './open-tcp.ts';
 import { openPlain, openTls, type Connection, type DialRun } from './tls-connection.ts';
 import type { TlsSource } from './tls-source.ts';
 import { answerOf, headersOf, maxHeaderSize, socketOptions } from './ws-options.ts';
-import { requestChallenge } from './ws-knock.ts';
+import { requestChallenge } from './ws-challenge.ts';
 import { WsLink } from './ws-link.ts';
 import type { WsLimits } from './ws-limits.ts';
 

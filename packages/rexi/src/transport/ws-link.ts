@@ -7,7 +7,7 @@ import { largeMemory } from '../large-memory.ts';
 import { Cork } from './cork.ts';
 import { FrameBuffers } from './fast/frame-buffers.ts';
 import { readBeforeWs } from './fast/read-before-ws.ts';
-import { LinkReadBudget } from './read-turn.ts';
+import { LinkReadBudget } from './link-read-budget.ts';
 import type { SocketReads } from './socket-reads.ts';
 import type { UnixLinkOptions } from './unix-link.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';

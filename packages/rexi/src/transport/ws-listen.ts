@@ -9,7 +9,7 @@ import { authorityOf, authoritySet, schemeOf, unixName } from '../handshake/auth
 import { buildHeader } from '../handshake/build.ts';
 import { plain } from '../handshake/certificate.ts';
 import { followFiles } from '../handshake/follow-files.ts';
-import { HandshakeAcceptor } from '../handshake/gate.ts';
+import { HandshakeAcceptor } from '../handshake/handshake-acceptor.ts';
 import { LinkProofs } from '../handshake/link-proofs.ts';
 import { refusedHeader } from '../handshake/refusal.ts';
 import { subprotocol } from '../handshake/transcript.ts';
@@ -25,7 +25,7 @@ import { needsTls, type WsTools } from './ws-dial.ts';
 import { WsLink } from './ws-link.ts';
 import { wsDefaults, type WsLimits } from './ws-limits.ts';
 import { maxHeaderSize, socketOptions } from './ws-options.ts';
-import { UnauthenticatedSockets } from './ws-lobby.ts';
+import { UnauthenticatedSockets } from './unauthenticated-sockets.ts';
 
 /** Time between two polls of the certificate files, in ms. */
 const renewalMs = 60_000;

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { StringCache } from './fast/known-texts.ts';
+import { StringCache } from './fast/string-cache.ts';
 import { BIG_BYTES, Ext, HEAVY, elementBytes } from './wire.ts';
 
 /** The limit of dates in seconds from 1970. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
-import { LongRun } from '../testing/life.ts';
+import { LongRun } from '../testing/long-run.ts';
 import { BatchWriter } from './batch-writer.ts';
-import { StringCache } from './fast/known-texts.ts';
+import { StringCache } from './fast/string-cache.ts';
 import { largeMemory } from '../large-memory.ts';
 import { valueLimits } from './limits.ts';
 import type { Snapshot } from './snapshot.ts';

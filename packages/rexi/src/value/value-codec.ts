@@ -13,7 +13,7 @@ import { revive } from './revive.ts';
 import { Shapes } from './shape.ts';
 import type { Shape } from './shape.ts';
 import { elsewhere, SmallValues } from './fast/small-value.ts';
-import { spill } from './spill.ts';
+import { spill } from './shape-overflow.ts';
 import { ValueWriter } from './fast/value-writer.ts';
 import { Walk } from './walk.ts';
 import type { RefHook, Snapshot, WalkContext } from './snapshot.ts';

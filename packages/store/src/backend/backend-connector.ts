@@ -22,8 +22,8 @@ import type {
 import { StoreError, type StoreErrorContext } from '../errors.ts';
 import { IdSource } from '../id-source.ts';
 import { nobodyLeaves, refuseOver, waitFor } from '../single-flight.ts';
-import { RetryingBackend, type BackendCalls } from './steady-calls.ts';
-import { FailedPutCleaner } from './undoing.ts';
+import { RetryingBackend, type BackendCalls } from './retrying-backend.ts';
+import { FailedPutCleaner } from './failed-put-cleaner.ts';
 
 /** Dependencies of a connector that are not part of its config. */
 export interface ConnectorSeams {

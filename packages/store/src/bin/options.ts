@@ -15,7 +15,7 @@ import {
 } from '@muster/base/cli';
 import { isStoreFile, readStoreFile } from '../backend/store-file.ts';
 import type { ServerSettings } from '../server/settings.ts';
-import { policies } from '../server/room.ts';
+import { policies } from '../server/memory-evictor.ts';
 
 const flags = {
   ...group('The server', {

@@ -2,7 +2,7 @@ import { anObject, aSecret, aSwitch, aText, oneOf, type Rules } from '@muster/ba
 import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import { checkConnector, someBytes, someTime } from '../backend/connector-rules.ts';
 import { linkedPorts } from '../server/linked-ports.ts';
-import { policies } from '../server/room.ts';
+import { policies } from '../server/memory-evictor.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { ownSeams, tickClockOf, type ServerSettings } from '../server/settings.ts';
 import { findObjectServer, startObjectServer } from '../server/start.ts';

@@ -5,7 +5,7 @@ import { Borrowed } from './borrowed.ts';
 import { parseCarried, type Carried } from './carried.ts';
 import { carry, received } from './handover.ts';
 import { soleHolder } from './holders.ts';
-import { HoldToken, serverOf, type HoldContext } from './holding.ts';
+import { HoldToken, serverOf, type HoldContext } from './hold-token.ts';
 import { Owned } from './owned.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions } from '../connector.ts';
-import { formatTicket, HoldToken } from './holding.ts';
+import { formatTicket, HoldToken } from './hold-token.ts';
 
 /** A borrowed object. The borrow ends when it is given back, or some time after the borrower's process has died. */
 export class Borrowed<T> extends HoldToken<T> implements AsyncDisposable {

@@ -1,7 +1,7 @@
 import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions } from '../connector.ts';
 import type { ObjectRef } from '../object-ref.ts';
-import type { HoldContext } from './holding.ts';
+import type { HoldContext } from './hold-token.ts';
 
 /**
  * An object that will be stored later. Its reference can be sent before. `get` waits at the server until the value

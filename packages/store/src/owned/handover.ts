@@ -1,5 +1,5 @@
-import { TransferPin } from './escort.ts';
-import { sentToJob, type HoldToken } from './holding.ts';
+import { TransferPin } from './transfer-pin.ts';
+import { sentToJob, type HoldToken } from './hold-token.ts';
 
 /*
  * Hands owned and borrowed objects over in messages. Encoding an owned or borrowed object ends its hold here at once, so that the

@@ -4,7 +4,7 @@ import { StoreError } from '../errors.ts';
 import type { ObjectRef } from '../object-ref.ts';
 import type { Store } from '../store.ts';
 import { calls, checkedMs } from './owned.ts';
-import type { HoldContext } from './holding.ts';
+import type { HoldContext } from './hold-token.ts';
 
 /**
  * Drops several objects together at the end of a block: `await using scope = new Scope(store)`. Works with any

@@ -2,7 +2,7 @@ import { ClusterError, isInteger, refuseUnknown } from '@muster/base';
 import { ofCalls, ofHolds, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { Borrowed } from './borrowed.ts';
-import { formatTicket, HoldToken, defaultMove, defaultOwner } from './holding.ts';
+import { formatTicket, HoldToken, defaultMove, defaultOwner } from './hold-token.ts';
 
 /** How long an object is held after the death of its holder's process. */
 export interface OwnOptions extends CallOptions {

@@ -6,7 +6,7 @@ import { keyOf, type KeyLike } from '../object-ref.ts';
 import type { Store } from '../store.ts';
 import { Borrowed } from './borrowed.ts';
 import { Future } from './future.ts';
-import { parseTicket, serverOf, defaultMove, type HoldContext } from './holding.ts';
+import { parseTicket, serverOf, defaultMove, type HoldContext } from './hold-token.ts';
 import { Lease } from './lifetimes.ts';
 import { followTopic, openTopic, type FollowOptions, type Topic, type TopicOptions } from './topic.ts';
 import { calls, checkedMs, held, Owned, defaultBorrow, type BorrowOptions, type OwnOptions } from './owned.ts';

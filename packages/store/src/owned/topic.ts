@@ -3,7 +3,7 @@ import { endedBy } from '@muster/rexi';
 import { ofCalls, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { keyOf, type KeyLike } from '../object-ref.ts';
-import type { HoldContext } from './holding.ts';
+import type { HoldContext } from './hold-token.ts';
 import { checkedMs } from './owned.ts';
 import { Renewal } from './renewal.ts';
 

@@ -9,7 +9,7 @@ import {
   type ObjectServerCoreStats,
   type Reserved,
   type Terms,
-} from './keeper.ts';
+} from './object-server-core.ts';
 import { perform } from './perform.ts';
 
 /** Where a full server stores the least recently used objects. */

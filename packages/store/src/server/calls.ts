@@ -1,5 +1,5 @@
 import type { Held } from '../objects/pieces.ts';
-import type { Terms } from './keeper.ts';
+import type { Terms } from './object-server-core.ts';
 
 /*
  * Defines every call of an object server. Ids, leases and tokens are 128 random bits as 22 characters of base64url, created by

@@ -3,7 +3,7 @@ import type { Clock, Entropy, Identity, Link, Transport } from '@muster/rexi';
 import { ClusterError, newIdentity } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { nobodyLeaves } from '../single-flight.ts';
-import { ServerChannel } from './line.ts';
+import { ServerChannel } from './server-channel.ts';
 import { addressOfInstance } from './names.ts';
 import type { ServerPorts } from './server-connector.ts';
 import type { ServerKey } from './server-key.ts';

@@ -1,5 +1,5 @@
 import type { ServerAnswer, ServerCall } from './calls.ts';
-import type { ObjectServerCore } from './keeper.ts';
+import type { ObjectServerCore } from './object-server-core.ts';
 
 /** Calls that the core handles synchronously. The others wait, copy bytes between servers, or concern the server itself. */
 export type CoreCall = Exclude<

@@ -6,7 +6,7 @@ import type { CallOptions, ConnectorConfig, PutOptions, Reply } from '../connect
 import { StoreError } from '../errors.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import type { ServerAnswer, ServerCall, ServerPort } from './calls.ts';
-import type { ObjectServerCoreStats, Terms } from './keeper.ts';
+import type { ObjectServerCoreStats, Terms } from './object-server-core.ts';
 import { keysOf, parseServerKey, type ServerKey } from './server-key.ts';
 
 /** The connections of a connector to servers. */

@@ -7,7 +7,7 @@ import { ChunkCollector, type Held } from '../objects/pieces.ts';
 import { violation } from '../objects/transfer.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
 import type { CallHandler } from './call-handler.ts';
-import type { Reserved } from './keeper.ts';
+import type { Reserved } from './object-server-core.ts';
 import { decodeCall, encodeAnswer, encodeError, inline, maxOpen, maxUploads, transferCredit } from './wire.ts';
 
 export interface ServerLinkOptions {

@@ -8,7 +8,7 @@ import type { Clock, TlsOptions } from '@muster/rexi';
 import { ClusterError, Keyring, systemClock, systemEntropy, wsTransport } from '@muster/rexi';
 import type { ConnectorConfig } from '../connector.ts';
 import type { ServerSeams } from './object-server.ts';
-import type { WhenFull } from './room.ts';
+import type { WhenFull } from './memory-evictor.ts';
 import { memoryOfMachine } from './shared-memory.ts';
 import { serverLimits } from './wire.ts';
 

@@ -12,7 +12,7 @@ import type { Isolation } from './isolation.ts';
 import type { Traced } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
 import type { Report } from '../wire/report.ts';
-import type { ExclusiveRefs } from './sole-keys.ts';
+import type { ExclusiveRefs } from './exclusive-refs.ts';
 
 // A job between the agent and an executor:
 //

@@ -10,7 +10,7 @@ import { loadJobs } from '../job/load.ts';
 import { agentConnector, type Asker } from './agent-connector.ts';
 import { jobOver, packRefusal } from '../wire/refusal.ts';
 import { Runtime } from './runtime.ts';
-import { TickScheduler } from './turn.ts';
+import { TickScheduler } from './tick-scheduler.ts';
 
 const budget = 2 ** 20;
 const session = { incarnation: '0'.repeat(16), number: 1 };

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { virtualClock } from '@muster/rexi/testing';
 import { runOf } from '../contract/dispatch.ts';
 import { Backlog } from './backlog.ts';
-import { TickScheduler } from './turn.ts';
+import { TickScheduler } from './tick-scheduler.ts';
 
 it.each([
   [{ timeLeft: 100 }, 70],

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/rexi';
 import type { ReuseReport, FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
-import type { TickScheduler } from './turn.ts';
+import type { TickScheduler } from './tick-scheduler.ts';
 
 export interface BacklogOptions {
   readonly clock: Clock;

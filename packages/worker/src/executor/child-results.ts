@@ -1,5 +1,5 @@
 import { FinalizedRefs, StoreError, type Resolver, type Store } from '@muster/store';
-import type { ExclusiveOperation } from '../contract/sole-keys.ts';
+import type { ExclusiveOperation } from '../contract/exclusive-refs.ts';
 
 /**
  * Tracks references to the results of child jobs. It reports each to the agent, which drops those that end with this

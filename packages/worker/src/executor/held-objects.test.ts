@@ -8,7 +8,7 @@ import type { JobContext } from '../job/context.ts';
 import { job } from '../job/job.ts';
 import { loadJobs } from '../../../muster/src/node/load-jobs.ts';
 import { Runtime } from './runtime.ts';
-import { TickScheduler } from './turn.ts';
+import { TickScheduler } from './tick-scheduler.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 
 /** An owned object in a message, from a store that this process does not know. */

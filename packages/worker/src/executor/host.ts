@@ -6,7 +6,7 @@ import type { LoadedJob } from '../job/load.ts';
 import type { Holder } from './job-contexts.ts';
 import type { Locals } from './locals.ts';
 import type { Notices } from './tasks/notices.ts';
-import type { TickScheduler } from './turn.ts';
+import type { TickScheduler } from './tick-scheduler.ts';
 import type { FromExecutor, RunMessage, Traced } from '../wire/messages.ts';
 import type { Report } from '../wire/report.ts';
 

@@ -2,7 +2,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { loadJobs } from '../job/load.ts';
 import { Runtime } from './runtime.ts';
-import { TickScheduler } from './turn.ts';
+import { TickScheduler } from './tick-scheduler.ts';
 
 /** What an executor does before its turn ends, if it gets so many short jobs at once. */
 async function beforeEndOfTurn(count: number, alone: boolean): Promise<string[]> {

@@ -4,13 +4,13 @@ import { outside } from '../executor/job-contexts.ts';
 import type { Executor, ExecutorEvents, Task, Totals } from '../contract/executor.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { isEnd, runOf, dispatch } from '../contract/dispatch.ts';
-import { TickScheduler } from '../executor/turn.ts';
+import { TickScheduler } from '../executor/tick-scheduler.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import type { LoadedJob } from '../job/load.ts';
-import { InlineRuntime } from './guest-runtime.ts';
+import { InlineRuntime } from './inline-runtime.ts';
 import type { LoopBlock } from './loop-watch.ts';
 import { LoopWatch } from './loop-watch.ts';
-import { ExclusiveRefs } from '../contract/sole-keys.ts';
+import { ExclusiveRefs } from '../contract/exclusive-refs.ts';
 
 export interface InlineOptions {
   readonly node: string;

@@ -3,8 +3,8 @@ import { badOptions } from '@muster/base';
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown, withConversion } from '@muster/rexi';
 import { TransferPin, pinOf, handOver, takeBack } from '@muster/store';
-import type { AskFrame } from './pieces.ts';
-import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './pieces.ts';
+import type { AskFrame } from './chunks.ts';
+import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './chunks.ts';
 
 /**
  * Requests to the agent. With `ask`, the job waits and lends its slot to other jobs; with `ask-aside`, it does not

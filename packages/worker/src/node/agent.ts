@@ -17,7 +17,7 @@ import { Registry } from '@muster/metrics';
 import type { Executors } from '../contract/executor.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
-import { ChildRequestProxy, isAsk } from './jobs/asks.ts';
+import { ChildRequestProxy, isAsk } from './jobs/child-request-proxy.ts';
 import { Closing } from './closing.ts';
 import { Drain } from './drain.ts';
 import type { HandOver } from '../contract/hand-over.ts';

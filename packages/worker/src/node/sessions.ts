@@ -1,7 +1,7 @@
 import type { Constants, JobTraits, LinkEnd, Message, Role, Supports } from '@muster/rexi';
 import { CloseCode, graceAtEnd, maxListed } from '@muster/rexi';
 import type { SessionView } from '../contract/views.ts';
-import { DeadlineHeap } from '../supervisor/agenda.ts';
+import { DeadlineHeap } from '../supervisor/deadline-heap.ts';
 import type { Labels } from './labels.ts';
 
 /**

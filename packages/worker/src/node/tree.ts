@@ -42,7 +42,7 @@ import { Limits } from './jobs/limits.ts';
 import { warnOfLimits, warnOfOrphans } from './system.ts';
 import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
-import { factsOfWarning } from '../pool/starts.ts';
+import { factsOfWarning } from '../pool/executor-spawner.ts';
 import { type BaseNodeOptions, type CoreOptions, ofOption } from './options.ts';
 import { Refusals } from './record.ts';
 import type { Shell } from './requests/requested-node.ts';

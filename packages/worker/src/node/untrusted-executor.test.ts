@@ -10,7 +10,7 @@ import { JobsBench } from '../../test/jobs-bench.ts';
 import type { Executors, JobEntry } from '../contract/executor.ts';
 import { ExecutorProcess } from '../pool/executor-process.ts';
 import { Outbox } from '../wire/outbox.ts';
-import type { ExecutorListener } from '../pool/pool-slot.ts';
+import type { ExecutorListener } from '../pool/pool-entry.ts';
 import type { Spawned } from '../pool/spawn.ts';
 import { announced } from '../wire/messages.ts';
 import type { FromExecutor } from '../wire/messages.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Decision, Occasion, PrefetchState } from './decide.ts';
 import { decide } from './decide.ts';
 import type { PoolRequest } from './requests.ts';
-import type { Entry, EntryState, Limits } from './slots.ts';
+import type { Entry, EntryState, Limits } from './entries.ts';
 
 const owner = { incarnation: 'a', spawnKey: '' };
 const fn = { ...owner, kind: 'function', name: 'sum' } as const;

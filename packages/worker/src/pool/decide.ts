@@ -1,7 +1,7 @@
 import type { PoolRequest } from './requests.ts';
 import { executorsFor, isExclusive, isForActor, isThrottled } from './requests.ts';
-import type { Entry, Limits } from './slots.ts';
-import { hasActors, isIdle, isSuspended, isWorking, mayResume, tasksOf, willBeFree } from './slots.ts';
+import type { Entry, Limits } from './entries.ts';
+import { hasActors, isIdle, isSuspended, isWorking, mayResume, tasksOf, willBeFree } from './entries.ts';
 
 /**
  * Why the pool asks.

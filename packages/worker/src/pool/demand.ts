@@ -1,14 +1,14 @@
-import type { PoolEntry } from './pool-slot.ts';
-import { isUsedSpare } from './pool-slot.ts';
+import type { PoolEntry } from './pool-entry.ts';
+import { isUsedSpare } from './pool-entry.ts';
 import type { SpawnLimits } from '../contract/executor.ts';
 import type { PoolSettings } from './pool-options.ts';
-import type { CpuAdmission } from './load.ts';
+import type { CpuAdmission } from './cpu-admission.ts';
 import { MemoryBudget } from './memory-budget.ts';
-import type { JobCpuUsage } from './run.ts';
+import type { JobCpuUsage } from './job-cpu-usage.ts';
 import type { Waiters } from './waiters.ts';
 import type { PoolRequest } from './requests.ts';
 import { executorsFor, isForActor, isThrottled } from './requests.ts';
-import { extraCapacity, freeCapacityOf, isIdle } from './slots.ts';
+import { extraCapacity, freeCapacityOf, isIdle } from './entries.ts';
 
 /** Tells `ExecutorSpawner` how many free executors the pool needs for each spawn key, within the processors and the memory. */
 export class Demand {

@@ -15,8 +15,8 @@ import { Inbox, InvalidMessage, maxFrameBytes } from '../wire/inbox.ts';
 import type { Sink } from '../wire/outbox.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { heapBreach } from '../contract/heap-report.ts';
-import type { ExecutorListener, PooledExecutor } from './pool-slot.ts';
-import { PrefetchedTasks } from './sent-ahead.ts';
+import type { ExecutorListener, PooledExecutor } from './pool-entry.ts';
+import { PrefetchedTasks } from './prefetched-tasks.ts';
 import type { Waiter } from './waiters.ts';
 import type { Spawned } from './spawn.ts';
 import type { TaskMessage } from '../contract/dispatch.ts';
@@ -37,7 +37,7 @@ import type {
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType, valueTypes } from '../wire/message-codec.ts';
 import { releasePattern } from '../imprint/imprint.ts';
-import { ExclusiveRefs } from '../contract/sole-keys.ts';
+import { ExclusiveRefs } from '../contract/exclusive-refs.ts';
 
 export interface ExecutorProcessOptions {
   readonly id: number;

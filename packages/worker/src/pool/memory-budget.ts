@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import type { PoolEntry } from './pool-slot.ts';
+import type { PoolEntry } from './pool-entry.ts';
 
 /** The memory of a node's container or machine, in bytes. */
 export interface Memory {

@@ -1,8 +1,8 @@
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { addGrowth, Registry, shared } from '@muster/metrics';
 import type { Clock, ExecutorState } from '@muster/rexi';
-import type { PoolEntry } from './pool-slot.ts';
-import { stateOf } from './pool-slot.ts';
+import type { PoolEntry } from './pool-entry.ts';
+import { stateOf } from './pool-entry.ts';
 
 /** Time between two samples of the memory of all executors, in ms. Each sample reads several files for each process. */
 const memoryEveryMs = 5_000;

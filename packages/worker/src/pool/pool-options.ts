@@ -7,9 +7,9 @@ import { processes } from '../reaper/processes.ts';
 import { capacity } from './capacity.ts';
 import type { LaunchOptions } from './launcher.ts';
 import type { Memory } from './memory-budget.ts';
-import type { LocalNodes } from './neighbours.ts';
-import { boardIn, CpuShares } from './neighbours.ts';
-import type { Limits } from './slots.ts';
+import type { LocalNodes } from './cpu-shares.ts';
+import { boardIn, CpuShares } from './cpu-shares.ts';
+import type { Limits } from './entries.ts';
 
 export interface PoolOptions extends LaunchOptions {
   /**

@@ -1,6 +1,6 @@
 import type { Timer } from '@muster/rexi';
 import type { PoolSettings } from './pool-options.ts';
-import type { PoolEntry } from './pool-slot.ts';
+import type { PoolEntry } from './pool-entry.ts';
 
 /** Time between polls in ms. They are rare while no job begins or computes, and where each of them starts a program. */
 const pollMs = { often: 100, rarely: 1_000 };

@@ -1,8 +1,8 @@
 import { ClusterError } from '@muster/rexi';
 import type { Suspension } from '../contract/executor.ts';
-import type { PoolEntry } from './pool-slot.ts';
-import type { Limits } from './slots.ts';
-import { isSuspended, mayResume } from './slots.ts';
+import type { PoolEntry } from './pool-entry.ts';
+import type { Limits } from './entries.ts';
+import { isSuspended, mayResume } from './entries.ts';
 
 /** Default for the number of executors whose jobs wait for their children. */
 export const defaultSuspended = 64;

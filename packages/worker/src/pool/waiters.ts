@@ -1,6 +1,6 @@
-import { FairJobQueue } from './turns.ts';
+import { FairJobQueue } from './fair-job-queue.ts';
 import type { PendingJob, Executor, Ticket } from '../contract/executor.ts';
-import type { JobStats, Pace } from './habit.ts';
+import type { JobStats, Pace } from './job-stats.ts';
 import type { PoolRequest } from './requests.ts';
 import { isExclusive } from './requests.ts';
 

@@ -1,5 +1,5 @@
 import type { Entropy } from '@muster/rexi';
-import { DeadlineHeap } from './agenda.ts';
+import { DeadlineHeap } from './deadline-heap.ts';
 import type { Child, Phase, AfterEnd } from './child.ts';
 import { endOf, stopTimeoutOf, infoOf, isMoving, newChild, runOf, startDeadlineOf, startTimeoutOf } from './child.ts';
 import type { SupervisorInput, SupervisorEffect } from './supervisor-input.ts';

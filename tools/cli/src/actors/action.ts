@@ -2,7 +2,7 @@
 import { option, toggle, type Given } from '@muster/base/cli';
 import type { Terminal } from '../command.ts';
 import { serviceFlags } from '../looking.ts';
-import type { Subcommand } from '../verbs.ts';
+import type { Subcommand } from '../subcommands.ts';
 
 export const flags = {
   logs: option('STORE', 'a log store in place of --nodes; a directory only while its node is stopped'),

@@ -3,7 +3,7 @@ import { flags } from './action.ts';
 import { discard, exportLogs, failed, importLogs, list, repeat, show } from './contents.ts';
 import { accept, giveUp, nodes, rebalance } from './keepers.ts';
 import { move } from './move.ts';
-import { Subcommands } from '../verbs.ts';
+import { Subcommands } from '../subcommands.ts';
 
 const subcommands = new Subcommands('muster actors', {
   list,

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { command, jsonFlag, printSaid, type Said } from '../command.ts';
 import { clusterOf, serviceFlags } from '../looking.ts';
 import { asideLines, batchLines } from './lines.ts';
-import { Subcommands, type Subcommand } from '../verbs.ts';
+import { Subcommands, type Subcommand } from '../subcommands.ts';
 
 const flags = {
   partition: option('NAME', 'for aside and retry: the partition of the task', nonEmptyText, 'main'),

@@ -3,7 +3,7 @@
 import { Session } from 'node:inspector';
 import { parentPort, workerData } from 'node:worker_threads';
 import { WebSocket } from 'ws';
-import type { ExecutorCommand } from './one-target.ts';
+import type { ExecutorCommand } from './inspector-multiplexer.ts';
 
 const { address, left } = workerData as { readonly address: string; readonly left: Int32Array };
 const socket = new WebSocket(address, { maxPayload: 0 });

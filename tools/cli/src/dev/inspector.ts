@@ -6,8 +6,8 @@ import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:http';
 import type { WebSocket } from 'ws';
 import { WebSocketServer } from 'ws';
-import type { Message } from './one-target.ts';
-import { InspectorMultiplexer } from './one-target.ts';
+import type { Message } from './inspector-multiplexer.ts';
+import { InspectorMultiplexer } from './inspector-multiplexer.ts';
 
 export interface Inspector {
   /** `127.0.0.1:9229` */

@@ -8,7 +8,7 @@ import { aboutFormerQueue } from '@muster/rexi';
 import { command, jsonArguments, jsonFlag, milliseconds, printSaid, type Said, type Terminal } from '../command.ts';
 import { clusterOf, serviceFlags } from '../looking.ts';
 import { jobLines, listLines, plain, queueLines, states, statsLines, type NamedStats } from './lines.ts';
-import { Subcommands, type Subcommand } from '../verbs.ts';
+import { Subcommands, type Subcommand } from '../subcommands.ts';
 
 const flags = {
   ...group('Jobs', {

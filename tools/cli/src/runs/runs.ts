@@ -11,7 +11,7 @@ import { nodeFlags, placeOptions, withNodes, withPlaces, wordsOf } from './nodes
 import { remove } from './remove.ts';
 import { entryOf, resumeFlags, run as runCommand } from './run.ts';
 import { LiveRegion, lineOf, statusOf, timeText, treeLines } from './tree.ts';
-import { Subcommands, type Subcommand } from '../verbs.ts';
+import { Subcommands, type Subcommand } from '../subcommands.ts';
 
 const flags = {
   follow: toggle('log and errors go on, until no process executes the run'),

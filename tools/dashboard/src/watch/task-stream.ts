@@ -2,7 +2,7 @@ import type { JobFacts, NodeEvent } from '@muster/rexi';
 import type { BarFacts } from '../wire/answers.ts';
 import type { Bars } from '../wire/events.ts';
 import { barKind, outcome } from '../wire/events.ts';
-import { NameInterner } from './names.ts';
+import { NameInterner } from './name-interner.ts';
 import { failuresOf } from './recent-failures.ts';
 
 /** Entries that are remembered, so that the page opens with the last minutes. */

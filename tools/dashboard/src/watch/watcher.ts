@@ -4,7 +4,7 @@ import type { Source } from '../source.ts';
 import type { ClusterSample, NodeSample, Problem, Totals, View } from '../wire/events.ts';
 import { problemsOf, worst } from './health.ts';
 import { LastHour } from '../last-hour.ts';
-import { sampleNode } from './look-at.ts';
+import { sampleNode } from './sample-node.ts';
 import { NodeWatch } from './node-watch.ts';
 import { RecentFailures } from './recent-failures.ts';
 import { TaskStream } from './task-stream.ts';

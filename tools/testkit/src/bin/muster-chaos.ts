@@ -16,7 +16,7 @@ import { rulesLookedAt } from '../chaos/runs/history.ts';
 import type { Scenario } from '../chaos/runs/scenario.ts';
 import { lacking } from '../chaos/runs/needs.ts';
 import { scenarios, skipped } from '../chaos/runs/table.ts';
-import { entryIn } from '../chaos/week/site.ts';
+import { entryIn } from '../chaos/week/week-cluster.ts';
 import { steps } from '../chaos/week/steps.ts';
 import { orRefuse, say, wholeNumber } from './command.ts';
 

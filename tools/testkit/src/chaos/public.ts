@@ -7,7 +7,7 @@ export { ChaosError } from './chaos-error.ts';
 export type { Orphan } from './lab/orphans.ts';
 export type { LabEvent } from './lab/timeline.ts';
 export type { Party } from './lab/network.ts';
-export type { RequestState, Verb } from './coordinator/words.ts';
+export type { RequestState, Verb } from './coordinator/messages.ts';
 export { CoordinatorProcess } from './coordinator/coordinator-process.ts';
 export type { Limits } from './process/limits.ts';
 export { chaosMatchers } from './lab/matchers.ts';
@@ -22,7 +22,7 @@ export type { SweepOptions } from './sweep/options.ts';
 export { Proxy } from './proxy/proxy.ts';
 export type { ProxyEvent, ProxyOptions, WireFilter } from './proxy/proxy.ts';
 export { Wire } from './proxy/wire.ts';
-export type { Direction } from './proxy/way.ts';
+export type { Direction } from './proxy/proxy-direction.ts';
 export type { LinkFault, TimedFault } from './proxy/link-fault.ts';
 
 // Parts for a test bench of your own.

@@ -1,7 +1,7 @@
 import { echo } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** The key of an actor in one incarnation of a node. */

@@ -1,6 +1,6 @@
 import type { Booking, Transfer } from '../scenario/bank.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** The bookings of all statements, by transfer. Undefined: a statement is missing, so nothing can be said. */

@@ -2,8 +2,8 @@ import type { ErrorCode } from '@muster/rexi';
 import { codes } from '@muster/rexi';
 import { echo } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
-import type { HistoryIndex, JobStory } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex, JobStory } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** Codes that neither simulated jobs nor faults can cause. */

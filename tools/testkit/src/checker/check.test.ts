@@ -7,7 +7,7 @@ import type { Case, Line } from '../../test/history.ts';
 import { history } from '../../test/history.ts';
 import { invariants } from './check.ts';
 import { sameSeedSameHistory } from './same-history.ts';
-import { HistoryIndex } from './chronicle.ts';
+import { HistoryIndex } from './history-index.ts';
 
 const ref = 'c-1';
 const cast: Line = [

@@ -4,7 +4,7 @@ import * as actors from './actors.ts';
 import * as bank from './bank.ts';
 import * as blame from './blame.ts';
 import * as causes from './causes.ts';
-import { HistoryIndex } from './chronicle.ts';
+import { HistoryIndex } from './history-index.ts';
 import * as cleanup from './cleanup.ts';
 import * as durable from './durable.ts';
 import * as isolation from './isolation.ts';

@@ -2,8 +2,8 @@ import { surelyDeadAfter } from '@muster/rexi';
 import { calmBefore, slack } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
 import { drift } from '../simulation/drift.ts';
-import type { HistoryIndex, JobStory } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex, JobStory } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** Time in ms until a guardian has exited after its coordinator, if it reaches every node. */

@@ -1,6 +1,6 @@
 import { echo } from './bounds.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** Time in ms after which a slow reader has read again, and a waiting job has got its slot again. */

@@ -1,5 +1,5 @@
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** Cancelling a job that only waits harms no other job. Simulated jobs never block the event loop of their executor. */

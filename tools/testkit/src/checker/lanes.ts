@@ -1,7 +1,7 @@
 import { laneIntensity, laneRules } from '@muster/worker/testing';
 import type { HistoryEvent } from '../history/history.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 const { maxRestarts, withinMs } = laneIntensity;

@@ -1,6 +1,6 @@
 import { drift } from '../simulation/drift.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** Invariant: a session with an expired lease is over. It cannot be renewed. */

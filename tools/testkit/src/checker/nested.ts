@@ -1,7 +1,7 @@
 import { surelyDeadAfter } from '@muster/rexi';
 import { calmBefore, slack } from './bounds.ts';
 import { drift } from '../simulation/drift.ts';
-import type { HistoryIndex, JobStory } from './chronicle.ts';
+import type { HistoryIndex, JobStory } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /**

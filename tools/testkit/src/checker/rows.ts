@@ -1,7 +1,7 @@
 import { defaults } from '@muster/rexi';
 import type { HistoryEvent } from '../history/history.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** A request, and the rows that its caller got. */

@@ -1,7 +1,7 @@
 import { answerOf, argsOf, sixteenths } from '../scenario/shard-jobs.ts';
 import type { HistoryEvent } from '../history/history.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** Invariant: no hash of a ring is answered for twice. If the request is complete, each one was answered for. */

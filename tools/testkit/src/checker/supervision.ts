@@ -1,6 +1,6 @@
 import type { HistoryEvent } from '../history/history.ts';
-import type { HistoryIndex } from './chronicle.ts';
-import { msOf } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
 /** Maximum delay of a timer, in ms. */

@@ -1,4 +1,4 @@
-import type { HistoryIndex } from './chronicle.ts';
+import type { HistoryIndex } from './history-index.ts';
 
 /** What happened, as a sentence, and when, in virtual ms. */
 export interface Finding {

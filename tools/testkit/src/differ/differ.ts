@@ -6,7 +6,7 @@ import type { Difference } from './comparison.ts';
 import { compareWorlds } from './comparison.ts';
 import { drawProgram } from './draw.ts';
 import * as jobs from './jobs.ts';
-import { ModelStores } from './keeping.ts';
+import { ModelStores } from './stores.ts';
 import { MeasuringWorld } from './measuring-world.ts';
 import { MemoryStage } from './memory-stage.ts';
 import { StuckDetector } from './outcome.ts';

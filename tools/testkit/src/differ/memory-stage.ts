@@ -8,7 +8,7 @@ import { seededEntropy } from '@muster/rexi/testing';
 import type { MemoryNode } from '../scripted/memory-node.ts';
 import { memoryNode } from '../scripted/memory-node.ts';
 import * as jobs from './jobs.ts';
-import { ModelStores } from './keeping.ts';
+import { ModelStores } from './stores.ts';
 import type { Stage } from './stage.ts';
 import { constants, nodes as names, shards } from './stage.ts';
 import type { ProgramStores, World } from './world.ts';

@@ -2,7 +2,7 @@ import type { Cluster } from 'muster';
 import { connect } from 'muster';
 import type { ChaosLab } from '../chaos/lab/chaos-lab.ts';
 import { chaosLab } from '../chaos/lab/chaos-lab.ts';
-import { Stores } from './keeping.ts';
+import { Stores } from './stores.ts';
 import type { Stage } from './stage.ts';
 import { constants, nodes, shards } from './stage.ts';
 import type { World } from './world.ts';

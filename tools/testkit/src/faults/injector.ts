@@ -3,7 +3,7 @@ import type { World } from '../simulation/world.ts';
 import type { Fault, FaultKind, FaultOf } from './fault.ts';
 import { NetworkFaults } from './network-faults.ts';
 import { injectStoreFaults, loseStores } from './store-faults.ts';
-import { FaultRecorder } from './toll.ts';
+import { FaultRecorder } from './fault-recorder.ts';
 
 /** Ways to break a node permanently. */
 export const brokenForGood = ['stop', 'clog to', 'clog from', 'partition', 'kill'] as const;

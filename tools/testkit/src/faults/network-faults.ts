@@ -3,7 +3,7 @@ import type { Path } from '../network/path.ts';
 import { Random } from '../simulation/random.ts';
 import type { World } from '../simulation/world.ts';
 import type { FaultOf } from './fault.ts';
-import type { FaultRecorder } from './toll.ts';
+import type { FaultRecorder } from './fault-recorder.ts';
 
 /** Disturbs connections and the paths below them. */
 export class NetworkFaults {

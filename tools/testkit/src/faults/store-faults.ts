@@ -1,7 +1,7 @@
 import type { StoreProblem } from '../machines/store-health.ts';
 import type { World } from '../simulation/world.ts';
 import type { FaultOf } from './fault.ts';
-import type { FaultRecorder } from './toll.ts';
+import type { FaultRecorder } from './fault-recorder.ts';
 
 type Ailing = 'store-failing' | 'store-full' | 'store-slow';
 const ailments: Readonly<Record<Ailing, StoreProblem>> = {

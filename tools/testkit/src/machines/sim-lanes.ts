@@ -3,7 +3,7 @@ import type { Agent } from 'muster/internal';
 import type { Lanes } from '@muster/worker';
 import type { Script } from '../scripted/script.ts';
 import { LaneWatch } from '@muster/worker/testing';
-import { RecordingLanes } from './noting-lanes.ts';
+import { RecordingLanes } from './recording-lanes.ts';
 
 const lanes = { default: { concurrency: 6 }, narrow: { concurrency: 1 }, wide: { concurrency: 32 } };
 

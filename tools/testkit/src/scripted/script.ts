@@ -19,7 +19,7 @@ export type Step =
       readonly operation: StoreOperation | AskOperation | 'record';
       /** Continues at once and ignores the answer. */
       readonly aside?: true;
-      /** See agent-connector.ts and nested/pieces.ts. */
+      /** See agent-connector.ts and nested/chunks.ts. */
       readonly payload: Uint8Array;
       readonly next: (answer: StoreAnswer) => readonly Step[];
     }

@@ -2,7 +2,7 @@ import type { Clock } from '@muster/base';
 import { backoffDelay, ClusterError, pause, systemClock } from '@muster/base';
 import type { ActorHost } from './actor-place.ts';
 import { hasActors, hasKind, homeOf, mayRun } from './actor-place.ts';
-import type { LogLocator } from './holders.ts';
+import type { LogLocator } from './log-locator.ts';
 import type { LogAnswer } from './log-answer.ts';
 import { isConnected, nameOf, noActor } from './log-answer.ts';
 import { inDoubt } from './missing-logs.ts';

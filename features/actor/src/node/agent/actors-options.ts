@@ -2,7 +2,7 @@ import type { Clock, ClusterError } from '@muster/rexi';
 import type { Executors, JobView, SessionView } from '@muster/worker/extension';
 import type { ActorPhase } from './life/actor-core.ts';
 import type { ActorLogs } from './journal/actor-logs.ts';
-import type { ActorDown } from '../define/orders.ts';
+import type { ActorDown } from '../define/commands.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
 
 export interface ActorsOptions {

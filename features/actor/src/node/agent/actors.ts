@@ -5,20 +5,20 @@ import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole, ActorRules, Draining, Executor, HandOver, JobView, LogOrder } from '@muster/worker/extension';
 import { LiveActor } from './life/live-actor.ts';
 import type { MessageListener } from './life/message.ts';
-import { HangDetector } from './life/process-time.ts';
+import { HangDetector } from './life/hang-detector.ts';
 import type { ActorLogs } from './journal/actor-logs.ts';
-import { DurableLifecycle, notDurable } from './journal/lives.ts';
-import type { DueActors, DueRequest } from './journal/lives.ts';
-import { SnapshotCommands } from './snapshots/snapshot-orders.ts';
+import { DurableLifecycle, notDurable } from './journal/durable-lifecycle.ts';
+import type { DueActors, DueRequest } from './journal/durable-lifecycle.ts';
+import { SnapshotCommands } from './snapshots/snapshot-commands.ts';
 import type { Pin } from './snapshots/snapshots.ts';
 import { listFailed } from './reminders/failed-lists.ts';
 import type { WakeAnswer } from './reminders/schedule.ts';
-import { ActorEvictor } from './room.ts';
+import { ActorEvictor } from './actor-evictor.ts';
 import { isPinned, joinsActor, readAddress } from './address.ts';
-import { LogCommands } from './placement/log-orders.ts';
+import { LogCommands } from './placement/log-commands.ts';
 import { logOrders } from '@muster/worker/extension';
-import type { ActorDown } from '../define/orders.ts';
-import { nameOf, readExit } from '../define/orders.ts';
+import type { ActorDown } from '../define/commands.ts';
+import { nameOf, readExit } from '../define/commands.ts';
 import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 
 // The agent's side of actors. Their code runs in ../executor/, and ../define/actor.ts defines them. ../extension.ts joins them to a node.

@@ -1,7 +1,7 @@
 import { ValueCodec } from '@muster/rexi';
 import { expect, it } from 'vitest';
 import { longestActorKey, readAddress } from './address.ts';
-import { readExit } from '../define/orders.ts';
+import { readExit } from '../define/commands.ts';
 
 const codec = new ValueCodec();
 

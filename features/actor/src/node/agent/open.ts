@@ -12,7 +12,7 @@ import type { ActorsHost, ActorsOptions } from './actors-options.ts';
 import { Actors } from './actors.ts';
 import { ActorLogs } from './journal/actor-logs.ts';
 import { fileMemory } from './journal/store-memory.ts';
-import { FileCopies } from './snapshots/copies.ts';
+import { FileCopies } from './snapshots/file-copies.ts';
 import { HoldersFile } from './snapshots/holders-file.ts';
 import { LogSnapshots } from './snapshots/log-snapshots.ts';
 import { withPins } from './snapshots/pinned.ts';
@@ -51,7 +51,7 @@ export function hasPlacedActors(jobs: ReadonlyMap<string, JobEntry>): boolean {
 async function expectSafeServer(node: Options, logs: ActorLogs, { clock, executors }: ActorsHost): Promise<void> {
   const needsLogs = [...executors.jobs.values()].some(({ actor }) => actor && keepsState(actor.rules));
   if (!needsLogs || (node.logs?.kind !== 'redis' && node.logs?.kind !== 'nats')) return;
-  const { unlessAway } = await import('./copies/rivals.ts');
+  const { unlessAway } = await import('./copies/database-conflicts.ts');
   const refusal = (await unlessAway(logs.unchecked(), clock))?.refusal;
   if (refusal !== undefined) throw badOptions(`The store of logs cannot be used: ${refusal}.`);
 }
@@ -79,7 +79,7 @@ async function expectOneOwner(node: Options, logs: ActorLogs, { clock, executors
     return;
   }
   if (node.logs?.kind !== 'postgres' || roles.length === 0) return;
-  const { expectNoCopies, expectNoNodes } = await import('./copies/rivals.ts');
+  const { expectNoCopies, expectNoNodes } = await import('./copies/database-conflicts.ts');
   const isPlaced = hasPlacedActors(executors.jobs);
   if (node.copies === undefined) return isPlaced ? expectNoCopies(logs.unchecked(), clock) : undefined;
   const rival = node.copies.plainActors === 'separate' && roles.find(({ rules }) => hasSnapshots(rules));

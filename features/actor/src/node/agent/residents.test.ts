@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { JobView } from '../../../../../packages/worker/src/contract/views.ts';
 import type { ActorsOptions } from './actors-options.ts';
 import { Actors } from './actors.ts';
-import { KeyedMutex } from './turns.ts';
+import { KeyedMutex } from './keyed-mutex.ts';
 
 class Inspected extends Actors {
   get inUse(): string[] {

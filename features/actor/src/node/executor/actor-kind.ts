@@ -12,11 +12,11 @@ import type {
 import { failure, FunctionTask, StreamTask } from '@muster/worker/extension';
 import { requestsMs } from '../define/actor-rules.ts';
 import type { Actor, LinkedEnd } from '../define/actor.ts';
-import { haltOf, trapOf } from '../define/orders.ts';
+import { haltOf, trapOf } from '../define/commands.ts';
 import { ActorTask, type MessageJob } from './actor-task.ts';
 import { haltTask } from './halt.ts';
 import { KeyedTask, type MessageKey } from './keyed-task.ts';
-import { inExtraProcess } from './shared-time.ts';
+import { inExtraProcess } from './shared-deadlines.ts';
 
 /** Creates an executor's tasks for one kind of actor: the actor itself, or a message to it. */
 export class ActorKind implements TaskKind {

@@ -12,11 +12,11 @@ import {
   readEntry,
   type JournalEntry,
 } from '../agent/journal/journal-entry.ts';
-import { SnapshotWriter } from '../agent/snapshots/keeping.ts';
-import { overdue } from '../define/orders.ts';
+import { SnapshotWriter } from '../agent/snapshots/snapshot-writer.ts';
+import { overdue } from '../define/commands.ts';
 import { loadJobs } from '../../../../../packages/muster/src/node/load-jobs.ts';
 import { Runtime } from '../../../../../packages/worker/src/executor/runtime.ts';
-import { TickScheduler } from '../../../../../packages/worker/src/executor/turn.ts';
+import { TickScheduler } from '../../../../../packages/worker/src/executor/tick-scheduler.ts';
 import type { FromExecutor } from '../../../../../packages/worker/src/wire/messages.ts';
 
 const codec = new ValueCodec();

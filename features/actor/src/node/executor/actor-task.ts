@@ -2,7 +2,7 @@ import { shown, systemEntropy, within } from '@muster/base';
 import type { ChildBegin, SubscriptionPosition, Timer } from '@muster/rexi';
 import { ClusterError, withConversion } from '@muster/rexi';
 import type { InitContext, ActorEnd, ActorOptions, Handler } from '../define/actor.ts';
-import { isSubscription, overdue, remindOf, trapOf } from '../define/orders.ts';
+import { isSubscription, overdue, remindOf, trapOf } from '../define/commands.ts';
 import type { FromExecutor, HostedTask, LoadedJob, RunOptions } from '@muster/worker/extension';
 import type { HostedActor } from './hosted-actor.ts';
 import { packCancellation, packOutgoing, packReminder } from './reminders.ts';
@@ -20,11 +20,11 @@ import {
   RunningTask,
   thrown,
 } from '@muster/worker/extension';
-import { authorOf, DirtyCheckScheduler } from './changes.ts';
-import { Mutex } from './gate.ts';
+import { authorOf, DirtyCheckScheduler } from './dirty-check-scheduler.ts';
+import { Mutex } from './mutex.ts';
 import { atMost, reportPacking, sendSnapshot, SnapshotProbe } from './last-snapshot.ts';
 import { Publications } from './publications.ts';
-import { SharedDeadlines } from './shared-time.ts';
+import { SharedDeadlines } from './shared-deadlines.ts';
 
 // An actor inside its executor. It is one long task, and each of its messages is another one.
 //

@@ -3,7 +3,7 @@ import { ClusterError } from '@muster/rexi';
 import type { LoadedJob } from '@muster/worker/extension';
 import { readStored } from '../agent/journal/state-version.ts';
 import { sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 /** A packed NaN, with either sign. */
 const packedNaNs = ['cb7ff8', 'cbfff8'].map((hex) => Buffer.from(hex, 'hex'));

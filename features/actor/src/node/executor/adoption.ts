@@ -1,6 +1,6 @@
 import { classKey, classOf, giveClass } from './class-data.ts';
 import { entriesOf, refill, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 export interface AdoptionOptions {
   /** The saved value has only some fields, so all others stay. */

@@ -4,7 +4,7 @@ import { ClusterError } from '@muster/rexi';
 import type { ApplyText } from './apply-text.ts';
 import { readApply } from './apply-text.ts';
 import { isNextState, mayBeNextState, replacesState } from './next-state.ts';
-import { isObject, StateFingerprint } from './state-picture.ts';
+import { isObject, StateFingerprint } from './state-fingerprint.ts';
 
 /** Maximum number of values in a fingerprint of the state. */
 const maxValues = 50_000;

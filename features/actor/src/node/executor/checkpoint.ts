@@ -1,5 +1,5 @@
 import { bytesOf, childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 /**
  * Shallow copies of the objects in a state, for undoing later changes. It restores in place, so timers and handlers

@@ -3,7 +3,7 @@
  * with the name of its class.
  */
 import { emptyLike, entriesOf, refill, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 /** No program has such a key. */
 export const classKey = '\0class';

@@ -3,7 +3,7 @@ import type { Definitions, JobLimits, LoadedJob } from '@muster/worker/extension
 import { checkName, entry, hasMark, isRun, needsOwnProcess } from '@muster/worker/extension';
 import { type Actor, actorMark } from '../define/actor.ts';
 import { readKind } from '../define/kind.ts';
-import { isSubscription } from '../define/orders.ts';
+import { isSubscription } from '../define/commands.ts';
 import { ActorKind } from './actor-kind.ts';
 import type { MessageJob } from './actor-task.ts';
 

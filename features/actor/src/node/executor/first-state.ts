@@ -3,7 +3,7 @@ import type { Clock } from '@muster/rexi';
 import type { ActorOptions, InitContext } from '../define/actor.ts';
 import { classKey } from './class-data.ts';
 import { childrenOf, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 /** An `init` that takes longer, in ms, is not called again for a comparison: the start might time out. */
 const maxRepeatedMs = 1_000;

@@ -3,9 +3,9 @@ import { keyedRecord, pieceBytes } from '../agent/journal/journal-entry.ts';
 import type { ActorOutput } from './actor-output.ts';
 import type { HostedTask } from '@muster/worker/extension';
 import type { HostedActor } from './hosted-actor.ts';
-import type { Reply } from './replies.ts';
+import type { Reply } from './idempotency-cache.ts';
 import { sooner } from './reminders.ts';
-import { IdempotencyCache } from './replies.ts';
+import { IdempotencyCache } from './idempotency-cache.ts';
 import type { StoredState } from './stored-state.ts';
 
 /** The sender of a durable message, and the message's number. */

@@ -4,7 +4,7 @@ import type { DurableState } from './durable-state.ts';
 import type { Failure, RunOptions } from '@muster/worker/extension';
 import { failure, FunctionTask } from '@muster/worker/extension';
 import type { Serial } from './keyed-messages.ts';
-import type { Reply } from './replies.ts';
+import type { Reply } from './idempotency-cache.ts';
 
 const empty = new Uint8Array(0);
 

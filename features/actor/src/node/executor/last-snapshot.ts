@@ -2,10 +2,10 @@ import { ClusterError } from '@muster/rexi';
 import { withVersion } from '../agent/journal/state-version.ts';
 import { described, maxObjectBytes } from '@muster/worker/extension';
 import { withoutAddedNaN } from './added-field.ts';
-import type { Mutex } from './gate.ts';
+import type { Mutex } from './mutex.ts';
 import type { HostedTask } from '@muster/worker/extension';
-import type { StepLimit } from './shared-time.ts';
-import { isShared, SharedDeadlines, tell } from './shared-time.ts';
+import type { StepLimit } from './shared-deadlines.ts';
+import { isShared, SharedDeadlines, tell } from './shared-deadlines.ts';
 import { packWithRefs, passingRefRemedy } from './storing-codec.ts';
 
 const empty = new Uint8Array(0);

@@ -1,7 +1,7 @@
-import { isHarmless, isLazyField, isVacant } from './passing-values.ts';
+import { isHarmless, isLazyField, isVacant } from './transient-values.ts';
 import type { Sort } from './state-objects.ts';
 import { bytesOf, refill, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 /** Larger binaries are not checked, since each message would copy them. */
 const maxBytes = 64 * 1024;

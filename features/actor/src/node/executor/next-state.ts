@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ApplyText } from './apply-text.ts';
-import type { StateFingerprint } from './state-picture.ts';
-import { isObject } from './state-picture.ts';
+import type { StateFingerprint } from './state-fingerprint.ts';
+import { isObject } from './state-fingerprint.ts';
 
 /** A call of `apply` that has changed nothing in the state's fingerprint. */
 export interface IdleApply {

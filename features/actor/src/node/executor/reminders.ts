@@ -2,7 +2,7 @@ import { isDate } from 'node:util/types';
 import { anything, checkOptions, isObject, shown, type Carrier } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { Packer } from './storing-codec.ts';
-import { packChange, readChange } from '../agent/reminders/agenda.ts';
+import { packChange, readChange } from '../agent/reminders/pending-work.ts';
 
 const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
 /** The distance from the epoch that a Date can have. */

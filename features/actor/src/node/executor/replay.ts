@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/rexi';
 import type { EntryKind, JournalEntry } from '../agent/journal/journal-entry.ts';
 import { entryKinds, readEntry } from '../agent/journal/journal-entry.ts';
-import { readChange } from '../agent/reminders/agenda.ts';
+import { readChange } from '../agent/reminders/pending-work.ts';
 import { isFailedName } from '../agent/reminders/failed.ts';
 
 /** How a kind of actors creates and changes its state. */

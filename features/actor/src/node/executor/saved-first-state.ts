@@ -7,7 +7,7 @@ import { Adoption, fits, hasFields, hasGetter } from './adoption.ts';
 import { classKey, classOf, fieldsOf, withoutClasses } from './class-data.ts';
 import type { FirstState } from './first-state.ts';
 import { childrenOf, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 import { storingCodec } from './storing-codec.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 // Preserves object identity in a stored state. A packed value is a tree, so an object that two paths lead to is in it
 // twice. Links say which of its objects are the same.

@@ -2,7 +2,7 @@ import { ClusterError } from '@muster/rexi';
 import type { Change } from './loan.ts';
 import { Loan } from './loan.ts';
 import { emptyLike, entriesOf, pathTo, refill, sortOf } from './state-objects.ts';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 // In a kind with `apply`, only events change the state. A small part of it, and so a small state, is lent to handlers as it is, and compared
 // with a copy afterwards. A large container gets a view, which lends the parts that are read, and copies the container before it changes.

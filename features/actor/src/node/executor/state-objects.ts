@@ -1,7 +1,7 @@
 /** Classifies the objects in an actor's state, and reads and replaces their contents. */
 import { EventEmitter } from 'node:events';
 import { isObjectRef } from '@muster/store';
-import { isObject } from './state-picture.ts';
+import { isObject } from './state-fingerprint.ts';
 
 /**
  * `instance`: of a class whose data is in public fields. `opaque`: of any other class. `live`: listeners, timers and connections, which are

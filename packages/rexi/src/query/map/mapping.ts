@@ -2,7 +2,7 @@ import type { Clock, ErrorCode } from '@muster/base';
 import { backoffDelay, ClusterError, JobError, onAbort } from '@muster/base';
 import type { RowSource } from '../../row-reader.ts';
 import { Items } from './items.ts';
-import { ResultBuffer } from './line.ts';
+import { ResultBuffer } from './result-buffer.ts';
 import type { MapRunOptions } from './map-options.ts';
 
 // Runs `cluster.map`: calls a job for each item of a source, with bounded concurrency and buffering. Its steps:

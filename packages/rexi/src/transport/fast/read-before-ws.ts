@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { addBallast } from '../../ballast.ts';
-import type { LinkReadBudget } from '../read-turn.ts';
+import type { LinkReadBudget } from '../link-read-budget.ts';
 import { WsReader, type WsReaderOptions } from './ws-reader.ts';
 
 /**

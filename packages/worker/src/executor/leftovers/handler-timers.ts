@@ -1,6 +1,6 @@
 import { currentOwner } from '../job-contexts.ts';
 import { isOwnTimer } from './muted-timers.ts';
-import { framesOf, here } from './places.ts';
+import { framesOf, here } from './call-sites.ts';
 
 interface Pending {
   readonly isOpen: () => boolean;

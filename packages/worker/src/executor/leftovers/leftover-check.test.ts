@@ -4,7 +4,7 @@ import { connect, createServer } from 'node:net';
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { LeftoverCheck } from './leftover-check.ts';
-import { TickScheduler } from '../turn.ts';
+import { TickScheduler } from '../tick-scheduler.ts';
 
 /** More than the kernel buffers for a reader that does not read. */
 const large = Buffer.alloc(64 * 1024 * 1024);

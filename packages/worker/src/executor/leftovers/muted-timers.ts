@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 import type { Owner } from '../job-contexts.ts';
 import { currentOwner, outside } from '../job-contexts.ts';
-import { framesOf, here } from './places.ts';
+import { framesOf, here } from './call-sites.ts';
 
 // A cancelled concurrent handler shares its process with its actor, so only the silence of its timers can stop it. Its async context also
 // reaches into the clients that it calls, and the stack tells their timers from its own. But even its own work may hold a lock, or be the

@@ -6,8 +6,8 @@ import type { Server, Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { Holder } from '../job-contexts.ts';
 import { onBehalfOf, outside } from '../job-contexts.ts';
-import type { Follower } from './belongings.ts';
-import { lateGrace } from './belongings.ts';
+import type { Follower } from './resource-owners.ts';
+import { lateGrace } from './resource-owners.ts';
 import { hasRef } from './connections.ts';
 
 /** The request of `fetch`, as Node publishes it. */

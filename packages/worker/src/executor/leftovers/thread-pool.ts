@@ -1,7 +1,7 @@
 import { createHook, executionAsyncResource } from 'node:async_hooks';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder } from '../job-contexts.ts';
-import type { Follower } from './belongings.ts';
+import type { Follower } from './resource-owners.ts';
 
 /** The kinds of async resources for files, zlib and crypto. Addons choose their own names, which unlike Node's have small letters. */
 const pooled = /^FSREQ|^ZLIB$|REQUEST$|[a-z]/;

@@ -3,7 +3,7 @@ import timers from 'node:timers';
 import promised from 'node:timers/promises';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder } from '../job-contexts.ts';
-import type { Follower } from './belongings.ts';
+import type { Follower } from './resource-owners.ts';
 import { HandlerTimers } from './handler-timers.ts';
 import { watchMuting } from './muted-timers.ts';
 

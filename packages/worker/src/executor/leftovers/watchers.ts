@@ -1,6 +1,6 @@
 import { createHook } from 'node:async_hooks';
 import { currentHolder } from '../job-contexts.ts';
-import type { Follower } from './belongings.ts';
+import type { Follower } from './resource-owners.ts';
 
 /** The handles of `fs.watch` and `fs.watchFile`: their names in async hooks, and among the open resources. */
 const kinds: ReadonlyMap<string, string> = new Map([

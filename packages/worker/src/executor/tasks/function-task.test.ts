@@ -4,7 +4,7 @@ import { isObjectRef, ObjectRef } from '@muster/store';
 import { describe, expect, it } from 'vitest';
 import { FunctionTask } from './function-task.ts';
 import type { Host } from '../host.ts';
-import { TickScheduler } from '../turn.ts';
+import { TickScheduler } from '../tick-scheduler.ts';
 import type { FromExecutor } from '../../wire/messages.ts';
 
 const codec = new ValueCodec({

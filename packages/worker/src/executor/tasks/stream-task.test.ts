@@ -9,7 +9,7 @@ import type { JobContext } from '../../job/context.ts';
 import type { Totals } from '../../contract/executor.ts';
 import type { Host } from '../host.ts';
 import { StreamTask } from './stream-task.ts';
-import { TickScheduler } from '../turn.ts';
+import { TickScheduler } from '../tick-scheduler.ts';
 import type { FromExecutor, Rows, RunMessage } from '../../wire/messages.ts';
 
 type Source = (args: unknown, ctx: JobContext) => AsyncGenerator;

@@ -9,7 +9,7 @@ import type { Backpressure } from './backpressure.ts';
 import type { Exits } from './exits.ts';
 import type { JobTable } from './job-table.ts';
 import type { JobsPort } from './jobs-port.ts';
-import type { NoticeSender } from './outlets.ts';
+import type { NoticeSender } from './notice-sender.ts';
 import type { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
 

@@ -2,7 +2,7 @@ import { SerialMap } from '@muster/base';
 import type { Ref } from '@muster/rexi';
 import type { Executor } from '../../contract/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
-import { CastDeduplicator } from './counters.ts';
+import { CastDeduplicator } from './cast-deduplicator.ts';
 import type { Job } from './job.ts';
 
 /** The jobs of a session, by counter. A session has them from its first cast or kill until it and its jobs have ended. */

@@ -33,9 +33,9 @@ import { isHandedOver, queueKeyOf, releaseSlot, slotSignal, storyOf, taskAt, tra
 import type { JobsPort } from './jobs-port.ts';
 import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
-import { MapLimiter } from './map-places.ts';
-import { NoticeSender } from './outlets.ts';
-import { ParentAdmission } from './parent-places.ts';
+import { MapLimiter } from './map-limiter.ts';
+import { NoticeSender } from './notice-sender.ts';
+import { ParentAdmission } from './parent-admission.ts';
 import { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
 import { Streams, takesTurns } from './streams.ts';

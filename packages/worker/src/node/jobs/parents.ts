@@ -2,7 +2,7 @@ import type { Executors, Suspension } from '../../contract/executor.ts';
 import type { Lanes } from '../lanes/lanes.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
-import type { ParentAdmission } from './parent-places.ts';
+import type { ParentAdmission } from './parent-admission.ts';
 
 interface ChildWait {
   /** Number of children or requests that it waits for. */

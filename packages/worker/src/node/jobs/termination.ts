@@ -8,7 +8,7 @@ import { maxWaiting } from './backpressure.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun, isHandedOver, releaseSlot, storyOf, succeededOf, timedSince } from './job.ts';
 import { LateWorkWatch } from './late-work-watch.ts';
-import { killExecutor, KillPolicy } from './stopping.ts';
+import { killExecutor, KillPolicy } from './kill-policy.ts';
 
 // How a job ends:
 //

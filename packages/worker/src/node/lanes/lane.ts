@@ -1,6 +1,6 @@
 import PQueue from 'p-queue';
-import type { FairJobOptions } from '../../pool/turns.ts';
-import { FairJobQueue } from '../../pool/turns.ts';
+import type { FairJobOptions } from '../../pool/fair-job-queue.ts';
+import { FairJobQueue } from '../../pool/fair-job-queue.ts';
 
 /** Above the highest priority of casts, so that started jobs continue before new ones start. */
 const resumePriority = 256;

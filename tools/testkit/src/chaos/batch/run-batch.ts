@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
 import { chaosLab, type ChaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
-import { ForeignLoad } from '../process/foreign.ts';
+import { ForeignLoad } from '../process/foreign-load.ts';
 import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
 import { endRun, sentence, type RunRequest } from '../runs/run.ts';

@@ -8,7 +8,7 @@ import { Child, now } from '../process/child.ts';
 import { childrenOf } from '../process/machine.ts';
 import type { Within } from '../process/namespaces.ts';
 import { within } from '../process/wait.ts';
-import type { CommandReply, LoadState, RequestState, Verb } from './words.ts';
+import type { CommandReply, LoadState, RequestState, Verb } from './messages.ts';
 
 /** Timeout of an answer in ms, in addition to the timeout of the request. A stopped process never answers. */
 const patience = 30_000;

@@ -5,7 +5,7 @@ import type { ConnectOptions } from '@muster/coordinator';
 import { connect } from 'muster';
 import { ScatterError } from '@muster/coordinator';
 import { now } from '../process/child.ts';
-import type { CommandReply, Failure, LoadState, CoordinatorCommand, RequestState, Verb } from './words.ts';
+import type { CommandReply, Failure, LoadState, CoordinatorCommand, RequestState, Verb } from './messages.ts';
 
 /** A request and its state. */
 type Following = { -readonly [Fact in keyof RequestState]: RequestState[Fact] } & { readonly abort: AbortController };

@@ -8,7 +8,7 @@ import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ChaosError } from '../chaos-error.ts';
 import { CoordinatorProcess } from '../coordinator/coordinator-process.ts';
-import type { RequestState, Verb } from '../coordinator/words.ts';
+import type { RequestState, Verb } from '../coordinator/messages.ts';
 import type { Limits } from '../process/limits.ts';
 import { limitProcess } from '../process/limits.ts';
 import type { Child } from '../process/child.ts';

@@ -4,7 +4,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import { rmSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import type { Line } from './node-process.ts';
-import { NodeCommands, type NodeCommand } from './orders.ts';
+import { NodeCommands, type NodeCommand } from './node-commands.ts';
 
 const [dir = '', command = ''] = process.argv.splice(2, 2);
 

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { randomBytes } from 'node:crypto';
-import { LatencyInjector } from './distance.ts';
+import { LatencyInjector } from './latency-injector.ts';
 import { ip, ipBatch } from './ip.ts';
 import type { Within } from './namespaces.ts';
 

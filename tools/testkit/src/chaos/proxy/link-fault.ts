@@ -1,5 +1,5 @@
 import type { Random } from '../../simulation/random.ts';
-import type { Direction } from './way.ts';
+import type { Direction } from './proxy-direction.ts';
 import type { Wire } from './wire.ts';
 
 interface OneWay {

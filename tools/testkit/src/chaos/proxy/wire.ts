@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { Random } from '../../simulation/random.ts';
 import { now } from '../process/child.ts';
-import type { Direction, DirectionFault } from './way.ts';
-import { ProxyDirection } from './way.ts';
+import type { Direction, DirectionFault } from './proxy-direction.ts';
+import { ProxyDirection } from './proxy-direction.ts';
 
 /** Events of a connection. */
 export interface WireEvents {

@@ -1,7 +1,7 @@
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import type { Child } from '../process/child.ts';
 import type { Proxy } from '../proxy/proxy.ts';
-import type { QueueWorkload } from './works.ts';
+import type { QueueWorkload } from './queue-workload.ts';
 
 /**
  * Runs copies of a service that share only a database. Each has one node without peers, a service that knows only that node, and

@@ -8,7 +8,7 @@ import { Random } from '../../simulation/random.ts';
 import { storyOf } from '../batch/run-batch.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
-import { ForeignLoad } from '../process/foreign.ts';
+import { ForeignLoad } from '../process/foreign-load.ts';
 import { LateError } from '../process/wait.ts';
 import { Proxy } from '../proxy/proxy.ts';
 import { broken, type Broken } from '../runs/judge.ts';
@@ -18,7 +18,7 @@ import type { QueueRow, QueueStrike } from '../runs/scenario.ts';
 import { Copies } from './copies.ts';
 import { Database } from './database.ts';
 import { strike, type Scene } from './strikes.ts';
-import { QueueWorkload } from './works.ts';
+import { QueueWorkload } from './queue-workload.ts';
 
 const constants = { lease: 3_000, heartbeat: 500, drain: 6_000 };
 

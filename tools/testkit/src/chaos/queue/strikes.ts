@@ -10,7 +10,7 @@ import type { QueueStrike, QueueVictim } from '../runs/scenario.ts';
 import type { Copies } from './copies.ts';
 import type { Database } from './database.ts';
 import { lease } from './recorded.ts';
-import { patience, type QueueWorkload } from './works.ts';
+import { patience, type QueueWorkload } from './queue-workload.ts';
 
 export interface Scene {
   readonly lab: ChaosLab;

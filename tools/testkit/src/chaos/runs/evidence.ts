@@ -1,5 +1,5 @@
 import { now } from '../process/child.ts';
-import type { ScenarioRunner } from './actor.ts';
+import type { ScenarioRunner } from './scenario-runner.ts';
 import type { Evidence, RequestEvidence } from './history.ts';
 import type { ChaosRun } from './run-state.ts';
 import type { Watch } from './watch.ts';

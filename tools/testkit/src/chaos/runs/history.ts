@@ -2,7 +2,7 @@ import type { Constants } from '@muster/rexi';
 import { check } from '../../checker/check.ts';
 import type { Violation } from '../../checker/violation.ts';
 import type { Facts, HistoryEvent } from '../../history/history.ts';
-import type { RequestState } from '../coordinator/words.ts';
+import type { RequestState } from '../coordinator/messages.ts';
 import type { Line } from '../lab/node-process.ts';
 
 /** The observations of a run with real processes. Times are in ms since the epoch, because all of them are on one machine. */

@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Beating } from './heart.ts';
-import { fileOf, heart } from './heart.ts';
+import type { Beating } from './heartbeat.ts';
+import { fileOf, heart } from './heartbeat.ts';
 
 type Work = { readonly ms: number; readonly bytes: number };
 

@@ -1,8 +1,8 @@
-import type { RequestState } from '../coordinator/words.ts';
+import type { RequestState } from '../coordinator/messages.ts';
 import { now } from '../process/child.ts';
 import { isAlive } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
-import type { ScenarioRunner } from './actor.ts';
+import type { ScenarioRunner } from './scenario-runner.ts';
 import type { ChaosRun } from './run-state.ts';
 import { times } from './table.ts';
 import type { Watch } from './watch.ts';

@@ -4,8 +4,8 @@ import type { Actor } from '@muster/actor';
 import type { JobContext } from '@muster/worker/jobs';
 import { actor } from '@muster/actor';
 import { readFileSync } from 'node:fs';
-import type { Beating } from './heart.ts';
-import { heart } from './heart.ts';
+import type { Beating } from './heartbeat.ts';
+import { heart } from './heartbeat.ts';
 import { spin } from './jobs.ts';
 
 export * from './jobs.ts';

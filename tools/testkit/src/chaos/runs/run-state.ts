@@ -1,8 +1,8 @@
-import type { RequestState } from '../coordinator/words.ts';
+import type { RequestState } from '../coordinator/messages.ts';
 import type { StartedRequest, ChaosLab } from '../lab/chaos-lab.ts';
-import type { ForeignLoad } from '../process/foreign.ts';
+import type { ForeignLoad } from '../process/foreign-load.ts';
 import type { Random } from '../../simulation/random.ts';
-import type { Beating } from './heart.ts';
+import type { Beating } from './heartbeat.ts';
 import type { Scenario } from './scenario.ts';
 
 /** The state that the steps, observers and checks of one run share. */

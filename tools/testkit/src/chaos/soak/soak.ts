@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
-import type { LoadState } from '../coordinator/words.ts';
+import type { LoadState } from '../coordinator/messages.ts';
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';

@@ -10,7 +10,7 @@
 import { formatRef, type Link, type LinkHandler, type Message, type Transport } from '@muster/rexi';
 import type { WorkerNode } from 'muster';
 import { connect, type Socket } from 'node:net';
-import { NodeCommands, type NodeCommand } from '../lab/orders.ts';
+import { NodeCommands, type NodeCommand } from '../lab/node-commands.ts';
 import { eachLine, now } from '../process/child.ts';
 
 export interface TapOptions {

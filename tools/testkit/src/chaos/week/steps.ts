@@ -8,7 +8,7 @@ import type { Random } from '../../simulation/random.ts';
 import { ChaosError } from '../chaos-error.ts';
 import type { Database } from '../queue/database.ts';
 import type { Service } from './service.ts';
-import type { WeekCluster } from './site.ts';
+import type { WeekCluster } from './week-cluster.ts';
 
 interface Scene {
   readonly weekCluster: WeekCluster;

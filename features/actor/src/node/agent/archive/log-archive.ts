@@ -2,13 +2,13 @@
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { ValueCodec, valueLimits } from '@muster/rexi';
-import { PendingWork, type PendingWorkChange, readChange } from '../reminders/agenda.ts';
+import { PendingWork, type PendingWorkChange, readChange } from '../reminders/pending-work.ts';
 import { factsOf, type Failed, isFailedName } from '../reminders/failed.ts';
 import { Outbox, type OutboxChange } from '../reminders/outbox.ts';
 import { isFirstState, readStored } from '../journal/state-version.ts';
 import { applyChange, isChange } from '../journal/state-change.ts';
-import { blankEndOf } from '../journal/blank-logs.ts';
-import { LogHandover } from '../placement/given-logs.ts';
+import { blankEndOf } from '../journal/empty-log-sweeper.ts';
+import { LogHandover } from '../placement/log-handover.ts';
 import { entryKinds, pieceBytes } from '../journal/journal-entry.ts';
 import { identityOf, sealOf } from '../journal/store-identity.ts';
 import { expectFinished, fill } from '../journal/unfinished-store.ts';

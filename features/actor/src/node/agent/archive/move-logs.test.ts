@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { NodeDisk } from '../../../../../../tools/testkit/src/scripted/node-disk.ts';
 import { ActorLogs } from '../journal/actor-logs.ts';
 import { DueIndex, dueLog } from '../reminders/due-index.ts';
-import { LogHandover } from '../placement/given-logs.ts';
+import { LogHandover } from '../placement/log-handover.ts';
 import { bringLogs, moveLogs } from './move-logs.ts';
 import { identify } from '../journal/store-identity.ts';
 import { withLog } from '../journal/whole-log.ts';

@@ -4,7 +4,7 @@
  */
 import type { LogStore } from '@muster/log';
 import { withLog } from '../journal/whole-log.ts';
-import { FileCopies } from '../snapshots/copies.ts';
+import { FileCopies } from '../snapshots/file-copies.ts';
 import { beginsSnapshot, endsSnapshot, LogSnapshots, snapshotLog } from '../snapshots/log-snapshots.ts';
 
 const prefix = '.snapshot/';

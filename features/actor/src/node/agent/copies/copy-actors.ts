@@ -2,25 +2,25 @@ import type { PostgresOptions } from '@muster/backends/postgres';
 import { messageOf, pause, within } from '@muster/base';
 import { ClusterError, ValueCodec, workHandler, type Keyring } from '@muster/rexi';
 import type { Failure, JobView, SessionView } from '@muster/worker/extension';
-import { commandEntry } from '../../define/orders.ts';
+import { commandEntry } from '../../define/commands.ts';
 import type { ActorsOptions } from '../actors-options.ts';
 import { Actors } from '../actors.ts';
 import { readAddress } from '../address.ts';
 import type { MessageListener } from '../life/message.ts';
 import type { Snapshot, Snapshots } from '../snapshots/snapshots.ts';
-import type { QueueOwner } from './claim.ts';
-import { QueueLease } from './claim.ts';
-import { DeadlockDetector } from './deadlocks.ts';
+import type { QueueOwner } from './queue-lease.ts';
+import { QueueLease } from './queue-lease.ts';
+import { DeadlockDetector } from './deadlock-detector.ts';
 import type { Head } from './relay.ts';
-import { goesToFirstUser, ActorOwnership } from './hosting.ts';
-import { PeerSequence } from './numbering.ts';
-import { RelayChannel } from './post.ts';
+import { goesToFirstUser, ActorOwnership } from './actor-ownership.ts';
+import { PeerSequence } from './peer-sequence.ts';
+import { RelayChannel } from './relay-channel.ts';
 import { Relay, relayVersion } from './relay.ts';
 import { Router } from './router.ts';
 import type { CopyChoices } from './sharing.ts';
 import { sharingOf } from './sharing.ts';
-import type { CallEvent, Refused } from './visit.ts';
-import { InboundCall } from './visit.ts';
+import type { CallEvent, Refused } from './inbound-call.ts';
+import { InboundCall } from './inbound-call.ts';
 
 // Copies of a service embed their nodes, and share only a log store. One copy owns each queue, and each actor.
 //

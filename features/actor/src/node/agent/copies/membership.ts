@@ -1,8 +1,8 @@
 import type { Clock, Timer } from '@muster/base';
 import type { Log } from '@muster/log';
-import { LeaseLog, isLate, renewalsPerLease } from './claim-log.ts';
-import type { Claims, ListedMember, Member, DirectoryEntry } from './roll.ts';
-import { ActorDirectory } from './roll.ts';
+import { LeaseLog, isLate, renewalsPerLease } from './lease-log.ts';
+import type { Claims, ListedMember, Member, DirectoryEntry } from './actor-directory.ts';
+import { ActorDirectory } from './actor-directory.ts';
 
 export interface MembershipOptions {
   readonly open: () => Promise<Log>;

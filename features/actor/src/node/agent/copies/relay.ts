@@ -3,11 +3,11 @@ import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
 import { bytesOf, lacksRight, PostgresConnection, reading, sqlOf } from '@muster/backends/postgres';
 import type { Clock, ErrorCode } from '@muster/base';
 import { ClusterError, messageOf, pause, within } from '@muster/base';
-import { RelayPoller } from './looks.ts';
+import { RelayPoller } from './relay-poller.ts';
 
 export const relayVersion = 1;
 
-/** See numbering.ts. */
+/** See peer-sequence.ts. */
 export interface Numbers {
   readonly epoch: number;
   /** The messages that the sender has sent to this recipient in the epoch, and has read from it. */
@@ -27,7 +27,7 @@ export type Head = { readonly id: number; readonly notifier?: string; readonly n
   | { readonly is: 'cancel'; readonly from: string }
   | { readonly is: 'reply' }
   | { readonly is: 'error'; readonly code: ErrorCode; readonly text: string }
-  // These go only to nodes in the directory; see post.ts.
+  // These go only to nodes in the directory; see relay-channel.ts.
   | {
       readonly is: 'word';
       readonly from: string;

@@ -10,13 +10,13 @@ import { describe, expect, it, vi } from 'vitest';
 import type { Executor, ExecutorEvents, JobEntry } from '../../../../../../packages/worker/src/contract/executor.ts';
 import type { JobView } from '../../../../../../packages/worker/src/contract/views.ts';
 import type { MessageListener } from '../life/message.ts';
-import { DeadlockDetector } from './deadlocks.ts';
-import { ActorOwnership } from './hosting.ts';
-import { PeerSequence } from './numbering.ts';
-import { RelayChannel } from './post.ts';
+import { DeadlockDetector } from './deadlock-detector.ts';
+import { ActorOwnership } from './actor-ownership.ts';
+import { PeerSequence } from './peer-sequence.ts';
+import { RelayChannel } from './relay-channel.ts';
 import type { Head, RelayMessage } from './relay.ts';
 import { Router } from './router.ts';
-import { InboundCall } from './visit.ts';
+import { InboundCall } from './inbound-call.ts';
 
 type Bug = 'ignores-gaps' | 'sends-no-probe' | 'repeats-what-was-read' | 'starts-at-once' | 'breaks-for-each-outage';
 

@@ -5,13 +5,13 @@ import type { ExecutorEvents, JobEntry, JobView, SessionView, Task } from '@must
 import type { ActorsOptions } from '../actors-options.ts';
 import { isPinned, readAddress } from '../address.ts';
 import type { MessageListener } from '../life/message.ts';
-import type { DeadlockDetector } from './deadlocks.ts';
-import type { ActorOwnership, Destination } from './hosting.ts';
-import type { RelayChannel, Receipt, RelayCall } from './post.ts';
+import type { DeadlockDetector } from './deadlock-detector.ts';
+import type { ActorOwnership, Destination } from './actor-ownership.ts';
+import type { RelayChannel, Receipt, RelayCall } from './relay-channel.ts';
 import { RemoteExecutor } from './remote-executor.ts';
-import type { ActorIdentity } from './roll.ts';
-import type { Refused } from './visit.ts';
-import { InboundCall } from './visit.ts';
+import type { ActorIdentity } from './actor-directory.ts';
+import type { Refused } from './inbound-call.ts';
+import { InboundCall } from './inbound-call.ts';
 
 interface RouterOptions extends Pick<ActorsOptions, 'clock' | 'fail' | 'answer' | 'nextTask' | 'logs'> {
   readonly ownership: ActorOwnership;

@@ -1,8 +1,8 @@
 import { livenessOf, machineMark } from '@muster/base/os';
 import type { Constants } from '@muster/rexi';
 import { constants as tableOf } from '@muster/rexi';
-import { renewalsPerLease } from './claim-log.ts';
-import type { OwnershipOptions } from './hosting.ts';
+import { renewalsPerLease } from './lease-log.ts';
+import type { OwnershipOptions } from './actor-ownership.ts';
 
 /** The options of a service that concern its copies. */
 export interface CopyChoices extends Partial<Pick<OwnershipOptions, 'plainActors' | 'left' | 'renewed'>> {

@@ -6,7 +6,7 @@ import { ClusterError, pause, wallClock } from '@muster/base';
 import { livenessOf, machineMark } from '@muster/base/os';
 import type { Log, LogStore } from '@muster/log';
 import { newestOf, withLog } from '../journal/whole-log.ts';
-import { pollUntil, parse, heartbeatMs, skewMs, unlessAway } from './rivals.ts';
+import { pollUntil, parse, heartbeatMs, skewMs, unlessAway } from './database-conflicts.ts';
 
 /** The newest entry of this log is the last heartbeat of any node of the copy. */
 const heartbeatLog = '/sole-copy';

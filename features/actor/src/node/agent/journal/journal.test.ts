@@ -2,7 +2,7 @@ import { LogError, memoryLogs } from '@muster/log';
 import { describe, expect, it, vi } from 'vitest';
 import type { ExecutorEvents } from '../../../../../../packages/worker/src/contract/executor.ts';
 import { Replay } from '../../executor/replay.ts';
-import { OutputGate } from './held-events.ts';
+import { OutputGate } from './output-gate.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes, readPage } from './journal-entry.ts';

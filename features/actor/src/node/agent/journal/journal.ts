@@ -2,8 +2,8 @@ import type { LogFence } from '@muster/log';
 import { LogError } from '@muster/log';
 import { ClusterError } from '@muster/rexi';
 import { InvalidMessage } from '@muster/worker/extension';
-import type { PendingWorkChange } from '../reminders/agenda.ts';
-import { PendingWork, entryOf, packChange, readChange, standInFor } from '../reminders/agenda.ts';
+import type { PendingWorkChange } from '../reminders/pending-work.ts';
+import { PendingWork, entryOf, packChange, readChange, standInFor } from '../reminders/pending-work.ts';
 import type { OutboxChange } from '../reminders/outbox.ts';
 import type { EntryKind } from './journal-entry.ts';
 import {

@@ -1,7 +1,7 @@
 import { badOptions } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { Clock, Timer } from '@muster/rexi';
-import { blankEndOf } from './blank-logs.ts';
+import { blankEndOf } from './empty-log-sweeper.ts';
 import { withLog } from './whole-log.ts';
 
 /** A part of the list of a kind's actors. */

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { FragileLogs, overriding } from '../../../../../../tools/testkit/src/scripted/fragile-logs.ts';
 import { NodeDisk } from '../../../../../../tools/testkit/src/scripted/node-disk.ts';
 import { ActorLogs } from './actor-logs.ts';
-import { LogHandover } from '../placement/given-logs.ts';
+import { LogHandover } from '../placement/log-handover.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes } from './journal-entry.ts';
 import { StoredActors } from '../archive/log-archive.ts';
 import { moveLogs } from '../archive/move-logs.ts';

@@ -4,7 +4,7 @@
  */
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
-import { LogHandover } from '../placement/given-logs.ts';
+import { LogHandover } from '../placement/log-handover.ts';
 import { identityOf, mark, unmark, writeOnce } from './store-identity.ts';
 import { newestOf, withLog } from './whole-log.ts';
 

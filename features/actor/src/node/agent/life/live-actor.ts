@@ -7,22 +7,22 @@ import type { ActorEnd } from '../../define/actor.ts';
 import type { ActorEffect, Refusal } from './actor-core.ts';
 import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from '../actors-options.ts';
-import type { KeepingOptions } from '../snapshots/keeping.ts';
-import type { ActivationOptions } from './instance.ts';
+import type { KeepingOptions } from '../snapshots/snapshot-writer.ts';
+import type { ActivationOptions } from './activation.ts';
 import { crashBehind } from './crash.ts';
-import { Activation } from './instance.ts';
-import type { DurableLifecycle } from '../journal/lives.ts';
+import { Activation } from './activation.ts';
+import type { DurableLifecycle } from '../journal/durable-lifecycle.ts';
 import type { Message, MessageListener } from './message.ts';
-import type { ActorDown, ActorExit } from '../../define/orders.ts';
-import { nameOf, unreachable } from '../../define/orders.ts';
-import { mayBeEndless, StopDeadline } from './overstay.ts';
+import type { ActorDown, ActorExit } from '../../define/commands.ts';
+import { nameOf, unreachable } from '../../define/commands.ts';
+import { mayBeEndless, StopDeadline } from './stop-deadline.ts';
 import { Persistence } from './persistence.ts';
 import { hasSnapshots, keepsState } from '../../define/actor-rules.ts';
-import type { ActorEvictor } from '../room.ts';
+import type { ActorEvictor } from '../actor-evictor.ts';
 import { Supervision } from './supervision.ts';
 import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
-import { isSubscription, remindOf } from '../../define/orders.ts';
+import { isSubscription, remindOf } from '../../define/commands.ts';
 
 // An actor from its first message to its end:
 //

@@ -1,6 +1,6 @@
 import type { ClusterError } from '@muster/rexi';
 import type { Executor, ExecutorEvents, Failure, JobView } from '@muster/worker/extension';
-import type { OutputGate } from '../journal/held-events.ts';
+import type { OutputGate } from '../journal/output-gate.ts';
 import type { Envelope } from './mailbox.ts';
 
 /** The permission for a message to start, with the executor and the activation in which it runs. */

@@ -3,17 +3,17 @@ import type { Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRules, ExecutorEvents, JobView } from '@muster/worker/extension';
 import type { ActorsOptions } from '../actors-options.ts';
-import { StorageChangeGuard } from './former-state.ts';
-import type { MessageLife } from '../journal/held-events.ts';
-import { OutputGate } from '../journal/held-events.ts';
+import { StorageChangeGuard } from './storage-change-guard.ts';
+import type { MessageLife } from '../journal/output-gate.ts';
+import { OutputGate } from '../journal/output-gate.ts';
 import type { Journal, JournalLoss } from '../journal/journal.ts';
 import type { ReminderRun } from '../reminders/schedule.ts';
-import { SnapshotWriter } from '../snapshots/keeping.ts';
-import type { OpenLog, DurableLifecycle } from '../journal/lives.ts';
+import { SnapshotWriter } from '../snapshots/snapshot-writer.ts';
+import type { OpenLog, DurableLifecycle } from '../journal/durable-lifecycle.ts';
 import type { Message, Turn } from './message.ts';
-import type { ActorDown } from '../../define/orders.ts';
-import { homeOf, remindOf } from '../../define/orders.ts';
-import { mayBeEndless } from './overstay.ts';
+import type { ActorDown } from '../../define/commands.ts';
+import { homeOf, remindOf } from '../../define/commands.ts';
+import { mayBeEndless } from './stop-deadline.ts';
 
 interface PersistenceOptions extends ActorsOptions {
   readonly kind: string;

@@ -1,9 +1,9 @@
 import { isKillStaged, startsAfter } from '@muster/worker/extension';
 import type { Clock } from '@muster/rexi';
 import type { ActorRules, ChildSpec, OwnChildSpec, SupervisorOptions } from '@muster/worker/extension';
-import type { ActorEvictor } from '../room.ts';
-import { maxOwedMs } from './instance.ts';
-import { maxPackingMs } from './process-time.ts';
+import type { ActorEvictor } from '../actor-evictor.ts';
+import { maxOwedMs } from './activation.ts';
+import { maxPackingMs } from './hang-detector.ts';
 
 interface Supervised extends Pick<ChildSpec, 'id' | 'start'> {
   readonly kind: string;

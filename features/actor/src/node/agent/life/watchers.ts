@@ -1,5 +1,5 @@
 import type { JobView, SessionView } from '@muster/worker/extension';
-import type { ActorDown } from '../../define/orders.ts';
+import type { ActorDown } from '../../define/commands.ts';
 
 /** Receives the end of an activation. */
 export interface Watcher {

@@ -1,7 +1,7 @@
 import { backoffDelay } from '@muster/base';
 import type { Log } from '@muster/log';
 import { LogError } from '@muster/log';
-import { KeyedMutex } from '../turns.ts';
+import { KeyedMutex } from '../keyed-mutex.ts';
 
 /** Says that an actor may have something to do from a time on. */
 interface Mark {

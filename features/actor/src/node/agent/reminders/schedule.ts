@@ -1,13 +1,13 @@
 import { backoffDelay, systemEntropy } from '@muster/base';
 import type { Delivery, FailedMessageCommand, Receipt, WakeArgs } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
-import type { PendingWorkChange, Reminder } from './agenda.ts';
-import { readChange } from './agenda.ts';
+import type { PendingWorkChange, Reminder } from './pending-work.ts';
+import { readChange } from './pending-work.ts';
 import type { DueIndex } from './due-index.ts';
 import type { Failed } from './failed.ts';
 import { factsOf, failedName, failedOf } from './failed.ts';
 import type { Journal } from '../journal/journal.ts';
-import type { DueNotifier } from './news.ts';
+import type { DueNotifier } from './due-notifier.ts';
 import type { OutboxChange, Outgoing } from './outbox.ts';
 
 // A reminder from top to bottom:

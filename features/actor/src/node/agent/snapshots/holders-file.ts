@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ClusterError, messageOf } from '@muster/base';
 import { makeDirectory, replaceFile } from '@muster/base/files';
-import { KeyedMutex } from '../turns.ts';
+import { KeyedMutex } from '../keyed-mutex.ts';
 
 interface Stored {
   readonly version: number;

@@ -5,7 +5,7 @@ import { newFolder } from '@muster/rigs/servers';
 import { expect, it, onTestFinished } from 'vitest';
 import { StoredActors } from '../archive/log-archive.ts';
 import { moveLogs } from '../archive/move-logs.ts';
-import { FileCopies } from './copies.ts';
+import { FileCopies } from './file-copies.ts';
 import { LogSnapshots } from './log-snapshots.ts';
 import { withPins } from './pinned.ts';
 import { digestOf } from './snapshots.ts';

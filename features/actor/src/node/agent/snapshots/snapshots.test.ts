@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { JobsBench } from '../../../../../../packages/worker/test/jobs-bench.ts';
 import { rulesOf } from '../../define/actor-rules.ts';
 import type { Snapshots } from './snapshots.ts';
-import { FileCopies } from './copies.ts';
+import { FileCopies } from './file-copies.ts';
 import { digestOf, filesById, memorySnapshots } from './snapshots.ts';
 import { StoreSnapshots } from './store-snapshots.ts';
 

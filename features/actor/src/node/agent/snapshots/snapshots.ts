@@ -10,7 +10,7 @@ import type { HoldersFile } from './holders-file.ts';
 
 // A snapshot on its way from the executor to a store:
 //
-//   SnapshotWriter     writes those of one actor in order, and repeats a failed write (keeping.ts)
+//   SnapshotWriter     writes those of one actor in order, and repeats a failed write (snapshot-writer.ts)
 //   Snapshots          is the store of a node: `memorySnapshots`, `FileCopies`, or `LogSnapshots` and `StoreSnapshots`, which nodes share
 //   SnapshotCommands   gives it to a coordinator, which carries it to another node
 

@@ -1,0 +1,224 @@
+import type { Clock } from '@muster/rexi';
+import type { Executors } from '../../contract/executor.ts';
+import { FairJobQueue } from '../../pool/fair-job-queue.ts';
+import type { JobTable } from './job-table.ts';
+import type { Job } from './job.ts';
+import { releaseSlot } from './job.ts';
+
+// A parent keeps its process while it waits, and a node can hold only so many. So further calls of a job that has had children wait here,
+// without a slot or an executor. Children never do. A call is held back while
+//
+//   the node is full      all slots for parents are taken, or memory is short. It begins anyway once no parent has got an answer for `stallMs`,
+//                         since they may be waiting for it. If there is no slot then, its requests fail with `overloaded`.
+//   the node is crowded   children wait, or may need the remaining slots. One call of each job still begins every `passMs`,
+//                         or when the one before it has ended.
+
+const stallMs = 30_000;
+const passMs = 1_000;
+/** Time between two polls in ms, while calls are held back. */
+const pollMs = 100;
+/** The calls of a job get so many slots although memory is short. */
+const minSlots = 4;
+/** So many calls of a job may wait for their children although the node is crowded. */
+const minWaiting = 2;
+/** The share of the slots that is left to children with children of their own. */
+const reserve = 1 / 4;
+/** So many calls of a job go on to wait for an executor at a time. */
+const maxReleased = 8;
+/** So many callers hear that their calls wait, as those in the slots of a lane would. */
+const maxPinged = 64;
+
+/** The calls of one job that has had children. */
+interface Calls {
+  readonly running: Set<Job>;
+  readonly held: FairJobQueue<Job>;
+  /** They were held back, and have not begun yet. */
+  readonly released: Set<Job>;
+  /** How many parents one call has lately led to, and when that was seen. */
+  size: number;
+  sizeAt: number;
+  /** The call that has begun last, while it runs. */
+  latest: { readonly job: Job; readonly at: number } | undefined;
+}
+
+export interface ParentAdmissionOptions {
+  readonly clock: Clock;
+  readonly executors: Executors;
+  readonly table: JobTable;
+  /** Whether the job waits for its children. */
+  readonly isWaiting: (job: Job) => boolean;
+  /** The call may ask for a slot again. */
+  readonly place: (job: Job) => void;
+  readonly ping: (job: Job) => void;
+}
+
+/** Decides when a call of a job that has had children may begin. */
+export class ParentAdmission {
+  readonly #options: ParentAdmissionOptions;
+  readonly #calls: Map<string, Calls> = new Map();
+  /** The jobs with a process of their own that are parents, or may become some. */
+  readonly #parents: Set<Job> = new Set();
+  readonly #held: Set<Job> = new Set();
+  readonly #children: Set<Job> = new Set();
+  readonly #waitingChildren: Set<Job> = new Set();
+  #movedAt = 0;
+  #isPolling = false;
+  #isWaking = false;
+
+  constructor(options: ParentAdmissionOptions) {
+    this.#options = options;
+  }
+
+  /** Number of calls of this job and client that are held back. */
+  heldOf(name: string, client: string): number {
+    return this.#calls.get(name)?.held.waitingOf(client) ?? 0;
+  }
+
+  addChild(job: Job): void {
+    this.#children.add(job);
+    if (job.kind.host === undefined) this.#waitingChildren.add(job);
+    job.exitListeners.push(() => {
+      this.#children.delete(job);
+      this.#waitingChildren.delete(job);
+    });
+  }
+
+  /** The job waits for children. */
+  suspended(job: Job): void {
+    const { clock, table } = this.#options;
+    const { name } = job.entry;
+    if (!takesSlot(job)) return;
+    if (!this.#calls.has(name)) {
+      this.#calls.set(name, {
+        running: new Set(),
+        held: new FairJobQueue(),
+        released: new Set(),
+        size: 1,
+        sizeAt: 0,
+        latest: undefined,
+      });
+      for (const other of table.all) if (other.entry.name === name && other.executor !== undefined) this.begins(other);
+    }
+    if (!this.#children.has(job)) return;
+    const users = [...this.#calls.values()].filter(({ running }) => running.size > 0);
+    const size = Math.ceil(this.#parents.size / users.reduce((sum, { running }) => sum + running.size, 0));
+    for (const calls of users) {
+      if (size < this.#sizeOf(calls)) continue;
+      calls.size = size;
+      calls.sizeAt = clock.now();
+    }
+  }
+
+  /** Holds the job back if it must not begin now. Returns whether it has. */
+  holds(job: Job): boolean {
+    const calls = this.#callsOf(job);
+    if (calls === undefined || this.#children.has(job)) return false;
+    const hasWaited = calls.released.has(job);
+    const isNext = hasWaited || job.state === 'placing';
+    if (calls.running.has(job) || ((isNext || calls.held.size === 0) && this.#hasRoom(calls, hasWaited))) return false;
+    job.state = 'queued';
+    releaseSlot(job);
+    if (this.#held.size === 0 && !hasWaited) this.#movedAt = this.#options.clock.now();
+    calls.released.delete(job);
+    this.#held.add(job);
+    const priority = isNext ? job.priority + 0.5 : job.priority;
+    calls.held.enqueue(job, { id: job.task.ref, client: job.session.incarnation, priority });
+    this.#pollLater();
+    return true;
+  }
+
+  /** The job has got its executor. */
+  begins(job: Job): void {
+    if (this.#waitingChildren.size > 0 && this.#waitingChildren.delete(job)) this.#wakeSoon();
+    const calls = this.#callsOf(job);
+    if (calls === undefined) return;
+    this.#parents.add(job);
+    if (this.#children.has(job)) return;
+    calls.running.add(job);
+    calls.released.delete(job);
+    calls.latest = { job, at: this.#options.clock.now() };
+    this.#wakeSoon();
+  }
+
+  /** A request of the job has got its answer. */
+  answered(job: Job): void {
+    if (this.#parents.has(job)) this.#movedAt = this.#options.clock.now();
+  }
+
+  over(job: Job): void {
+    const calls = this.#callsOf(job);
+    if (calls === undefined) return;
+    this.#parents.delete(job);
+    calls.running.delete(job);
+    if (calls.latest?.job === job) calls.latest = undefined;
+    calls.released.delete(job);
+    if (this.#held.delete(job)) calls.held.remove(job.task.ref);
+    this.#wakeSoon();
+  }
+
+  #callsOf(job: Job): Calls | undefined {
+    return this.#calls.size > 0 && takesSlot(job) ? this.#calls.get(job.entry.name) : undefined;
+  }
+
+  #sizeOf({ size, sizeAt }: Calls): number {
+    return this.#options.clock.now() - sizeAt < stallMs ? size : 1;
+  }
+
+  #hasRoom(calls: Calls, hasWaited: boolean): boolean {
+    const { clock, executors, isWaiting } = this.#options;
+    const room = executors.roomForParents?.();
+    const now = clock.now();
+    if (room === undefined || (hasWaited && this.#isStalled(now))) return true;
+    const taken = room.waiting + [...this.#parents].filter((job) => !isWaiting(job)).length;
+    const size = Math.min(room.most, this.#sizeOf(calls));
+    const needed = calls.running.size * size;
+    // Calls that have begun may not have made all their parents yet.
+    if (Math.max(taken, needed) + size > room.most || (needed >= minSlots && room.isMemoryShort)) return false;
+    const areMany = [...calls.running].filter(isWaiting).length >= minWaiting;
+    const usual = (1 - reserve) * room.most;
+    const isCrowded = needed >= usual || (areMany && (taken >= usual || this.#waitingChildren.size > 0));
+    return !isCrowded || (hasWaited && now - (calls.latest?.at ?? -Infinity) >= passMs);
+  }
+
+  #wakeSoon(): void {
+    if (this.#held.size === 0 || this.#isWaking) return;
+    this.#isWaking = true;
+    this.#options.clock.soon(() => {
+      this.#isWaking = false;
+      for (const calls of this.#calls.values()) this.#release(calls);
+    });
+  }
+
+  #release(calls: Calls): void {
+    while (calls.held.size > 0 && calls.released.size < maxReleased && this.#hasRoom(calls, true)) {
+      const job = calls.held.dequeue() as Job;
+      this.#held.delete(job);
+      calls.released.add(job);
+      this.#options.place(job);
+    }
+  }
+
+  #pollLater(): void {
+    const { clock, ping } = this.#options;
+    if (this.#held.size === 0 || this.#isPolling) return;
+    this.#isPolling = true;
+    clock.after(pollMs, () => {
+      this.#isPolling = false;
+      for (const job of [...this.#held].slice(0, maxPinged)) ping(job);
+      this.#wakeSoon();
+      this.#pollLater();
+    });
+  }
+
+  #isStalled(now: number): boolean {
+    if (now - this.#movedAt < stallMs) return false;
+    const computes = ({ executor }: Job): boolean => executor?.usage()?.isComputing === true;
+    if ([...this.#children, ...this.#parents].some(computes)) this.#movedAt = now;
+    return this.#movedAt !== now;
+  }
+}
+
+/** A statement waits for its turn in the service. */
+function takesSlot({ isolation, kind, entry }: Job): boolean {
+  return isolation === 'exclusive' && kind.host === undefined && entry.isFinite !== true;
+}
