@@ -70,6 +70,7 @@ export type { Gate } from './node/jobs/job.ts';
 export { Jobs } from './node/jobs/jobs.ts';
 export { flawOf } from './node/labels.ts';
 export { laneIntensity, laneRules } from './node/lanes/lane-watch.ts';
+export type { Temporary } from './node/temporary.ts';
 export { bad } from './node/options.ts';
 export type { BaseNodeOptions, CoreOptions, NodeRules } from './node/options.ts';
 export { describeSystem } from './node/system.ts';
