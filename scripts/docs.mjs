@@ -141,8 +141,8 @@ const fixedLimits = [
     'maxKeptBytes',
   ],
   ["Jobs in one page of a queue's list", 'features/queue/src/state/views.ts', 'maxPage'],
-  ['Log lines that a workflow keeps', 'features/workflow/src/run/lines.ts', 'mostLines'],
-  ['Levels of a document that are read or written at once', 'features/workflow/src/document/new-node.ts', 'mostLevels'],
+  ['Log lines that a workflow keeps', 'features/workflow/src/run/lines.ts', 'maxLines'],
+  ['Levels of a document that are read or written at once', 'features/workflow/src/document/new-node.ts', 'maxLevels'],
   ['Bytes in the name of a log', 'libs/log/src/backend/check.ts', 'maxNameBytes'],
 ];
 

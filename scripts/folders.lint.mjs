@@ -4,7 +4,7 @@
 /** The layers, lowest first. A part may import only those of lower layers. */
 const layers = [
   ['libs/base'],
-  ['libs/backends', 'libs/metrics', 'libs/rigs'],
+  ['libs/backends', 'libs/metrics'],
   ['libs/log'],
   ['packages/rexi'],
   ['packages/store'],
@@ -13,7 +13,8 @@ const layers = [
   ['features/pipeline', 'features/queue', 'features/sql', 'features/stream', 'features/workflow'],
   ['packages/muster'],
   ['tools/dashboard', 'tools/plugins', 'tools/testkit'],
-  ['tools/cli'],
+  // Only tests import the rigs.
+  ['tools/cli', 'libs/rigs'],
 ];
 
 /** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */

@@ -42,7 +42,7 @@ for (const { files, name, module: base = name, compilers = linux, flags, librari
     return `  ${processor}: '${readFileSync(output, 'base64')}',`;
   });
   const text = [
-    `/** What scripts/native.mjs has compiled from ${files.join(' and ')}: files in base64, by Node's names of processors. */`,
+    `/** The binaries that scripts/native.mjs has compiled from ${files.join(' and ')}: files in base64, by Node's names of processors. */`,
     '// prettier-ignore',
     `export const ${name}: Readonly<Record<string, string>> = {`,
     ...lines,

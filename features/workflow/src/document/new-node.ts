@@ -23,12 +23,12 @@ export interface Level {
 }
 
 /** Levels of a tree that is inserted, read or written at once. */
-export const mostLevels = 100_000;
+export const maxLevels = 100_000;
 
 export function checkLevel(level: number): void {
-  if (level > mostLevels)
+  if (level > maxLevels)
     throw new EngineError('bad_options', {
-      detail: `the tree has more than ${mostLevels} levels, which is the limit, or it contains itself`,
+      detail: `the tree has more than ${maxLevels} levels, which is the limit, or it contains itself`,
     });
 }
 

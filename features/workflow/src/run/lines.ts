@@ -49,7 +49,7 @@ export interface LineFilter {
 export const defaultLines = 1_000;
 
 /** The most lines that a run keeps. The oldest go first. */
-export const mostLines = 100_000;
+export const maxLines = 100_000;
 
 /** The same for the characters of their texts. */
 const maxCharacters = 2 ** 28;
@@ -103,10 +103,10 @@ export class Lines {
       this.#lines.push(line);
       this.#size += sizeOf(line);
     }
-    if (this.#lines.length <= mostLines * 1.1 && this.#size <= maxCharacters * 1.1) return;
+    if (this.#lines.length <= maxLines * 1.1 && this.#size <= maxCharacters * 1.1) return;
     let surplus = 0;
     for (const line of this.#lines) {
-      if (this.#lines.length - surplus <= mostLines && this.#size <= maxCharacters) break;
+      if (this.#lines.length - surplus <= maxLines && this.#size <= maxCharacters) break;
       this.#size -= sizeOf(line);
       surplus += 1;
     }
@@ -119,7 +119,7 @@ export class Lines {
     const found: RunLine[] = [];
     const position = this.#first - 1;
     if (after < position && count > 0 && isAtLeast('warn', level)) {
-      const message = `The first ${position} lines of this run were dropped. A run keeps its newest ${mostLines} lines, and 256 MiB of them.`;
+      const message = `The first ${position} lines of this run were dropped. A run keeps its newest ${maxLines} lines, and 256 MiB of them.`;
       const time = this.#lines[0]?.time ?? 0;
       found.push({ position, number: 0, time, level: 'warn', message, checkpoint: '', attempt: 0, node: '' });
     }

@@ -2,7 +2,7 @@ import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import type { JobLine, LineFilter, LogLine } from './lines.ts';
-import { Lines, mostLines } from './lines.ts';
+import { Lines, maxLines } from './lines.ts';
 import { RunLog } from './run-log.ts';
 import { RunState } from './run-state.ts';
 import { Run } from './run.ts';
@@ -57,9 +57,9 @@ describe('The log of a run', () => {
 
   it('keeps its newest lines with their positions, and says that the others were dropped', () => {
     const lines = new Lines();
-    const count = mostLines * 1.2;
+    const count = maxLines * 1.2;
     lines.add(Array.from({ length: count }, (_, n) => line(n + 1)));
-    expect([lines.first, lines.end]).toEqual([count - mostLines + 1, count]);
+    expect([lines.first, lines.end]).toEqual([count - maxLines + 1, count]);
     expect(lines.read({ after: 5, count: 2 })).toMatchObject([
       { position: lines.first - 1, level: 'warn', message: expect.stringContaining('first 20000 lines') as string },
       { position: lines.first, number: lines.first },

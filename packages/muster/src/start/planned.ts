@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell finds out where and why its process runs */
-// `Cluster.start` in a service that a plugin has compiled. plugin/plan.ts has the whole story.
+// `Cluster.start` in a service that a plugin has compiled. plan.ts has the whole story.
 import type { ClusterError } from '@muster/base';
 import { badOptions, holdProcess, messageOf, warn } from '@muster/base';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -24,7 +24,7 @@ import type { StartOptions } from './options.ts';
 const envFiles = ['.env', '.env.local', '.env.development', '.env.development.local'];
 const ignore = (): void => undefined;
 const open = new OpenClusters<Cluster>();
-// See plugin/nitro.ts.
+// See plugins/src/nitro.ts.
 process.on('muster:close', () => open.close());
 
 /** Starts a cluster from the plan that a plugin has put in place of the jobs module's URL. */

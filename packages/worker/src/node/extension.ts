@@ -6,7 +6,7 @@ import type { Session } from './sessions.ts';
 
 /**
  * The interface by which a feature, such as actors or queues, plugs into a node. The node works without any;
- * start/extensions.ts lists them.
+ * muster/src/node/extensions.ts lists them.
  */
 export interface Extension {
   /** Undefined: the job is none of its own. `entry` is undefined for a job that the node does not have. */
