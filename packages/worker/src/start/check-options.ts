@@ -94,6 +94,7 @@ const names = [
     'log',
     'savesAtClose',
     'hasService',
+    'isOfCommand',
     'temporary',
     'copies',
     'embedding',

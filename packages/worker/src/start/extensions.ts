@@ -10,6 +10,8 @@ import type { Embedding } from './rules.ts';
 export interface NodeOptions extends BaseNodeOptions, StorageOptions {
   /** The node ends with a service that wakes its actors, so it needs no runner for that. @internal */
   readonly hasService?: boolean;
+  /** The node ends with a command, and takes over from no service. @internal */
+  readonly isOfCommand?: boolean;
   /** The node runs in the process of its service. @internal */
   readonly embedding?: Embedding;
 }

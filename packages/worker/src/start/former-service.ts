@@ -37,7 +37,8 @@ export async function expectStateMoved(options: NodeOptions): Promise<void> {
   await expectMoved(folder, options.logs);
 }
 
-function unusedFolder({ jobs, dataDir }: NodeOptions): string | undefined {
+function unusedFolder({ jobs, dataDir, isOfCommand }: NodeOptions): string | undefined {
+  if (isOfCommand === true) return undefined;
   const folder = orUndefined(() => defaultFolder(absolute(jobs)));
   return folder === undefined || dataDir === join(folder, nodeId) ? undefined : folder;
 }

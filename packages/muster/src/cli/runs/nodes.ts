@@ -178,6 +178,7 @@ async function alone<T>(
     dataDir: nodeIn(dir),
     log,
     savesAtClose: true,
+    isOfCommand: true,
   };
   const node = await nodes.start(settings, place).catch(async (error: unknown) => {
     if (!(error instanceof ClusterError && error.text.includes('is used by the running node'))) throw error;
