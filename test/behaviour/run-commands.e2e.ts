@@ -1,5 +1,5 @@
 import { isAlive } from '@muster/testkit/chaos';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
@@ -17,6 +17,7 @@ import { until } from '../harness/wait.ts';
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
 const withActor = fileURLToPath(new URL('../fixtures/engine/with-actor.mjs', import.meta.url));
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
+const engineIndex = fileURLToPath(new URL('../../packages/engine/dist/index.js', import.meta.url));
 const engineJobs = fileURLToPath(new URL('../../packages/engine/dist/jobs.js', import.meta.url));
 const lab = new Lab({ spares: 0, timeouts: 'real' });
 afterAll(() => lab.close());
@@ -375,4 +376,37 @@ describe('muster run', () => {
       expect(readdirSync(dir).toSorted()).toEqual(['.muster', 'data', 'finish']);
     },
   );
+});
+
+it('A workflow inside a job knows that its failed attempt has ended, and compensates it without waiting', async () => {
+  const module = join(lab.dir, 'inside.mjs');
+  const source = `import { Engine } from ${JSON.stringify(engineIndex)};
+    import { checkpoint } from ${JSON.stringify(engineJobs)};
+    export { runs } from ${JSON.stringify(engineJobs)};
+    export const broken = checkpoint(async () => { throw new Error('away'); });
+    export const refund = checkpoint(async (_, ctx) => ctx.log('refunded'));
+    export async function fulfil(_, ctx) {
+      const handle = new Engine(ctx.cluster, { run: 'inside' }).register('broken', { compensate: 'refund' }).execute();
+      const lines = [];
+      handle.on('line', ({ message }) => lines.push(message));
+      await handle.done.catch(() => {});
+      return lines;
+    }`;
+  writeFileSync(module, source);
+  const cluster = await lab.cluster([(await lab.node('inside', { jobs: module })).address]);
+  expect([await cluster.call('fulfil'), await cluster.call('fulfil')]).toEqual([['away'], ['refunded', 'away']]);
+});
+
+it('`muster run` says nothing of the state that a service keeps in the same project', () => {
+  const cwd = join(lab.dir, 'beside-service');
+  mkdirSync(join(cwd, '.muster/state/snapshots'), { recursive: true });
+  writeFileSync(join(cwd, '.muster/state/snapshots/cart.snapshot'), '');
+  writeFileSync(join(cwd, 'package.json'), '{}');
+  const source = `import { checkpoint, defineRun } from ${JSON.stringify(engineJobs)};
+    export { runs } from ${JSON.stringify(engineJobs)};
+    export const build = checkpoint(() => {});
+    export const release = defineRun((engine) => void engine.register('build'));`;
+  writeFileSync(join(cwd, 'release.mjs'), source);
+  const { status, stderr } = spawnSync(process.execPath, [muster, 'run', 'release.mjs', '--plan'], { cwd });
+  expect([status, String(stderr)]).toEqual([0, expect.not.stringContaining('Cluster.start')]);
 });

@@ -123,7 +123,7 @@ export function assemble(cluster: Handle, options: ConnectOptions, seams: Seams,
     refs: unread.hook,
     drop: async (key) => coordinator.resolver.drop(key, {}),
     clock: seams.clock,
-    maxMessage: constants.message,
+    constants,
     maps: coordinator.follower,
   });
   const queues = new Queues({

@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/base';
 import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
-import type { Ask, Caller, ChildAsk, ChildBegin, RefHook } from '@muster/rexi';
+import type { Ask, Caller, ChildAsk, ChildBegin, Constants, RefHook } from '@muster/rexi';
 import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import { passingSole } from '@muster/store';
 import type { ActorName } from '../actor/placement/actor-place.ts';
@@ -14,7 +14,7 @@ import { ReleasePin } from '../session/release-pin.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
 import { breakCycles, waitsFor } from './cycles.ts';
-import { Descendants } from './kin.ts';
+import { Descendants, whenDead } from './kin.ts';
 import type { IsLeaving, Parent } from './parents.ts';
 import { nameOf, Parents } from './parents.ts';
 import { Unawaited } from './unawaited.ts';
@@ -28,8 +28,7 @@ export interface ChildrenOptions {
   readonly refs: RefHook;
   readonly drop: (key: string) => Promise<void>;
   readonly clock: Clock;
-  /** Bytes of the largest message. */
-  readonly maxMessage: number;
+  readonly constants: Constants;
   readonly maps: Pick<MapFollower, 'first' | 'checkFor'>;
 }
 
@@ -126,7 +125,8 @@ export class Children {
   async #answer(parent: Parent, ask: ChildAsk, body: Uint8Array): Promise<ChildReply> {
     if (ask.do === 'begin') return this.#begin(parent, ask, body);
     if (ask.do === 'piece') return { head: { is: 'piece' } };
-    const piece = ask.do === 'fetch' && parent.transfers.next(ask.answer, Math.ceil(this.#options.maxMessage / 4));
+    const piece =
+      ask.do === 'fetch' && parent.transfers.next(ask.answer, Math.ceil(this.#options.constants.message / 4));
     if (piece) return { head: { is: 'piece' }, body: piece };
     const request = parent.requests.get(ask.request);
     if (ask.do === 'news') return request?.news() ?? { head: { is: 'news', notices: [], over: true } };
@@ -135,7 +135,10 @@ export class Children {
     else request?.cancel('The job cancelled the request.');
     parent.requests.delete(ask.request);
     parent.transfers.drop(ask.request);
-    return { head: { is: 'left' } };
+    if (ask.do !== 'leave' || ask.awaitsEnd !== true || request === undefined) return { head: { is: 'left' } };
+    const jobs = request.casts.flatMap(({ counters, ...cast }) => counters.map((counter) => ({ ...cast, counter })));
+    await Promise.all(jobs.map((job) => whenDead(job, this.#options, false)));
+    return { head: { is: 'left', hasEnded: true } };
   }
 
   #begin(parent: Parent, begin: ChildBegin, args: Uint8Array): Promise<ChildReply> {
@@ -219,7 +222,7 @@ export class Children {
       const { body = nothing } = reply;
       const head = codec.pack(reply.head, 'answer');
       const bytes = head.length + body.length;
-      if (bytes + answerBytes <= this.#options.maxMessage) return { head, body };
+      if (bytes + answerBytes <= this.#options.constants.message) return { head, body };
       const answer = parent.transfers.offer(request, head, body);
       return { head: codec.pack({ is: 'large', answer, head: head.length, body: body.length }), body: nothing };
     } catch (error) {

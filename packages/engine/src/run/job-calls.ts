@@ -1,5 +1,5 @@
 /** Calls the jobs of a workflow's steps on the cluster, and collects their log lines, however the jobs end. */
-import { ClusterError, isDoneWithin, onAbort, pause, systemClock, wallClock, type Timer } from '@muster/base';
+import { ClusterError, isDoneWithin, onAbort, pause, systemClock, wallClock, within, type Timer } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { LinesRequest, Notice, Outcome, RunRequest } from './attempt.ts';
@@ -68,6 +68,9 @@ const ownEnd = /^it (?:exited with code|was ended by SIG(?:ABRT|SEGV|BUS|FPE|ILL
 /** Milliseconds that the engine waits for the end of a process. */
 const dyingMs = surelyDeadAfter(defaults) + 2_000;
 
+/** An option of `ctx.cluster`, which has no `whenSurelyDead`: it is told whether the job of a cancelled call has ended. */
+const onCancel = Symbol.for('muster.onCancel');
+
 export class JobCalls {
   readonly #cluster: EngineCluster;
   readonly #log: (lines: readonly LogLine[]) => void;
@@ -103,8 +106,10 @@ export class JobCalls {
       lines.node = plan.parts.flatMap(({ copies }) => copies).at(-1)?.node ?? lines.node;
     };
     const forms = formsOf(request.secrets);
+    let isDead: Promise<boolean> | undefined;
+    const ofJob = { [onCancel]: (confirmation: Promise<boolean>) => (isDead = confirmation) };
     try {
-      const options = { signal: stop.signal, onProgress, explain, retry, timeout: Infinity };
+      const options = { signal: stop.signal, onProgress, explain, retry, timeout: Infinity, ...ofJob };
       const outcome = await this.#call(job, { ...request, takesLeft: !request.isDryRun }, options);
       await lines.last(outcome.lines);
       const { error } = outcome;
@@ -115,7 +120,7 @@ export class JobCalls {
       const known = error instanceof ClusterError ? error : undefined;
       // A lost node rarely comes back at once, and the checkpoint is to go on elsewhere.
       const isDown = known?.code === 'down';
-      const mayRun = isDown || (known !== undefined && !(await this.#hasEnded(plan, known)));
+      const mayRun = isDown || (known !== undefined && !(await this.#hasEnded(plan, known, isDead)));
       await lines.rest(mayRun ? 1_000 : undefined);
       const { node } = lines;
       if (own !== undefined) return this.#failed(lines, own, mayRun, repeatsConflict?.());
@@ -152,7 +157,9 @@ export class JobCalls {
   }
 
   /** Waits for the processes of a job that has not returned. False: nobody knows whether they have ended. */
-  async #hasEnded(plan: RequestPlan | undefined, { code }: ClusterError): Promise<boolean> {
+  async #hasEnded(plan: RequestPlan | undefined, { code }: ClusterError, isDead?: Promise<boolean>): Promise<boolean> {
+    if (code === 'cancelled' && isDead !== undefined)
+      return (await within(isDead, { ms: defaults.killGrace + dyingMs, clock: systemClock })) === true;
     const cluster = this.#cluster;
     const refs = plan?.parts.flatMap(({ copies }) => copies).flatMap(({ ref }) => ref ?? []);
     if (refs?.length === 0) return true;

@@ -91,8 +91,8 @@ export type ChildAsk =
   | { readonly do: 'finish'; readonly request: 0; readonly ms: number }
   /** The job ends, and this message to an actor goes on. A coordinator of 0.6 takes it for `leave`. */
   | { readonly do: 'detach'; readonly request: number }
-  /** Cancels the request and kills its jobs. */
-  | { readonly do: 'leave'; readonly request: number };
+  /** Cancels the request and kills its jobs. With `awaitsEnd`, the answer comes when nothing of them runs. A coordinator of 0.6 ignores that. */
+  | { readonly do: 'leave'; readonly request: number; readonly awaitsEnd?: boolean };
 
 /** A progress value or log line of a child. */
 export interface ChildNotice {
@@ -119,5 +119,6 @@ export type ChildAnswer = Noticed &
     | { readonly is: 'large'; readonly answer: number; readonly head: number; readonly body: number }
     /** A piece was taken, or the fetched bytes follow the head. */
     | { readonly is: 'piece' }
-    | { readonly is: 'left' }
+    /** `hasEnded`: nothing of the request's jobs runs any more. Absent: that is not known. */
+    | { readonly is: 'left'; readonly hasEnded?: boolean }
   );

@@ -46,6 +46,7 @@ export interface ChildReply {
 
 /** Options that only the job's own process can use. */
 interface Callbacks {
+  readonly [onCancel]?: (isDead: Promise<boolean>) => void;
   readonly signal?: AbortSignal;
   readonly explain?: true | ((plan: unknown) => void);
   readonly onProgress?: (value: unknown, part: unknown, from: unknown) => void;
@@ -162,7 +163,10 @@ export class ChildCall {
   cancel(): void {
     if (this.#over) return;
     this.#end();
-    this.#send('ask-aside', { do: 'leave', request: this.#number }).catch(nothing);
+    const tell = this.#callbacks[onCancel];
+    const left = this.#send('ask-aside', { do: 'leave', request: this.#number, ...(tell && { awaitsEnd: true }) });
+    const isDead = left.then(({ head }) => head.is === 'left' && head.hasEnded === true).catch(() => false);
+    tell?.(isDead);
   }
 
   async #await(answer: Promise<ChildReply>): Promise<ChildReply> {
@@ -274,6 +278,9 @@ function withOption(carrier: Carrier, trace: Trace | undefined): Carrier {
 
 /** An option for the client of a catalog, which may be of another build. */
 const atClose = Symbol.for('muster.atClose');
+
+/** An option for the engine of a run, which may be of another build. It is told whether the jobs of a cancelled request have ended. */
+const onCancel = Symbol.for('muster.onCancel');
 
 /** The option of a statement's requests for `ChildBegin.keepsFiles`. */
 const keepsFiles = Symbol.for('muster.keepsFiles');
