@@ -22,6 +22,8 @@ export interface Fingerprint extends CodePrint {
   /** The hash of the ArrayBuffers among them, whose bytes `args` leaves out. Earlier releases did not record it. */
   readonly buffers?: string | undefined;
   readonly after: readonly string[];
+  /** The checkpoints that waited directly for it. Earlier releases did not record it. */
+  readonly next?: readonly string[] | undefined;
   /** The hash of its declared paths and resources. */
   readonly uses: string;
   /** The same, whatever their order. Earlier releases did not record it. */
@@ -53,12 +55,12 @@ export interface Known {
 }
 
 export function fingerprintOf(checkpoint: Checkpoint, { code, parsed, version }: CodePrint): Fingerprint {
-  const { job, args, after, reads, writes, resources } = checkpoint;
+  const { job, args, after, next, reads, writes, resources } = checkpoint;
   const uses = hashOf([reads, writes, resources]);
   const usesSorted = hashOf([reads, writes, resources].map((list) => list?.toSorted()));
   const found: Uint8Array[] = [];
   const given = { args: hashOf(args, found), ...(found.length > 0 && { buffers: hashOf(found) }) };
-  return { job, code, parsed, version: checkpoint.version ?? version, ...given, after, uses, usesSorted };
+  return { job, code, parsed, version: checkpoint.version ?? version, ...given, after, next, uses, usesSorted };
 }
 
 /** Equal for equal contents, whatever the order of properties. The bytes of ArrayBuffers go to `buffers` instead. */
@@ -157,10 +159,13 @@ function treatmentOf({ treatment, mayBeRenamed }: Change, choice: Treatment | un
 function absenceOf(name: string, before: Fingerprint, { checkpoints, completed, codeOf }: Known): Change {
   const done = new Set(completed.map((step) => step.name));
   const open = checkpoints.filter((checkpoint) => !done.has(checkpoint.name));
+  // Steps often share their arguments. Those that came after this one are not this one under a new name.
+  const later = new Set(before.next);
+  for (const step of checkpoints) if (step.after.some((other) => later.has(other))) later.add(step.name);
   const similar =
     open.find(({ job }) => job === before.job) ??
     open.find(({ job }) => before.parsed !== undefined && codeOf(job).parsed === before.parsed) ??
-    open.find(({ args }) => hashOf(args) === before.args);
+    open.find((step) => !later.has(step.name) && hashOf(step.args) === before.args);
   const change = { name, why: 'is not registered any more', treatment: 'refuse', isGone: true } as const;
   if (similar === undefined) return change;
   return { ...change, why: `${change.why}, and may have been renamed to ${similar.name}`, mayBeRenamed: true };
@@ -187,7 +192,8 @@ function unclearVersion(before: Fingerprint, now: Fingerprint): string {
 }
 
 function otherWork(before: Fingerprint, now: Fingerprint): string | undefined {
-  if (before.job !== now.job) return `ran the job ${before.job}, and now has the job ${now.job}`;
+  const isSameCode = before.parsed !== undefined && before.parsed === now.parsed;
+  if (before.job !== now.job && !isSameCode) return `ran the job ${before.job}, and now has the job ${now.job}`;
   const argsSame = before.args === now.args && (before.buffers ?? now.buffers) === now.buffers;
   return argsSame ? undefined : 'has other arguments than when it was completed';
 }

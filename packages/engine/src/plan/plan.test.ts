@@ -259,7 +259,7 @@ describe('A plan', () => {
     ['arguments', { args: 1 }, printOf],
     ['code', { args: 2 }, () => printOf('charge')],
   ])('does not run what has the %s of a checkpoint that is gone, even if it is to keep changes', (_, pay, codeOf) => {
-    const renamed = known({ pay }, 'charge', { charge: { args: 1 } }, codeOf);
+    const renamed = known({ pay, ship: { args: 3 } }, 'charge', { charge: { args: 1 }, ship: { args: 3 } }, codeOf);
     for (const changed of [undefined, 'keep'] as const)
       expect(() => planOf(renamed, { changed })).toThrow(/charge is not registered.*renamed to pay.*its old name/);
     expect(() => planOf(renamed)).not.toThrow("'keep'");
@@ -271,6 +271,20 @@ describe('A plan', () => {
     const removed = known({ b: before.b, c: before.c }, 'a b', before);
     expect(does(planOf(removed, { changed: 'keep' }))).toEqual({ b: 'keep', c: 'run' });
     expect(() => planOf(removed)).toThrow(/its old name.*'keep'/);
+  });
+
+  it('keeps a removed checkpoint if it is told to, although those that came after it have its arguments', () => {
+    const [ship, notify] = [{ args: 1 }, { args: 1 }];
+    const removed = known({ ship, notify }, 'audit', { audit: { args: 1 }, ship, notify });
+    expect(does(planOf(removed, { changed: 'keep' }))).toEqual({ ship: 'run', notify: 'run' });
+  });
+
+  it('keeps a checkpoint whose export was renamed, unless its code or arguments have changed too', () => {
+    const renamed = (args: number, code: string) =>
+      known({ charge: { job: 'chargeCard', args } }, 'charge', { charge: { args: 1 } }, () => printOf(code));
+    expect(does(planOf(renamed(1, 'charge')))).toEqual({ charge: 'keep' });
+    expect(() => planOf(renamed(2, 'charge'))).toThrow('other arguments');
+    expect(() => planOf(renamed(1, 'edited'))).toThrow('now has the job chargeCard');
   });
 
   it('repeats a checkpoint with a raised version also if its arguments have changed', () => {

@@ -47,6 +47,8 @@ export interface Checkpoint {
   readonly args: unknown;
   /** In the order of registration. */
   readonly after: readonly string[];
+  /** The checkpoints that wait directly for it. */
+  readonly next?: readonly string[] | undefined;
   readonly estimate: number;
   readonly retry: number;
   readonly retryDelay: number;
@@ -134,8 +136,14 @@ export class Registrations {
       const all = [...new Set([...after, ...(inserted.get(name) ?? [])])];
       made.push(checkpointOf(name, options, all));
     }
-    return ordered(made);
+    return withNext(ordered(made));
   }
+}
+
+function withNext(checkpoints: readonly Checkpoint[]): Checkpoint[] {
+  const next = new Map(checkpoints.map(({ name }) => [name, [] as string[]]));
+  for (const { name, after } of checkpoints) for (const earlier of after) next.get(earlier)?.push(name);
+  return checkpoints.map((checkpoint) => ({ ...checkpoint, next: next.get(checkpoint.name) }));
 }
 
 function checkpointOf(name: string, options: CheckpointOptions, after: readonly string[]): Checkpoint {

@@ -11,7 +11,7 @@ import type { Plan } from '../plan/plan.ts';
 import { Progress } from '../plan/progress.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import type { Outcome, RunRequest } from './attempt.ts';
-import { textOf, type FailureText } from './failure.ts';
+import { adviceForQueue, textOf, type FailureText } from './failure.ts';
 import type { Ended, EngineCluster, JobCall } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
@@ -195,8 +195,9 @@ export class WorkflowRunner {
       const ended = await this.#call(job, checkpoint, { args, attempt, signal, dropsValue: !needsValue });
       if (ended.is === 'done') return ended.outcome.value;
       signal.throwIfAborted();
-      if (!ended.isLost || attempt > maxRepetitions)
-        throw new EngineError('failed', { detail: `${checkpoint}: ${ended.message}` });
+      if (ended.isLost && attempt <= maxRepetitions) continue;
+      const error = new EngineError('failed', { detail: `${checkpoint}: ${ended.message}` });
+      throw Object.assign(error, adviceForQueue([ended.error]));
     }
   }
 

@@ -19,6 +19,8 @@ export interface FailureText {
   readonly output?: string;
   /** A further attempt is pointless. */
   readonly isFinal?: boolean;
+  /** Milliseconds after which a queue is to try again, as `later` asks. */
+  readonly later?: number;
   /** Others have changed what it has read. */
   readonly isConflict?: boolean;
 }
@@ -45,6 +47,17 @@ export function propertyOf(value: unknown, name: string): unknown {
   }
 }
 
+/**
+ * The properties of an error that tell a queue what to do after these failed attempts. Another try would repeat all of them: so one
+ * final error ends the job, and only if each asks for `later` does this try not count.
+ */
+export function adviceForQueue(thrown: readonly (FailureText | undefined)[]): { final: boolean; later?: number } {
+  const final = thrown.some((error) => error?.isFinal === true);
+  const delays = thrown.flatMap((error) => error?.later ?? []);
+  const isLater = !final && delays.length > 0 && delays.length === thrown.length;
+  return { final, ...(isLater && { later: Math.max(...delays) }) };
+}
+
 /** `forms`: of the secrets to hide. */
 export function textOf(error: unknown, forms: readonly string[] = []): FailureText {
   const safe = (text: string): string => bounded(masked(text, forms));
@@ -58,12 +71,14 @@ export function textOf(error: unknown, forms: readonly string[] = []): FailureTe
   const cause = [...whole, ...causes.map(causeText)].join('\n');
   const output = [error, ...causes].flatMap(outputOf).join('\n');
   const details = isPlain(error) ? '' : detailsOf(error);
+  const later = propertyOf(error, 'later');
   return {
     ...{ message: safe(messageOf(error)), code: text('code'), stack: text('stack') ?? '', todo: text('todo') },
     ...(cause !== '' && { cause: safe(cause) }),
     ...(details !== '' && { details: safe(details) }),
     ...(output !== '' && { output: safe(output) }),
     ...(propertyOf(error, 'final') === true && { isFinal: true }),
+    ...(typeof later === 'number' && Number.isFinite(later) && { later }),
     ...(error instanceof EngineError && error.code === 'conflict' && { isConflict: true }),
   };
 }

@@ -13,6 +13,7 @@ const jobs = {
   charge: checkpoint((final: boolean) => {
     throw Object.assign(new Error('The card is declined.'), { code: 'declined', final });
   }),
+  throws: checkpoint((fields: object) => Promise.reject(Object.assign(new Error('Not now.'), fields))),
   wait: checkpoint((_, { signal }) => signal.aborted || once(signal, 'abort')),
 };
 const open = () => new Engine(clusterHere(jobs, dir), { run: 'test' });
@@ -43,6 +44,23 @@ describe('`done`', () => {
     const engine = open().register('migrate').register('charge', { args: true, parallel: true });
     const { done } = engine.execute({ stopOnError: false, concurrency: 1 });
     await expect(done).rejects.toMatchObject({ final: true, cause: { code: 'declined' } });
+  });
+
+  it.each([
+    [{ later: 500 }, 500],
+    [{}, undefined],
+    [{ final: true }, undefined],
+  ])('asks a queue to run it later only if all failed checkpoints do (other: %j)', async (args, later) => {
+    const engine = open().register('throws', { args: { later: 100 } });
+    engine.register('other', { job: 'throws', args, parallel: true });
+    const error = await engine.execute({ stopOnError: false }).done.catch((thrown: unknown) => thrown);
+    expect((error as { later?: number }).later).toBe(later);
+  });
+
+  it.each([{ final: true }, { later: 100 }])('passes on %j of a compensation', async (args) => {
+    const engine = open().register('check', { args, compensate: 'throws' });
+    await engine.execute().done;
+    await expect(engine.execute({ from: 'check' }).done).rejects.toMatchObject({ code: 'failed', ...args });
   });
 
   it('resolves after a pause', async () => {

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { EngineError, type RunResult } from '../errors.ts';
-import type { FailureText } from './failure.ts';
+import { adviceForQueue, type FailureText } from './failure.ts';
 import type { Level, LogLine } from './lines.ts';
 import type { RunView, StepView } from './live-run.ts';
 import type { Command } from './records.ts';
@@ -51,11 +51,10 @@ export class RunHandle extends EventEmitter<RunEvents> {
     // A queue that tried its job again would continue what somebody has cancelled.
     if (status === 'cancelled') throw Object.assign(new EngineError(status, { result }), { final: true });
     const detail = failed.map((name) => [name, this.#errors.get(name)].filter(Boolean).join(': ').replace(/\.$/, ''));
-    const thrown = failed.flatMap((name) => this.#thrown.get(name) ?? []);
-    // A queue that tried its job again would repeat every failed checkpoint, so one final error is enough.
-    const reason = thrown.find(({ isFinal }) => isFinal) ?? thrown[0];
+    const thrown = failed.map((name) => this.#thrown.get(name));
+    const reason = thrown.find((one) => one?.isFinal) ?? thrown.find(Boolean);
     const error = new EngineError(status, { result, detail: detail.join('; '), cause: reason && errorOf(reason) });
-    throw Object.assign(error, { final: reason?.isFinal === true });
+    throw Object.assign(error, adviceForQueue(thrown));
   }
 
   /**
