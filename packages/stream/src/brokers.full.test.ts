@@ -2,6 +2,7 @@ import { collect } from '@muster/rigs/collect';
 import { once } from 'node:events';
 import { ClusterError, encodeName, systemClock, type Clock } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
+import { MemoryConnector, Store } from '@muster/store';
 import type { JetStreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { manage, natsServer } from '@muster/rigs/nats-servers';
@@ -147,12 +148,66 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       const publisher = await open(kind);
       const ours = new StreamProducer({ publisher, behind: 2, patience: 50 });
       for (const n of [1, 2]) await ours.send('unheard', n);
-      const message = expect.stringMatching(/"unheard".*"groups".*keep/);
+      const message = expect.stringMatching(/"unheard".*keep.*patience/);
       await expect(ours.send('unheard', 3)).rejects.toMatchObject({ code: 'timeout', message });
       await publisher.open('unheard', { keep: { ms: 600_000 } });
       await Promise.all([ours.send('unheard', 4), ours.close()]);
       await using consumer = await StreamConsumer.open({ subscriber: publisher, topic: 'unheard', group: 'a' });
       expect(await collect(consumer.values())).toEqual([1, 2, 4]);
+    });
+
+    it.each([0, 1])('a send fails with the name of a group that is gone and has taken %i events', async (taken) => {
+      const [events, topic] = [await open(kind), `renamed${taken}`];
+      const old = await events.subscribe(topic, { group: 'mail' });
+      const ours = new StreamProducer({ publisher: events, behind: 2, patience: 100 });
+      await events.open(topic, { groups: ['mailer'], behind: 2 });
+      for (const n of [1, 2]) await ours.send(topic, n);
+      await take(old, taken);
+      await old.close();
+      const renamed = await events.subscribe(topic, { group: 'mailer' });
+      await acknowledge(renamed, await take(renamed, 2));
+      const message = expect.stringMatching(/no consumer: "mail"\..*remove-group/);
+      await expect(ours.send(topic, 3)).rejects.toMatchObject({ code: 'timeout', message });
+      await (await events.subscribe(topic, { group: 'mail' })).close({ removeGroup: true });
+      await Promise.all([ours.send(topic, 4), ours.close()]);
+    });
+
+    it('a send waits beyond its patience for a consumer that is only slow', async () => {
+      const events = await open(kind);
+      const slow = await events.subscribe('slow', { group: 'a' });
+      const ours = new StreamProducer({ publisher: events, behind: 2, patience: 20 });
+      for (const n of [1, 2]) await ours.send('slow', n);
+      const [held, checks] = [await take(slow, 2), vi.spyOn(events, 'absentGroups')];
+      const sent = ours.send('slow', 3);
+      await poll(() => checks.mock.calls[2]);
+      await acknowledge(slow, held);
+      await Promise.all([sent, ours.close()]);
+    });
+
+    it('a producer removes the expired values of a topic that nobody reads, and no others', async () => {
+      const [publisher, connector] = [await open(kind), new MemoryConnector()];
+      const options = { publisher, store: new Store({ name: 'feed', connector }), inlineUpTo: 0 };
+      const [brief, lasting] = [1, 600_000].map((ms) => new StreamProducer({ ...options, keep: { ms } }));
+      await lasting?.send('lasting-feed', 0);
+      for (const n of upTo(5)) await brief?.send('brief-feed', n);
+      await expect.poll(() => connector.count).toBe(1);
+      await Promise.all([brief?.close(), lasting?.close()]);
+      expect([connector.count, await publisher.expired?.('brief-feed')]).toEqual([1, []]);
+    });
+
+    it('a producer without keep is refused while an earlier keep would let its events expire unread', async () => {
+      const publisher = await open(kind);
+      const send = async (n: number, options: object = {}): Promise<void> => {
+        const ours = new StreamProducer({ publisher, ...options });
+        await ours.send('outlived', n).finally(() => ours.close({ end: false }));
+      };
+      await send(1, { keep: { ms: 600_000 } });
+      const message = expect.stringMatching(/"outlived".*keep: \{ ms: 0 \}/);
+      await expect(send(2)).rejects.toMatchObject({ code: 'bad_options', message });
+      await send(3, { keep: { ms: 0 } });
+      await send(4);
+      await send(5, { keep: { ms: 600_000 }, groups: ['a'] });
+      await send(6);
     });
 
     it('events that have waited for the first group expire with a later keep', async () => {
@@ -695,3 +750,19 @@ describe.for(['redis-server', 'nats-server'] as const)('An ordered consumer on %
     expect(done).toEqual(sent);
   });
 });
+
+it.skipIf(lacks('nats-server')).for(['muster-events-t', 'muster-producers'])(
+  'On nats-server, a limit of %s refuses sends only while it exists, and their values do not stay',
+  async (stream) => {
+    const [server, connector] = [await natsServer(), new MemoryConnector()];
+    await (await open('nats-server', { url: server.url })).open('t', { groups: ['a'] });
+    const limit = (age: number) => manage([server], ({ streams }) => streams.update(stream, { max_age: age }));
+    await limit(3_600e9);
+    const publisher = await open('nats-server', { url: server.url });
+    const ours = new StreamProducer({ publisher, store: new Store({ name: 'refused', connector }), inlineUpTo: 0 });
+    await expect(ours.send('t', 1)).rejects.toThrow('max_age');
+    await limit(0);
+    await Promise.all([ours.send('t', 2), ours.close()]);
+    expect(connector.count).toBe(1);
+  },
+);

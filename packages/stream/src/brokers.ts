@@ -1,5 +1,5 @@
 import { ClusterError, messageOf, within, type Clock, type Timer } from '@muster/base';
-import type { DurablePublisher, Subscriber, TopicSettings } from './events.ts';
+import type { DurablePublisher, OpenOptions, Subscriber, TopicSettings } from './events.ts';
 import { isRetryable } from './pause.ts';
 
 /** Milliseconds. */
@@ -117,6 +117,17 @@ export function decodeName(encoded: string): string {
   return encoded
     .replace(/(?:_[\da-f]{0,3})?__([\da-f]{8})[\da-f]{56}$/, '…$1')
     .replaceAll(/_([\da-f]{4})/g, (_, unit: string) => String.fromCharCode(Number.parseInt(unit, 16)));
+}
+
+/** Whether a producer counts on its events to wait for the first group. */
+export function awaitsFirstGroup({ producer, keep, groups = [] }: OpenOptions): boolean {
+  return producer !== undefined && keep === undefined && groups.length === 0;
+}
+
+/** The refusal of such a producer. Ending `keep` instead would delete the events that another one keeps for replay. */
+export function keepRemains(topic: string): ClusterError {
+  const text = `The topic "${topic}" has no group, and remembers the "keep" of another producer, so unread events would expire. Give this producer "groups", or the same "keep", or "keep: { ms: 0 }" to end it.`;
+  return new ClusterError('bad_options', text, { detail: topic });
 }
 
 export function badPosition(position: string): ClusterError {

@@ -32,7 +32,7 @@ export interface PublishOptions {
    * Pass `unread` if the topic has neither group nor reader: the producer then waits only for its `patience`.
    */
   readonly onFull?: ((topicIs?: 'unread') => void) | undefined;
-  /** Call it when `signal` ends a wait for space, with the last messages, which were certainly not accepted. Their objects are removed. */
+  /** Call it when `signal` ends a wait for space, or a publish is refused, with the last messages, which were certainly not accepted. Their objects are removed. */
   readonly onUnsent?: ((messages: readonly Message[]) => void) | undefined;
 }
 
@@ -65,10 +65,11 @@ export interface TopicSettings {
   /**
    * Keeps acknowledged events and their values for replay, until they are `ms` old or exceed `bytes` in the event system, whichever
    * comes first. The topic remembers it; `{ ms: 0 }` ends it. Default: they go at once.
+   * While such a topic has no group, a producer without `keep` or `groups` is refused.
    * Events that wait for the first group, also earlier ones, then stay only as long, and hold up no producer.
    *
-   * `bytes` leaves out values in the store; on JetStream it includes unacknowledged events. Consumers remove expired values, so one must
-   * run now and then.
+   * `bytes` leaves out values in the store; on JetStream it includes unacknowledged events. Consumers remove expired values, and
+   * producers do while the topic has neither group nor consumer.
    */
   readonly keep?: { readonly ms?: number | undefined; readonly bytes?: number | undefined } | undefined;
 }
@@ -97,6 +98,12 @@ export interface DurablePublisher extends Publisher {
   end(topic: string, producer: string): Promise<void>;
   /** The producer sends nothing more, and the topic stays open for its successor. Its drafts go as with `end`. */
   leave?(topic: string, producer: string): Promise<void>;
+  /** @internal The groups that have no live consumer, and are so far behind that the topic is full. */
+  absentGroups?(topic: string): Promise<readonly string[]>;
+  /** @internal While a topic has neither group nor reader: the deleted messages whose objects are still to be removed. */
+  expired?(topic: string): Promise<readonly Delivery[]>;
+  /** @internal The objects of these expired messages are removed. */
+  removed?(topic: string, deliveries: readonly Delivery[]): Promise<void>;
 }
 
 /** Where a new group, or a reader of its own, begins: with new events, the oldest stored one, a position or a time. */

@@ -58,3 +58,17 @@ export async function orUnsent(
     throw error;
   }
 }
+
+/** Waits for a check that precedes a publication. If it refuses for good, `onUnsent` hears of the messages that are left. */
+export async function orRefused(
+  check: Promise<void>,
+  left: readonly Message[],
+  onUnsent: PublishOptions['onUnsent'],
+): Promise<void> {
+  try {
+    await check;
+  } catch (error) {
+    if (!isRetryable(error)) onUnsent?.(left);
+    throw error;
+  }
+}

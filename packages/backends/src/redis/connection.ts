@@ -102,12 +102,17 @@ export class RedisConnection {
     return new RedisConnection(shared, socketSet, 0, new RedisConnection(shared, socketSet.twin, replicas));
   }
 
-  /** The server's answers to questions about its settings, without those that this user may not ask. @throws BackendError */
-  async settings(): Promise<string> {
-    const socket = this.#socket(this.#shared.servers.topology.addressOf(''));
-    const ask = (words: string): Promise<unknown> =>
-      socket.send(words.split(' ')).catch((error: BackendError) => (error.retryable ? Promise.reject(error) : ''));
-    return (await Promise.all(questions.map(ask))).join('\n');
+  /**
+   * The process that a request for this key would reach. Its `id` changes with each new socket. `settings` returns its answers to
+   * questions about them, without those that this user may not ask. @throws BackendError
+   */
+  async serverOf(key: Argument): Promise<{ readonly id: object; settings(): Promise<string> }> {
+    const { topology } = this.#shared.servers;
+    await topology.catchingUp?.();
+    const address = topology.addressOf(key);
+    const socket = this.#socket(address);
+    const noted = (error: unknown): Promise<never> => Promise.reject(this.#noted(error, address));
+    return { id: socket, settings: () => settingsOf(socket).catch(noted) };
   }
 
   /** The same servers over other sockets, for requests that block for up to this many milliseconds, or for listening. */
@@ -299,4 +304,13 @@ export class RedisConnection {
       for (const socket of this.#socketSet.sockets.values()) socket.probe();
     });
   }
+}
+
+async function settingsOf(socket: RedisSocket): Promise<string> {
+  const ask = (words: string): Promise<unknown> =>
+    socket.send(words.split(' ')).catch((error: BackendError) => (error.retryable ? Promise.reject(error) : ''));
+  const answers = (await Promise.all(questions.map(ask))).join('\n');
+  // While it reads its append-only file, it says that it has none.
+  if (answers.includes('loading:1')) throw new BackendError('unreachable', 'Redis is LOADING its data');
+  return answers;
 }

@@ -2,6 +2,7 @@ import { warn } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { RedisConnection, RedisUser } from './connection.ts';
 import { risksIn } from './safety.ts';
+import type { Argument } from './socket.ts';
 
 interface GuardOptions extends Pick<RedisUser, 'kind' | 'report'> {
   /** The feature needs keys with a time limit. */
@@ -13,48 +14,56 @@ interface GuardOptions extends Pick<RedisUser, 'kind' | 'report'> {
 const warned = new Set<string>();
 
 /**
- * Blocks writes to a Redis server whose settings would lose them. Until it has found the settings safe, each write checks again.
+ * Blocks writes to a Redis server whose settings would lose them. Each write checks again until they are safe, and so does the first
+ * one on each new socket: a restart or a failover can bring other settings.
  */
 export class WriteGuard {
-  /** Writes need no `check`. */
-  isOpen: boolean;
   /** Why the last check has refused. */
   refusal: string | undefined;
   readonly #connection: RedisConnection;
   readonly #options: GuardOptions;
-  #checking: Promise<void> | undefined;
+  /** The checks that have passed or are under way, by server process. */
+  readonly #checks = new WeakMap<object, Promise<void>>();
+  #lastWarning: string | undefined;
 
   private constructor(connection: RedisConnection, options: GuardOptions) {
-    this.#connection = connection;
+    this.#connection = connection.confirmed;
     this.#options = options;
-    this.isOpen = options.trustServer === true;
   }
 
   /** Asks at once, which the first write then need not. Reading works whatever the answer is. */
   static async of(connection: RedisConnection, options: GuardOptions): Promise<WriteGuard> {
     const guard = new WriteGuard(connection, options);
-    if (!guard.isOpen) await guard.check().catch(() => undefined);
+    await guard.check('').catch(() => undefined);
     return guard;
   }
 
-  /** @throws BackendError `refused` for such settings; another code if the server does not answer */
-  check(): Promise<void> {
-    this.#checking ??= this.#ask().finally(() => (this.#checking = undefined));
-    return this.#checking;
+  /** Call it before each write to `key`. @throws BackendError `refused` for such settings; another code if the server does not answer */
+  async check(key: Argument): Promise<void> {
+    if (this.#options.trustServer === true) return;
+    const server = await this.#connection.serverOf(key);
+    let check = this.#checks.get(server.id);
+    if (check === undefined) {
+      check = server.settings().then((settings) => this.#judge(settings));
+      this.#checks.set(server.id, check);
+      check.catch(() => this.#checks.delete(server.id));
+    }
+    await check;
   }
 
-  async #ask(): Promise<void> {
+  #judge(settings: string): void {
     const { kind, report, expires } = this.#options;
-    const { grave, slight } = risksIn(await this.#connection.settings(), expires);
+    const { grave, slight } = risksIn(settings, expires);
     if (grave.length > 0) {
       const remedy = 'If the server keeps its data in another way, or may lose it, pass trustServer: true';
       this.refusal = `data could be lost, since its Redis ${grave.join(', and ')}. ${remedy}`;
       throw new BackendError('refused', this.refusal);
     }
     this.refusal = undefined;
-    this.isOpen = true;
     if (slight.length === 0) return;
     const text = `The ${kind} can lose its last writes in a crash: its Redis ${slight.join(', and ')}.`;
+    if (text === this.#lastWarning) return;
+    this.#lastWarning = text;
     if (report) report(text);
     else if (!warned.has(text)) warn(text);
     warned.add(text);

@@ -219,6 +219,18 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     }
   }, 30_000);
 
+  it('refuses appends only while its stream has a limit at which it deletes', async () => {
+    const options = { servers: [server.url], stream: 'LIMITED' };
+    await (await natsLogs(options)).close();
+    const limit = (count: number) =>
+      manage([server], ({ streams }) => streams.update('LIMITED', { max_msgs_per_subject: count }));
+    await limit(5);
+    const log = (await closing(natsLogs(options))).open('a');
+    await expect(log.append([Buffer.from('x')])).rejects.toThrow('max_msgs_per_subject');
+    await limit(-1);
+    expect(await log.append([Buffer.from('x')])).toBe(1);
+  });
+
   it('reads a long log that shares its stream with others', async () => {
     const store = await natsLogs({ servers: [server.url], stream: 'LONG' });
     const logs = ['a', 'b', 'c'].map((name) => store.open(name));

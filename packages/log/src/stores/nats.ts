@@ -153,7 +153,7 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
  */
 class NatsBackend implements LogBackend {
   readonly answers: { count: number };
-  readonly refusal: string | undefined;
+  refusal: string | undefined;
   readonly #nats: NatsConnection;
   readonly #messages: Messages;
   readonly #wanted: WantedStream;
@@ -189,6 +189,8 @@ class NatsBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind, isGivenUp }: Span): Promise<boolean> {
+    // Somebody may have corrected the settings.
+    if (this.refusal !== undefined) this.refusal = lossIn((await haveStream(this.#nats, this.#wanted)).config);
     if (this.refusal !== undefined) throw new BackendError('refused', this.refusal);
     if (this.#replicas.isDue) await this.#replicas.run();
     let end = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));

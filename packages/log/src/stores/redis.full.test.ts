@@ -141,6 +141,16 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     expect(await store.open('a').append(entry)).toBe(2);
   });
 
+  it('stops writing when the server has restarted without its append-only file', async () => {
+    const own = await lab.server('appendonly no');
+    await command(own, 'CONFIG', 'SET', 'appendonly', 'yes');
+    const store = await opened({ url: own.url });
+    await store.open('a').append([Buffer.from('x')]);
+    await own.kill();
+    await own.revive();
+    await expect(store.open('b').append([Buffer.from('x')])).rejects.toThrow(/appendonly yes/);
+  });
+
   it('does not write to a server that hides its settings', async () => {
     const store = await opened({ url: await userFor(server, ['+@all', '-info', '~*', '&*']) });
     await expect(store.open('hidden').append([Buffer.from('x')])).rejects.toThrow(/allow INFO/);

@@ -172,10 +172,11 @@ class RedisBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
-    if (!this.#guard.isOpen) await this.#guard.check();
+    const key = await this.#key(log);
+    await this.#guard.check(key);
     const value = Buffer.from(record.buffer, record.byteOffset, record.length);
     const args = [`${first - 1}`, `${last}`, value, this.#prefix + log, `${this.#replicas}`, Buffer.from(behind ?? [])];
-    return (await this.#connection.confirmed.run(append, [await this.#key(log)], ...args)) === 1;
+    return (await this.#connection.confirmed.run(append, [key], ...args)) === 1;
   }
 
   async newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {

@@ -21,6 +21,8 @@ export interface StoredMessage extends Delivery {
 export class Group {
   /** The last position that it was given. */
   cursor: number;
+  /** The number of its open readers. */
+  readers = 0;
   /** By position: the reader that holds it. */
   readonly #taken = new Map<number, { readonly entry: StoredMessage; readonly by: object }>();
   readonly #again = new Map<number, Again>();

@@ -1,6 +1,6 @@
 import { aText, ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
 import { aClock, checkKnown } from '../arguments.ts';
-import { badPosition, brokerClosed, limitsOf } from '../brokers.ts';
+import { awaitsFirstGroup, badPosition, brokerClosed, keepRemains, limitsOf } from '../brokers.ts';
 import type {
   CloseOptions,
   Delivery,
@@ -53,8 +53,10 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     this.#clock = clock;
   }
 
-  async open(name: string, { groups = [], behind, keep, producer, name: role }: OpenOptions = {}): Promise<void> {
+  async open(name: string, options: OpenOptions = {}): Promise<void> {
+    const { groups = [], behind, keep, producer, name: role } = options;
     const topic = this.#topic(name);
+    if (awaitsFirstGroup(options) && topic.keeps && !topic.hasGroup) throw keepRemains(name);
     if (behind !== undefined) topic.behind = behind;
     const start = topic.startOfGroup;
     for (const group of groups) if (!topic.groups.has(group)) topic.join(group, start);
@@ -117,6 +119,27 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   }
 
   /** @internal */
+  async absentGroups(name: string): Promise<readonly string[]> {
+    const topic = this.#topic(name);
+    const absent = [...topic.groups].filter(
+      ([, group]) => group.readers === 0 && topic.behindOf(group) >= topic.behind,
+    );
+    return absent.map(([group]) => String(group));
+  }
+
+  /** @internal */
+  async expired(name: string): Promise<readonly Delivery[]> {
+    const { groups, spent } = this.#topic(name);
+    return groups.size === 0 ? [...spent] : [];
+  }
+
+  /** @internal */
+  async removed(name: string, deliveries: readonly Delivery[]): Promise<void> {
+    const [{ spent }, gone] = [this.#topic(name), new Set(deliveries)];
+    for (const one of spent.splice(0)) if (!gone.has(one)) spent.push(one);
+  }
+
+  /** @internal */
   async describe(name: string): Promise<{ readonly groups: readonly string[] }> {
     const groups = [...this.#topic(name).groups.keys()];
     return { groups: groups.filter((group) => typeof group === 'string') };
@@ -129,6 +152,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
 
   #subscription(topic: Topic, group: Group, name: string | symbol, isTemporary: boolean): Subscription {
     const reader = { isClosed: false };
+    group.readers += 1;
     return {
       read: async (max) => {
         while (!reader.isClosed) {
@@ -167,6 +191,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
       close: async ({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> => {
         if (reader.isClosed) return [];
         reader.isClosed = true;
+        group.readers -= 1;
         group.leave(reader, this.#clock.now());
         const over = removeGroup || isTemporary ? topic.remove(name) : [];
         this.#removers.get(topic)?.delete(reader);

@@ -38,10 +38,18 @@ export class Topic {
     return this.#entries.size - this.#kept.size - waiting >= this.behind;
   }
 
+  /** Readers without a group do not count. */
+  get hasGroup(): boolean {
+    return [...this.groups.keys()].some((name) => typeof name === 'string');
+  }
+
+  get keeps(): boolean {
+    return this.#keep.ms > 0;
+  }
+
   /** The position after which a new group begins by default. */
   get startOfGroup(): number {
-    const isFirst = [...this.groups.keys()].every((name) => typeof name === 'symbol');
-    return isFirst ? this.before(({ at }) => at > this.#vacated) : this.#end;
+    return this.hasGroup ? this.#end : this.before(({ at }) => at > this.#vacated);
   }
 
   /** All registered producers, or their successors, have ended it. */

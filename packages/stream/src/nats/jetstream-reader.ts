@@ -114,13 +114,14 @@ export class JetStreamReader implements Subscription {
   }
 
   async start(): Promise<void> {
-    const { nats, layout, topic } = this.#options;
+    const { nats, layout, topic, consumer, isTemporary } = this.#options;
     const changes = layout.changes(topic);
     try {
       const listening = await nats.listen(this.#inbox, (message) => this.#hear(message));
       this.#undo.push(listening);
       this.#drain = listening.drain;
       this.#undo.push(await nats.listen(changes, () => this.#look(0)));
+      if (!isTemporary) this.#undo.push(await nats.listen(layout.presence(topic, consumer.name), () => {}));
     } catch (error) {
       for (const run of this.#undo) run();
       throw error;

@@ -3,8 +3,18 @@ import { hasLeader, jetStreamRules, lossIn, riskOf } from '@muster/backends/nats
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
 import { aSwitch, badOptions, checkOptions, oneOf, systemEntropy, type Rules, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
-import { inTime, limitsOf, Openings, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
+import {
+  awaitsFirstGroup,
+  inTime,
+  keepRemains,
+  limitsOf,
+  Openings,
+  signsOfLife,
+  type TopicReport,
+  type Topics,
+} from '../brokers.ts';
 import type {
+  Delivery,
   Draft,
   DurablePublisher,
   Message,
@@ -14,14 +24,15 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { isRetryable, orUnsent, waitForCapacity } from '../pause.ts';
+import { orRefused, orUnsent, waitForCapacity } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
-import { ProducerStagedValues } from './drafts.ts';
+import { forgetRemoved, ProducerStagedValues } from './drafts.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
+import { labelOf } from './label.ts';
 import { fillLostEnd } from './lost-end.ts';
 import { Move } from './move.ts';
-import { isBounded, isLog, nameOf, TopicLayout, timeOf, trusted, type Survey } from './places.ts';
+import { isBounded, isGroup, isLog, nameOf, TopicLayout, timeOf, trusted, waitingFor, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -55,6 +66,9 @@ interface Known {
   /** The last messages have failed, so the stream may be without a leader. */
   hasFailed?: boolean;
 }
+
+/** Why nothing is published to a topic. `looksAgain`: it reads the settings of the stream of producers anew. */
+type LossOf = (topic: StreamInfo, looksAgain?: boolean) => Promise<string | undefined>;
 
 const dropsAll = ({ state, config }: StreamInfo): boolean =>
   config.retention === 'interest' && state.consumer_count === 0;
@@ -105,11 +119,13 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
   const nats = await Nats.open(options, true);
   try {
     const layout = new TopicLayout(nats, options);
-    const { config } = await layout.haveProducers();
-    // It keeps attempts and the ends of topics. One record for each subject is all that it needs.
-    const lossOfAll = lossIn({ ...config, max_msgs_per_subject: -1 }, options.storage);
-    const lossOf = (topic: StreamInfo): string | undefined =>
-      options.trustServer ? undefined : (lossOfAll ?? lossIn(topic.config, options.storage));
+    let { config } = await layout.haveProducers();
+    const lossOf: LossOf = async (topic, looksAgain) => {
+      if (options.trustServer) return undefined;
+      if (looksAgain) ({ config } = await layout.haveProducers());
+      // It keeps attempts and the ends of topics. One record for each subject is all that it needs.
+      return lossIn({ ...config, max_msgs_per_subject: -1 }, options.storage) ?? lossIn(topic.config, options.storage);
+    };
     return new JetStream(nats, layout, lossOf);
   } catch (error) {
     await nats.close();
@@ -121,15 +137,14 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
 export async function jetStreamTopics(options: NatsEventsOptions): Promise<Topics> {
   checkOptions(options, connectionRules, { of: 'a JetStream event system' });
   const nats = await Nats.open(options, true);
-  return new JetStream(nats, new TopicLayout(nats, {}), () => undefined);
+  return new JetStream(nats, new TopicLayout(nats, {}), async () => undefined);
 }
 
 class JetStream implements Topics {
   readonly name: string;
   readonly #nats: Nats;
   readonly #layout: TopicLayout;
-  /** Why nothing is published to a topic. */
-  readonly #lossOf: (topic: StreamInfo) => string | undefined;
+  readonly #lossOf: LossOf;
   readonly #ids = new IdSource(systemEntropy);
   readonly #topics = new Map<string, Promise<Known>>();
   readonly #readers = new Set<JetStreamReader>();
@@ -144,7 +159,7 @@ class JetStream implements Topics {
   /** How often the connection was lost. */
   #losses = 0;
 
-  constructor(nats: Nats, layout: TopicLayout, lossOf: (topic: StreamInfo) => string | undefined) {
+  constructor(nats: Nats, layout: TopicLayout, lossOf: LossOf) {
     this.name = nats.name;
     this.#nats = nats;
     this.#layout = layout;
@@ -160,8 +175,11 @@ class JetStream implements Topics {
     return this.#openings.add(topic, options.producer, this.#open(topic, options));
   }
 
-  async #open(topic: string, { behind, keep, groups = [], producer, name }: OpenOptions): Promise<void> {
+  async #open(topic: string, options: OpenOptions): Promise<void> {
+    const { behind, keep, groups = [], producer, name } = options;
     const stream = await this.#poll(topic, behind);
+    if (awaitsFirstGroup(options) && labelOf(stream.config).keep && !(await this.#layout.hasGroup(topic)))
+      throw keepRemains(topic);
     const opened: Opened = this.#opened.get(topic) ?? {
       created: stream.created,
       groups: new Set(),
@@ -204,8 +222,7 @@ class JetStream implements Topics {
 
   async publish(topic: string, messages: readonly Message[], options: PublishOptions): Promise<readonly Message[]> {
     const known = await this.#topic(topic);
-    const loss = this.#lossOf(known.stream);
-    if (loss !== undefined) throw badOptions(`Events of "${topic}" could be lost: ${loss}.`);
+    await orRefused(this.#mustBeSafe(topic, known), messages, options.onUnsent);
     const earlier = this.#interrupted.get(messages);
     // The server knows a repeated message only for two minutes, and after a restart only if it was not deleted. Its object may be gone.
     const progress =
@@ -220,6 +237,14 @@ class JetStream implements Topics {
       throw error;
     }
     return progress.unread;
+  }
+
+  /** Looks again before it refuses, since somebody may have corrected the settings. */
+  async #mustBeSafe(topic: string, known: Known): Promise<void> {
+    if ((await this.#lossOf(known.stream)) === undefined) return;
+    known.stream = await this.#haveTopic(topic);
+    const loss = await this.#lossOf(known.stream, true);
+    if (loss !== undefined) throw badOptions(`Events of "${topic}" could be lost: ${loss}.`);
   }
 
   /** False if the server has lost messages that it had confirmed. */
@@ -249,10 +274,7 @@ class JetStream implements Topics {
       // The check after the publication decides. This one spares consumers an event without its value.
       if (left.some(({ hasObject }) => hasObject)) await room().then(() => drafts.check(left));
       await room();
-      await this.#mustKeep(topic, known).catch((error: unknown) => {
-        if (!isRetryable(error)) onUnsent?.(left);
-        throw error;
-      });
+      await orRefused(this.#mustKeep(topic, known), left, onUnsent);
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
@@ -301,6 +323,25 @@ class JetStream implements Topics {
     // Before the write: a second one could bring back a record that a successor has just taken.
     producers?.delete(producer);
     if (living) await new Producers(this.#layout, topic).note(producer, living.name, true);
+  }
+
+  async absentGroups(topic: string): Promise<readonly string[]> {
+    const { behind, stream } = await this.#topic(topic);
+    const groups = ((await this.#layout.consumers(topic)) ?? []).filter(isGroup);
+    const absent: string[] = [];
+    for (const group of groups.filter((one) => waitingFor(one, stream).most >= behind))
+      if (!(await this.#layout.hasReader(topic, group))) absent.push(nameOf(group.name, group.config));
+    return absent;
+  }
+
+  async expired(topic: string): Promise<readonly Delivery[]> {
+    if ((await this.#layout.info(topic))?.state.consumer_count !== 0) return [];
+    await this.#trimmer(topic).leave();
+    return this.#layout.spent(topic);
+  }
+
+  removed(topic: string, deliveries: readonly Delivery[]): Promise<void> {
+    return forgetRemoved(this.#layout, topic, deliveries);
   }
 
   async list(): Promise<readonly TopicReport[]> {

@@ -12,7 +12,7 @@ import {
   type NatsConnection,
   type WantedStream,
 } from '@muster/backends/nats';
-import { encodeName } from '@muster/base';
+import { encodeName, within } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
 import type { MsgHdrs } from '@nats-io/transport-node';
 import { decodeName, type Keep } from '../brokers.ts';
@@ -374,11 +374,26 @@ export class TopicLayout {
   async startOfGroup(topic: string): Promise<From> {
     const stream = await this.info(topic);
     if (stream === undefined || !isLog(stream)) return 'new';
-    const consumers = stream.state.consumer_count > 0 ? await this.consumers(topic) : [];
-    // A consumer whose server is away has no name in the list.
-    if (consumers?.some((one) => one.name === '' || isGroup(one))) return 'new';
+    if (stream.state.consumer_count > 0 && (await this.hasGroup(topic))) return 'new';
     const { vacated } = labelOf(stream.config);
     return vacated === undefined ? 'oldest' : { position: `${vacated + 1}` };
+  }
+
+  async hasGroup(topic: string): Promise<boolean> {
+    // A consumer whose server is away has no name in the list.
+    return (await this.consumers(topic))?.some((one) => one.name === '' || isGroup(one)) === true;
+  }
+
+  /** A subject to which the readers of a group subscribe, to show that they live. They never answer on it. */
+  presence(topic: string, consumer: string): string {
+    return `${this.changes(topic)}=read=by=${consumer}`;
+  }
+
+  /** A busy reader asks for no messages. But the server says at once if a request has no subscriber. */
+  async hasReader(topic: string, { name, num_waiting: waiting }: ConsumerInfo): Promise<boolean> {
+    if (waiting > 0) return true;
+    const request = this.#nats.call((connection) => connection.request(this.presence(topic, name)));
+    return (await within(request.catch(isUnheard), { ms: 1_000, clock: this.#nats.clock })) !== true;
   }
 
   /** Before a group is removed: kept events up to here have had their group. */

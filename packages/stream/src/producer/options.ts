@@ -26,7 +26,7 @@ export interface StreamProducerOptions extends TopicSettings {
   /**
    * Milliseconds for which events are published again in each outage of the event system. Afterwards `send` fails; whether the event was
    * accepted is then unknown. `close` gives up when no event was accepted for so long, or for 5 s if that is more, also if the topic is
-   * only full. So does `send` if the full topic has neither group nor consumer. With `Infinity` they wait. Default 60,000.
+   * only full. So does `send` if the full topic has no consumer, or a group without one has filled it. With `Infinity` they wait. Default 60,000.
    */
   readonly patience?: number | undefined;
   /**

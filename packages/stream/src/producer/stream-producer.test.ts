@@ -47,7 +47,7 @@ it('A batch that enters a full topic in parts waits no longer for its last part 
 });
 
 it('A producer renews its drafts each hour while a stored value waits for room, so no consumer removes that value', async () => {
-  const [producer, draft] = [lab.producer({ ...stored, behind: 1 }), vi.spyOn(lab.events, 'draft')];
+  const [producer, draft] = [lab.producer({ ...stored, behind: 1, patience: Infinity }), vi.spyOn(lab.events, 'draft')];
   await lab.within(0, producer.send('t', 1));
   const sent = producer.send('t', 2);
   await lab.clock.settle();
@@ -280,14 +280,28 @@ describe('A send', () => {
     expect(lab.connector.count).toBe(1);
   });
 
-  it('waits without a limit once a group has come to its full topic', async () => {
+  it('waits without a limit once a consumer has come to its full topic', async () => {
     const producer = lab.producer({ groups: [], behind: 1 });
     await lab.within(0, producer.send('t', 1));
     const sending = producer.send('t', 2).then(() => producer.close());
     await lab.clock.pass(59_000);
-    await lab.events.open('t', { groups: ['g'] });
+    const consumer = await lab.consumer();
     await lab.clock.pass(600_000);
-    expect((await lab.within(0, Promise.all([lab.rest(), sending])))[0]).toEqual(['1/1', '2/1']);
+    expect((await lab.within(0, Promise.all([lab.rest(consumer), sending])))[0]).toEqual(['1/1', '2/1']);
+  });
+
+  it('outlasts a restart of the consumer of its full topic, and fails when that stays away for its patience', async () => {
+    const [producer, failed] = [lab.producer({ behind: 1 }), vi.fn<(error: unknown) => void>()];
+    await lab.within(0, producer.send('t', 1));
+    producer.send('t', 2).catch(failed);
+    await lab.clock.pass(45_000);
+    const restarted = await lab.events.subscribe('t', { group: 'g' });
+    await lab.clock.pass(45_000);
+    await restarted.close();
+    await lab.clock.pass(59_000);
+    expect(failed).not.toHaveBeenCalled();
+    await lab.clock.pass(2_000);
+    expect(failed).toHaveBeenCalledWith(expect.objectContaining({ code: 'timeout' }));
   });
 
   it.each([5, null, Buffer.from('a')])('is refused for the id %o, and the rest of its batch leaves', async (id) => {

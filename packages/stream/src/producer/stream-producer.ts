@@ -27,6 +27,8 @@ import { unbound } from '../unbound.ts';
 import { warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
 import { StagedValues, putBody, Verbatim, withKey } from './drafts.ts';
+import { ExpiredValues } from './expired-values.ts';
+import { FullTopicWatch } from './full-topic.ts';
 import { checked, type StreamProducerOptions } from './options.ts';
 import { notSent, Outbox, type Batch } from './outbox.ts';
 
@@ -65,6 +67,8 @@ interface Sending {
   readonly opened: Promise<void>;
   /** Only if the event system remembers drafts. */
   readonly drafts: StagedValues | undefined;
+  /** Only with `keep` and a store. */
+  readonly expired: ExpiredValues | undefined;
   readonly metrics: SentMetrics;
   /** A publish goes on when its sends are cancelled. Neither later events nor the end may overtake it. */
   readonly underWay: Pending;
@@ -140,7 +144,7 @@ export class StreamProducer implements AsyncDisposable {
    * Sends a value. Resolves when the event system has accepted the event, and waits while the topic is full (`behind`). Events of a
    * topic keep their order. The value is copied at once, so you may use its objects and bytes again.
    * @throws ClusterError `bad_options`, `closed`, `cancelled`, `not_serializable`, `overloaded` when too much waits, `timeout` when a full
-   * topic has had neither group nor consumer for `patience`; StoreError when the value cannot be stored
+   * topic has had no consumer to make space for `patience`; StoreError when the value cannot be stored
    */
   send(topic: string, value: unknown, options?: SendOptions): Promise<void> {
     try {
@@ -339,6 +343,7 @@ export class StreamProducer implements AsyncDisposable {
       aggregation,
       opened,
       drafts,
+      expired: this.#expiredOf(name, opened),
       metrics: sentMetrics(name),
       underWay,
       next: 1,
@@ -356,6 +361,14 @@ export class StreamProducer implements AsyncDisposable {
       await this.#retrying(async () => publisher.draft?.(topic, drafts, { producer: this.#id, signal }), signal);
     };
     return new StagedValues({ producer: this.#id, clock: this.#clock, record });
+  }
+
+  #expiredOf(topic: string, opened: Promise<void>): ExpiredValues | undefined {
+    const [{ publisher, keep }, store] = [this.#options, this.#storeOf(topic)];
+    if (!isDurable(publisher) || keep === undefined || store === undefined) return undefined;
+    const expired = new ExpiredValues({ publisher, topic, store, clock: this.#clock });
+    opened.then(() => expired.start()).catch(() => {}); // Each send tells.
+    return expired;
   }
 
   #end(topic: string, sending: Sending): Promise<void> {
@@ -424,7 +437,11 @@ export class StreamProducer implements AsyncDisposable {
       await flushed(sending).finally(() => sending.signs?.cancel());
       await untilAborted(sending.underWay.settled(), stop.signal);
       await untilAborted(last(stop.signal), stop.signal);
+      timer?.cancel();
+      if (sending.expired)
+        await untilAborted(endsWithin(sending.expired.pass(), closeTimeout, this.#clock), stop.signal);
     } finally {
+      sending.expired?.stop();
       sending.progressed = () => {};
       timer?.cancel();
       sending.drafts?.close();
@@ -483,16 +500,13 @@ export class StreamProducer implements AsyncDisposable {
     onUnsent?: PublishOptions['onUnsent'],
   ): Promise<readonly Message[]> {
     let calls = 0;
-    const { patience = 60_000 } = this.#options;
-    // Only a reader makes space, and none may ever come. The events behind these would each wait as long.
-    const giveUp = (): void => sending.outbox.abort(nobodyReads(topic, patience));
-    let unread: Timer | undefined;
-    const stopWaiting = (): void => {
-      unread?.cancel();
-      unread = undefined;
-    };
+    const { publisher, patience = 60_000 } = this.#options;
+    // The events behind these would each wait as long.
+    const giveUp = (error: ClusterError): void => sending.outbox.abort(error);
+    const watch = new FullTopicWatch({ publisher, topic, patience, clock: this.#clock, giveUp });
+    const stopWaiting = (): void => watch.stop();
     const publish = async (answered: () => void): Promise<readonly Message[]> =>
-      this.#options.publisher.publish(topic, messages, {
+      publisher.publish(topic, messages, {
         producer: this.#id,
         signal,
         onProgress: () => {
@@ -502,8 +516,7 @@ export class StreamProducer implements AsyncDisposable {
         },
         onFull: (topicIs) => {
           answered();
-          if (topicIs !== 'unread') stopWaiting();
-          else if (!signal.aborted) unread ??= this.#clock.after(patience, giveUp);
+          if (!signal.aborted) watch.full(topicIs === 'unread');
         },
         // A later call cannot know what an earlier one has left with the event system.
         onUnsent: (calls += 1) === 1 ? onUnsent : undefined,
@@ -555,11 +568,6 @@ function flushed({ aggregation, outbox }: Sending): Promise<void> {
 
 async function kept(store: Store, event: PackedEvent, signal: AbortSignal): Promise<PackedEvent> {
   return withKey(event, (await putBody(store, event, { signal })).key);
-}
-
-function nobodyReads(topic: string, ms: number): ClusterError {
-  const text = `The topic "${topic}" has been full for ${ms} ms, and has neither group nor consumer. Start a consumer with a group, or give the producer "groups" to wait for one, or "keep: { ms: 1000 }" to let unread events expire. Events that were sent together may have been accepted in part.`;
-  return new ClusterError('timeout', text, { detail: topic });
 }
 
 function closed(topic: string): ClusterError {

@@ -83,8 +83,8 @@ export class EventsConnection {
     return new EventsConnection(options, await opening.catch((error: unknown) => Promise.reject(told(error, name))));
   }
 
-  /** Returns a check for each publication. It has nothing to wait for once the server's settings were found safe. */
-  async guard(): Promise<() => Promise<void> | undefined> {
+  /** Returns a check of the settings of the server that has a key, to be called before each publication. */
+  async guard(): Promise<(key: string) => Promise<void>> {
     const { report, trustServer } = this.#options;
     const guard = await WriteGuard.of(this.#redis, {
       kind: `event system "${this.name}"`,
@@ -92,7 +92,7 @@ export class EventsConnection {
       expires: true,
       trustServer,
     });
-    return () => (guard.isOpen ? undefined : guard.check().catch(this.#fail));
+    return (key) => guard.check(key).catch(this.#fail);
   }
 
   /** For calls that block, or for listening. */

@@ -339,7 +339,7 @@ function pairs(list: readonly unknown[]): [unknown, unknown][] {
 }
 
 /** Positions and messages in turn. */
-function deliveriesIn(list: unknown): Delivery[] {
+export function deliveriesIn(list: unknown): Delivery[] {
   return pairs(list as unknown[]).map(([position, bytes]) => ({
     position: String(position),
     bytes: bytes as Buffer,

@@ -1,7 +1,17 @@
 import { asBuffer, ClusterError, encodeName, systemEntropy, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
-import { badPosition, decodeName, limitsOf, Openings, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
+import {
+  badPosition,
+  decodeName,
+  keepRemains,
+  limitsOf,
+  Openings,
+  signsOfLife,
+  type TopicReport,
+  type Topics,
+} from '../brokers.ts';
 import type {
+  Delivery,
   Draft,
   DurablePublisher,
   From,
@@ -12,9 +22,9 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { orUnsent, waitForCapacity } from '../pause.ts';
+import { orRefused, orUnsent, waitForCapacity } from '../pause.ts';
 import { EventsConnection, type RedisEventsOptions } from './connection.ts';
-import { longestBlock, readerTtl, RedisReader } from './redis-reader.ts';
+import { deliveriesIn, longestBlock, readerTtl, RedisReader } from './redis-reader.ts';
 import * as scripts from './scripts.ts';
 
 const { keysOf } = scripts;
@@ -63,13 +73,13 @@ class RedisStreams implements Topics {
   readonly name: string;
   readonly largest: number = 2 ** 29 - 2 ** 16;
   readonly #connection: EventsConnection;
-  readonly #expectSafe: () => Promise<void> | undefined;
+  readonly #expectSafe: (key: string) => Promise<void>;
   readonly #ids = new IdSource(systemEntropy);
   readonly #readers = new Set<RedisReader>();
   readonly #openings = new Openings();
   readonly #opened = new Map<string, Opened>();
 
-  constructor(connection: EventsConnection, expectSafe: () => Promise<void> | undefined) {
+  constructor(connection: EventsConnection, expectSafe: (key: string) => Promise<void>) {
     this.name = connection.name;
     this.#connection = connection;
     this.#expectSafe = expectSafe;
@@ -90,7 +100,8 @@ class RedisStreams implements Topics {
       name === undefined ? '' : `=${encodeName(name)}`,
     ];
     const args = ['0', ...settings, `${names.length}`, ...names];
-    const seen = (await this.#connection.write<Buffer[]>(scripts.open, keysOf(key), ...args)).map(String);
+    const seen = (await this.#connection.write<Buffer[] | null>(scripts.open, keysOf(key), ...args))?.map(String);
+    if (seen === undefined) throw keepRemains(topic);
     if (producer === '') return;
     const opened: Opened = { key, settings, groups: names, seen, beat: undefined };
     this.#opened.get(`${producer} ${topic}`)?.beat?.cancel();
@@ -109,11 +120,11 @@ class RedisStreams implements Topics {
     messages: readonly Message[],
     { producer, signal, onProgress, onFull, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
-    await this.#expectSafe();
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
     let refusals = 0;
     for (let left = messages; left.length > 0;) {
+      await orRefused(this.#expectSafe(key), left, onUnsent);
       const first = left[0]?.number ?? 0;
       const items = left
         .slice(0, scripts.perCall)
@@ -193,22 +204,42 @@ class RedisStreams implements Topics {
     if (String(await this.#connection.send(key, ['TYPE', key])) !== 'stream') return undefined;
     type Report = [events: number, producers: number, ...groups: [name: Buffer, behind: number][]];
     const [events, producers, ...lags] = await this.#connection.run<Report>(scripts.report, keysOf(key));
-    const groups = lags.map(([name, behind]) => ({
-      group: String(name).replace(/^~~(.*)/, (_, encoded: string) => decodeName(encoded)),
-      behind,
-    }));
+    const groups = lags.map(([name, behind]) => ({ group: groupNamed(name), behind }));
     return { topic, events, producers, groups, needsMove: false };
   }
 
   async removeGroup(topic: string, group: string): ReturnType<Topics['removeGroup']> {
     const [key, name] = [await this.#key(topic), await this.#group(topic, group)];
     const keys = keysOf(key, `again:${name}`, 'alive:');
-    const members = await this.#connection.run<Buffer[] | null>(scripts.members, keys, name);
+    const state = await this.#stateOf(key, name);
+    if (state !== 'idle') return state;
+    await this.#connection.write(scripts.depart, keys, name, '', '1');
+    return 'removed';
+  }
+
+  async absentGroups(topic: string): Promise<readonly string[]> {
+    const key = await this.#key(topic);
+    const absent: string[] = [];
+    for (const name of await this.#connection.run<Buffer[]>(scripts.blocking, keysOf(key)))
+      if ((await this.#stateOf(key, String(name))) === 'idle') absent.push(groupNamed(name));
+    return absent;
+  }
+
+  async #stateOf(key: string, group: string): Promise<'unknown' | 'in use' | 'idle'> {
+    const members = await this.#connection.run<Buffer[] | null>(scripts.members, keysOf(key), group);
     if (!members) return 'unknown';
     for (const member of members)
       if ((await this.#connection.send(key, ['EXISTS', `${key}:alive:${String(member)}`])) === 1) return 'in use';
-    await this.#connection.write(scripts.depart, keys, name, '', '1');
-    return 'removed';
+    return 'idle';
+  }
+
+  async expired(topic: string): Promise<readonly Delivery[]> {
+    return deliveriesIn(await this.#connection.run(scripts.expired, keysOf(await this.#key(topic))));
+  }
+
+  async removed(topic: string, deliveries: readonly Delivery[]): Promise<void> {
+    const key = await this.#key(topic);
+    await this.#connection.send(key, ['HDEL', `${key}:over`, ...deliveries.map(({ position }) => position)]);
   }
 
   async subscribe(topic: string, { group, from }: SubscribeOptions = {}): Promise<Subscription> {
@@ -272,6 +303,11 @@ class RedisStreams implements Topics {
     const name = encodeName(group ?? topic);
     return String(await this.#connection.write(scripts.claim, keysOf(key, 'owners'), group ?? '', name)) === name;
   }
+}
+
+/** The name that its consumers have given to a group that Redis lists. */
+function groupNamed(listed: Buffer): string {
+  return String(listed).replace(/^~~(.*)/, (_, encoded: string) => decodeName(encoded));
 }
 
 /** The position behind which a group begins. */

@@ -1,5 +1,6 @@
 import { systemClock } from '@muster/base';
 import { closing } from '@muster/rigs/cleanup';
+import { MemoryConnector, Store } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { addressOf, command, RedisLab, untilSays, userFor } from '@muster/rigs/redis-servers';
 import { lacks, poll, startRedis, type TestServer } from '@muster/rigs/servers';
@@ -314,6 +315,21 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     };
     await expect(send({})).rejects.toThrow(/volatile-lru.*trustServer: true/);
     await expect(send({ trustServer: true })).resolves.toBeUndefined();
+  });
+
+  it('refuses sends again when the server has restarted with unsafe settings, and leaves no value of them', async () => {
+    const [own, connector] = [await lab.server('appendonly no'), new MemoryConnector()];
+    const publisher = await closing(redisStreams({ url: own.url, report }));
+    const store = new Store({ name: 'refused', connector });
+    const sender = new StreamProducer({ publisher, store, inlineUpTo: 0, groups: ['g'] });
+    await expect(sender.send('t', 1)).rejects.toThrow('appendonly yes');
+    await expect.poll(() => connector.count).toBe(0);
+    await command(own, 'CONFIG', 'SET', 'appendonly', 'yes');
+    await sender.send('t', 2);
+    await own.kill();
+    await own.revive();
+    await expect(sender.send('t', 3)).rejects.toThrow('appendonly yes');
+    await sender.close();
   });
 
   it('ends a loop with the refusal of its dead letter by an unsafe server, and keeps the event', async () => {

@@ -240,6 +240,12 @@ local function leave(group, last)
   call('HDEL', key('topic'), 'since:' .. group)
   expire()
 end
+local function takeLeftObjects()
+  local left = call('HGETALL', key('over'))
+  for i = 1, #left, 2 do
+    if tonumber(left[i + 1]:sub(1, 13)) < now() - 60000 then isOver(left[i], left[i + 1]:sub(14)) end
+  end
+end
 local function isDead(consumer) return isDeclared('alive:' .. consumer) and call('EXISTS', key('alive:' .. consumer)) == 0 end
 local function isQuiet(life) return now() - (call('HGET', key('topic'), 'heard') or now()) > life * 2 / 3 end
 local function needOfTemporary(group, wasQuiet, life, needed)
@@ -277,12 +283,14 @@ export const touch: Script = script('evenIfFull() rewrite()');
 /**
  * The script that opens a topic. Arguments: 1 if the producer has opened the topic before, and only says that it lives or
  * restores what the server has lost; behind, keep, producer and its name, each of which may be empty; how many groups it names,
- * their names, then other groups that it has seen. Answers with the groups of the topic.
+ * their names, then other groups that it has seen. Answers with the groups of the topic, or with nothing for a producer that awaits
+ * the first group of a topic with `keep`.
  */
 export const open: Script = script(`
 evenIfFull()
 rewrite()
 local topic, isAgain, producer, name = key('topic'), ARGV[1] == '1', ARGV[4], ARGV[5]
+if not isAgain and producer ~= '' and ARGV[3] == '' and ARGV[6] == '0' and limits() > 0 and not hasGroup() then return false end
 local isLost = not call('HGET', topic, 'open')
 if ARGV[2] ~= '' then call(isAgain and 'HSETNX' or 'HSET', topic, 'behind', ARGV[2]) end
 if ARGV[3] ~= '' then call(isAgain and 'HSETNX' or 'HSET', topic, 'keep', ARGV[3]) end
@@ -482,6 +490,15 @@ end
 return answer
 `);
 
+/** Answers with the groups that are so far behind that the topic is full. */
+export const blocking: Script = script(`
+local names, limit = {}, tonumber(call('HGET', key('topic'), 'behind') or '10000')
+for _, info in ipairs(groupsBut()) do
+  if not isTemporary(info.name) and behind(info) >= limit then names[#names + 1] = info.name end
+end
+return names
+`);
+
 /** group. Answers with its consumers, or with nothing if there is no such group. */
 export const members: Script = script(`
 if not find(ARGV[1]) then return false end
@@ -651,9 +668,15 @@ for _ = 1, figure('kept') == 0 and 5000 or 0 do
   release(first[1])
   if limits() > 0 then break end
 end
-local left = call('HGETALL', key('over'))
-for i = 1, #left, 2 do
-  if tonumber(left[i + 1]:sub(1, 13)) < now() - 60000 then isOver(left[i], left[i + 1]:sub(14)) end
-end
+takeLeftObjects()
+return over
+`);
+
+/** For a producer. Answers like depart with the expired messages, unless the topic has a group or reader. */
+export const expired: Script = script(`
+if #groups() > 0 then return over end
+evenIfFull()
+expire()
+takeLeftObjects()
 return over
 `);
