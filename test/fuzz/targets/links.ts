@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
-import { constants, encodeMessage, layouts, ProtocolError, Reader, readMessage, type Message } from '@muster/rexi';
+import { constants, encodeMessage, ProtocolError, Reader, readMessage, type Message } from '@muster/rexi';
 import { Inbox as ChannelInbox } from '../../../packages/rexi/src/channel/inbox.ts';
 import { writeFrameHead, writePieceHead } from '../../../packages/rexi/src/channel/frame.ts';
-import { Codec } from '../../../packages/rexi/src/message/codec.ts';
 import { anyMessage } from '../../../packages/rexi/test/spoken.ts';
 import { FrameReader, writeClose } from '../../../packages/rexi/src/transport/plain-frame.ts';
 import { WsReader } from '../../../packages/rexi/src/transport/fast/ws-reader.ts';
@@ -23,17 +22,11 @@ import { codecsFor, fromExecutor, messageCodec, toExecutor } from '../../../pack
 import { Outbox } from '../../../packages/worker/src/wire/outbox.ts';
 import { attempt, chunks, rejected, same, samples, type Target, type Targets } from '../target.ts';
 
-const plainCodec = new Codec(layouts);
 const encoded = (message: Message): Buffer => Buffer.concat(encodeMessage(message, () => true));
 const messages = (seed: number): Buffer[] => samples(anyMessage, seed, 400).map(encoded);
 
 function checkMessage(input: Buffer): void {
   const message = attempt(ProtocolError, () => readMessage(input));
-  same(
-    message,
-    attempt(ProtocolError, () => plainCodec.decode(input)),
-    'the fast and the plain reader disagree',
-  );
   if (message !== rejected && message !== undefined)
     same(readMessage(encoded(message)), message, 'it changes on another trip');
 }

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'vitest';
 import { constants } from '../constants.ts';
-import { Codec, decodeMessage, encodeMessage } from '../message/codec.ts';
-import { layouts } from '../message/layouts.ts';
+import { decodeMessage, encodeMessage } from '../message/codec.ts';
 import type { Message } from '../message/message.ts';
 import { writeMessage } from '../../test/spoken.ts';
 import { formatRef } from '../ref.ts';
@@ -42,12 +41,11 @@ class Wire {
 describe('Over a long life', { timeout: 60_000 }, () => {
   it('messages are written and read as their layouts say, and keep their bytes', () =>
     LongRun.run((life) => {
-      const plain = new Codec(layouts);
       for (let n = 1; n <= 20_000; n++) {
         const message = messageOf(life, n);
         const [parts, expected] = [encodeMessage(message), writeMessage(message)];
         life.check(() => assert.ok(Buffer.concat(parts).equals(expected), 'The bytes differ.'));
-        assert.deepStrictEqual(decodeMessage(expected), plain.decode(expected));
+        assert.deepStrictEqual(decodeMessage(expected), message);
       }
     }));
 

@@ -2,8 +2,6 @@ import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Role } from '../seams.ts';
-import type { Form, Forms } from './frequent.ts';
-import { frequent } from './frequent.ts';
 import type { AddedField, Field } from './layout.ts';
 import { malformed, Reader, tagged, u32, u8, Writer } from './layout.ts';
 import type { Traffic, Layout } from './layouts.ts';
@@ -19,7 +17,7 @@ export type Layouts = Readonly<Record<string, Layout>>;
 interface Compiled {
   readonly type: MessageType;
   readonly layout: Layout;
-  readonly form: Form;
+  readonly form: Field<Message>;
   readonly added: readonly (readonly [name: string, field: AddedField<unknown>])[];
 }
 
@@ -39,9 +37,8 @@ export class Codec {
   readonly #byType: ReadonlyMap<string, Compiled>;
   readonly #byTag: readonly (Compiled | undefined)[];
 
-  /** `forms`: faster ways to write and read some of these layouts. */
-  constructor(table: Layouts, forms: Forms = {}) {
-    const entries = Object.entries(table).map(([type, layout]) => compile(type as MessageType, layout, forms));
+  constructor(table: Layouts) {
+    const entries = Object.entries(table).map(([type, layout]) => compile(type as MessageType, layout));
     this.#byType = new Map(entries.map((entry) => [entry.type, entry]));
     const byTag: (Compiled | undefined)[] = [];
     for (const entry of entries) byTag[entry.layout.tag] = entry;
@@ -90,14 +87,14 @@ export class Codec {
   }
 }
 
-function compile(type: MessageType, layout: Layout, forms: Forms): Compiled {
+function compile(type: MessageType, layout: Layout): Compiled {
   const all: [string, Field<unknown>][] = Object.entries(layout.fields);
   const isAdded = (field: Field<unknown>): field is AddedField<unknown> => 'needs' in field;
   const first = all.filter(([, field]) => !isAdded(field));
   return {
     type,
     layout,
-    form: (forms[type] as Form | undefined) ?? tagged<Message>('type', type, Object.fromEntries(first)),
+    form: tagged<Message>('type', type, Object.fromEntries(first)),
     added: all
       .flatMap(([name, field]) => (isAdded(field) ? [[name, field] as const] : []))
       .toSorted(([, one], [, other]) => one.number - other.number),
@@ -154,7 +151,7 @@ function decodeAdded(message: Message, added: Compiled['added'], front: Readonly
   }
 }
 
-const codec = new Codec(layouts, frequent);
+const codec = new Codec(layouts);
 
 /** Encodes a message. Added fields are left out unless the receiver supports them. */
 export function encodeMessage(message: Message, supports?: Supports): Uint8Array[] {
