@@ -7,6 +7,9 @@ const maxGap = 16;
 /**
  * A Map for short-lived entries whose keys are whole numbers that mostly ascend, such as running jobs. The latest ones are in a list,
  * which needs no hashing. Entries that stay longer, or come out of order, move to a Map.
+ *
+ * With `ShortLivedMap` alone, the rate of small calls falls by about 3 %: `npm run bench -- call --only 64-in-flight`.
+ * It stays because such losses add up to more than 10 % with those of other small shortcuts.
  */
 export class SerialMap<V extends object> {
   /** Number of entries. Only the map changes it. */

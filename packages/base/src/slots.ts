@@ -3,8 +3,9 @@ import { onAbort } from './abort.ts';
 /**
  * Limits the number of simultaneous operations. Others wait in order, and can leave the queue.
  *
- * Not on p-queue: every executor loads this module, and p-queue would add 16 ms of CPU time to each start. An operation
- * that waits would cost 5.4 µs instead of 1.4 µs.
+ * Not on p-queue: every executor loads this module, and p-queue would exceed the bound on the code that an executor
+ * loads (`loading.e2e.ts`). Its import adds 6 % to the CPU time of a first result: `npm run bench -- start`. p-queue
+ * also cannot take a slot above the limit.
  */
 export class Semaphore {
   #free: number;

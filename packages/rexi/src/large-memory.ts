@@ -27,6 +27,9 @@ interface Block {
  * Each buffer has one owner, who got it from `take` or with a message, and calls `release` once. Anybody who needs the bytes for longer
  * than its owner calls `hold` first, and `release` too. It is always safe not to release: the buffer is then collected as usual. So
  * is unused memory, which is only held weakly, and needs no timer. Users' code gets copies, and never these buffers.
+ *
+ * With fresh buffers, calls with 1 MB take twice the CPU time and 30 % more memory:
+ * `npm run bench -- ordinary --only bytes-1MB/local`.
  */
 export class LargeMemory {
   readonly #blocks: WeakMap<ArrayBufferLike, Block> = new WeakMap();

@@ -27,8 +27,8 @@ const maxRetryAfter = 30_000;
  * Decides which requests run, which wait and which are refused. Higher priorities go first, then older requests. If the
  * queue is full, the newest request of the lowest priority is refused.
  *
- * Not on p-queue: every request passes here, which takes 0.2 µs of CPU time, and would take 2.1 µs. p-queue also cannot refuse
- * a request that already waits.
+ * Not on p-queue, which cannot refuse a request that already waits. It would also lower the rate of messages to plain
+ * actors by 6 to 11 %: `npm run bench -- actors --only lmdb/100`.
  */
 export class Admission<Request> {
   readonly #limits: Required<AdmissionLimits>;

@@ -22,8 +22,8 @@ export interface ControlRequestOptions {
  * Limits the open control requests of a session, because a node closes a session with too many. The others wait in a queue. A
  * request that was given up stays open until the node has answered it.
  *
- * Not on p-queue: a confirmed kill or a request takes 0.2 µs of CPU time here, and would take 2.3 µs. p-queue also cannot drop
- * all questions together with their session.
+ * Not on p-queue, which cannot fail all waiting requests when their session ends. Speed is no reason: p-queue would add
+ * about 5 µs to a round trip, and that of a call takes about 300 µs (`npm run bench -- call --only call/shared`).
  */
 export class ControlRequestLimiter<Answer> {
   readonly #max: number;

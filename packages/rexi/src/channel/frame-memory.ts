@@ -9,9 +9,11 @@ const minReused = defaults.frame / 2;
 const maxUnused: number = (defaults.windowBudget / 8 + defaults.inFlightMax) / defaults.frame;
 
 /**
- * Memory for messages that fill a frame, which is used again as soon as the peer has read them. Fresh memory for each one would soon
- * cause a full garbage collection, and that costs more than everything else on the way of a row. It belongs to one peer, so that no
- * wrong ack can show it what was meant for another.
+ * Memory for messages that fill a frame, which is reused as soon as the peer has read them. Fresh memory for each one
+ * would soon cause a full garbage collection. It belongs to one peer, so that no wrong ack can show that peer the data
+ * of another.
+ *
+ * With fresh buffers, about 20 % fewer rows of 10 KB arrive per second: `npm run bench -- rows --only rows/10KB/1node`.
  */
 export class FrameMemory {
   readonly #unused: Buffer[] = [];

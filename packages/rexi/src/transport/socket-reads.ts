@@ -9,8 +9,11 @@ const memory = readMemory(262_144);
 type Take = (chunk: Buffer) => void;
 
 /**
- * Reads a socket that this process has opened. Node would allocate 64 KiB for each read, and the garbage collections for that cost as much
- * as handling what was read. At first the data goes through the stream, for the handshake.
+ * Reads a socket that this process has opened into reused memory. Node would allocate 64 KiB for each read, which
+ * causes garbage collections. At first the data goes through the stream, for the handshake.
+ *
+ * With Node's own reads and `ws`, 14 % fewer rows of 10 KB arrive per second:
+ * `npm run bench -- rows --only rows/10KB/1node`.
  */
 export class SocketReads {
   #socket: Socket | undefined;

@@ -53,8 +53,11 @@ function newToken(): Buffer {
 }
 
 /**
- * Connects sockets within this process. The pipes that Node makes for child processes allocate 64 KiB for each read, and the garbage
- * collections for that cost as much as handing on the rows. Only a socket that connects can read into memory of ours.
+ * Connects sockets within this process. The pipes that Node makes for child processes allocate 64 KiB for each read,
+ * which causes garbage collections. Only a socket that connects can read into reused memory.
+ *
+ * With pipes, 29 % fewer rows of 10 KB arrive per second: `npm run bench -- rows --only rows/10KB/1node`. A pipe also
+ * has no `drain`.
  */
 export class SocketPairs {
   readonly #name: string = `muster-${newToken().toString('hex')}`;

@@ -30,6 +30,9 @@ export function hashOfId(id: KeyId): number {
 /**
  * Numbers keys in the order in which they first come. A Map reads other keys on its way and when it grows, and so mostly waits for memory.
  * This table reads only their hashes, which the shuffle needs anyway.
+ *
+ * With a Map, one or two million groups take 15 to 50 % more CPU time. `npm run bench -- queries --only queries/groups`
+ * runs this load with ten million.
  */
 export class KeyIndex {
   readonly hashes: number[] = [];

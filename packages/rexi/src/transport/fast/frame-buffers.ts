@@ -20,6 +20,8 @@ const maxUnused = 4;
  * Turns frames into pieces for the socket. Small parts are combined, large ones are sent without copying. Large
  * combined pieces use buffers that are reused after the kernel has accepted them, because allocating 64 KiB for each
  * would cause garbage collections that cost more than the copy.
+ *
+ * With `ws.send`, calls with 1 MB take 15 % more CPU time: `npm run bench -- ordinary --only bytes-1MB/local`.
  */
 export class FrameBuffers {
   readonly #masks: boolean;

@@ -6,6 +6,8 @@ import { WsReader, type WsReaderOptions } from './ws-reader.ts';
 /**
  * Reads the frames of an accepted socket in place of `ws`, which must not have read anything yet. Node allocates memory for each read of
  * such a socket, and `ws` would do so again for each frame. From the first thing that is no usual frame, `ws` gets everything.
+ *
+ * With `ws` alone, calls with 1 MB take 23 % more CPU time: `npm run bench -- ordinary --only bytes-1MB/local`.
  */
 export function readBeforeWs(
   socket: Socket,

@@ -25,6 +25,9 @@ export interface WsReaderOptions {
 /**
  * Finds the binary frames in the data of a socket. `ws` would allocate memory for each one. It gets all other frames, and
  * from the first one that this reader does not expect, it gets everything: it knows the rules, and what to answer.
+ *
+ * If `ws` reads for the dialler, 14 % fewer rows of 10 KB arrive per second:
+ * `npm run bench -- rows --only rows/10KB/1node`. `readBeforeWs` states the gain of the accepting side.
  */
 export class WsReader {
   readonly #options: WsReaderOptions;

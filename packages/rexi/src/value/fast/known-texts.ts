@@ -5,8 +5,12 @@ const longest = 32;
 const places = 256;
 
 /**
- * Reads short ASCII texts that come again and again, such as the names of jobs and fields. To find one among those that came lately costs
- * a fraction of decoding it.
+ * Reads short ASCII strings that repeat, such as the names of jobs and fields. A look-up among the recent ones costs
+ * less than decoding.
+ *
+ * With Node's own methods in place of this file, the rate of small calls falls by about 4 %:
+ * `npm run bench -- call --only 64-in-flight`. It stays because such losses add up to more than 10 % with those of
+ * other small shortcuts.
  */
 export class StringCache {
   readonly #texts: string[] = Array.from({ length: places }, () => '');

@@ -5,7 +5,12 @@ import { PlainWriter } from './plain-writer.ts';
 
 const nothing = Buffer.alloc(0);
 
-/** Packs large plain values in one pass, without a checked copy of them, into `largeMemory`. */
+/**
+ * Packs large plain values in one pass, without a checked copy of them, into `largeMemory`.
+ *
+ * With the codec alone, calls with 2,000 records take up to 20 % more CPU time:
+ * `npm run bench -- ordinary --only records-2000/start`.
+ */
 export class LargeWriter extends PlainWriter {
   protected override written: Set<object> = new Set();
   readonly #most: number;

@@ -28,8 +28,11 @@ interface Layout {
 type Layouts = (Layout | undefined)[];
 
 /**
- * Writes what values usually consist of, without a copy of each one: plain objects, lists, texts, numbers, dates and binaries. Everything
- * else is left to the codec, which also says what is wrong with a value, and would write the same bytes.
+ * Writes plain values without copying them first: objects, arrays, strings, numbers, dates and binaries. Everything
+ * else is left to the codec, which also reports invalid values, and would write the same bytes.
+ *
+ * Each subclass states its gain. The largest is that of `BatchWriter`, without which 23 % fewer small rows arrive per
+ * second: `npm run bench -- rows --only rows/100B/1node/by-row`.
  */
 export abstract class PlainWriter extends ScalarWriter {
   readonly #limits: ValueLimits;

@@ -32,6 +32,8 @@ const float = new DataView(new ArrayBuffer(8));
  * Reads plain values of few items in one pass: numbers, ASCII strings, binaries, lists and objects. Most arguments and
  * results are like this, and so are batches of large rows. It accepts only what the guard would accept, and leaves
  * everything else to guard and decoder, which also report errors.
+ *
+ * With guard and decoder alone, the rate of small calls falls by 13 %: `npm run bench -- call --only 64-in-flight`.
  */
 export class SmallValues {
   readonly #limits: ValueLimits;

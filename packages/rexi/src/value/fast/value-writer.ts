@@ -9,7 +9,12 @@ const largest = 8_192;
 const slab = 8_192;
 const minRoom = 1_024;
 
-/** Packs small plain values, as most arguments and results are. */
+/**
+ * Packs small plain values, as most arguments and results are.
+ *
+ * With the codec alone, the rate of small calls falls by about 7 %: `npm run bench -- call --only 64-in-flight`. It
+ * also finds the values that are large enough for `LargeWriter`.
+ */
 export class ValueWriter extends PlainWriter {
   readonly #most: number;
   #isBusy = false;

@@ -1,8 +1,8 @@
 /**
  * Lets tasks run one after the other.
  *
- * Not on p-queue: every executor loads this module, and p-queue would add 16 ms of CPU time to each start. A message to an
- * actor takes 0.02 µs here, and would take 2.3 µs.
+ * Not on p-queue: the rate of messages to plain actors would fall by 12 %: `npm run bench -- actors --only lmdb/100`.
+ * p-queue also cannot tell which task runs and which ones wait.
  */
 export class Mutex {
   readonly #waiting: { readonly who: object; readonly enter: () => void }[] = [];
