@@ -1,3 +1,5 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import type { RedisOptions } from '../src/redis/options.ts';
@@ -23,11 +25,15 @@ export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
   commonFaults({
     subjects: (port, timeout) => subjects({ url: `redis://127.0.0.1:${port}`, timeout }),
     server: () => lab.server(),
-    // The setting lasts only until the restart, at which Redis ignores its file.
     async forgetful() {
-      const server = await lab.server('appendonly no');
-      await command(server, 'CONFIG', 'SET', 'appendonly', 'yes');
-      return server;
+      const server = await lab.server();
+      const dir = String(Object.values(await command<object>(server, 'CONFIG', 'GET', 'dir')).at(-1));
+      const revive = (): Promise<void> => {
+        for (const name of ['appendonlydir', 'appendonly.aof'])
+          rmSync(join(dir, name), { recursive: true, force: true });
+        return server.revive();
+      };
+      return { ...server, revive };
     },
     setFull: (server, is) => command(server, 'CONFIG', 'SET', 'maxmemory', Number(is)),
     setRestricted: (server, is) => command(server, 'ACL', 'SETUSER', 'default', is ? '-@write' : '+@all'),
