@@ -32,7 +32,12 @@ const consumerLife = 60_000;
 
 const never = new AbortController().signal;
 
-/** Reads and removes the messages of one stream. What is under way is bounded by bytes, however many callers read. */
+/**
+ * Reads and removes the messages of one stream. What is under way is bounded by bytes, however many callers read.
+ *
+ * It sends direct gets itself. With the client's function, a small get takes about 60 % more time and processor time
+ * (`npm run bench -- store --only nats/get`).
+ */
 export class Messages {
   /** Counts the answers, by which callers tell a long line from a silent server. */
   readonly answers: { count: number } = { count: 0 };
@@ -204,7 +209,7 @@ export class Messages {
     return found ? { data: asBuffer(found.data), sequence: found.seq, headers: found.header } : undefined;
   }
 
-  /** Speaks to JetStream itself, because the function of its client takes twice the processor time. */
+  /** Asks any server that has the stream. Undefined: the leader must be asked. */
   async #direct(query: Query, signal: AbortSignal | undefined): Promise<StoredMessage | undefined> {
     const [api, patience] = [`$JS.API.DIRECT.GET.${this.#stream}`, { signal, check: this.#check }];
     const answer = await ('seq' in query

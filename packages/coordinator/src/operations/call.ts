@@ -83,7 +83,12 @@ const settled = Promise.resolve();
 const none: readonly never[] = [];
 const ignore = (): void => undefined;
 
-/** One cast to a node that is up, and its value. A `Request` for each call would take a fifth of the coordinator's time. */
+/**
+ * Sends one cast to a node that is up, and resolves with its value.
+ *
+ * With a `Request` for each call, the coordinator takes 50 % more processor time, and the whole call about 20 % more
+ * (`npm run bench -- call --only 64-in-flight`).
+ */
 class Call implements OpenRequest, CastHandler {
   readonly spec: RequestSpec<unknown>;
   readonly #incarnation: Incarnation;

@@ -56,7 +56,11 @@ export function* unpackFrames(bytes: Buffer): Generator<Frame> {
   }
 }
 
-/** A file with records that the database does not have yet. It is written again from its beginning when the database has them. */
+/**
+ * A file with records that the database does not have yet. It is written again from its beginning when the database has them.
+ *
+ * With LMDB alone, a message of a durable actor takes about 30 % longer (`npm run bench -- actors --only actors/lmdb`).
+ */
 export class AheadFile {
   readonly #file: FileHandle;
   readonly #mustFlush: boolean;

@@ -98,6 +98,8 @@ interface UnflushedFrame {
  * Two files in front of a database that one process has for itself. The database flushes the disk twice for each
  * transaction; here a record is safe after one flush, which all logs share. The database gets it later, together with
  * many others. Meanwhile, new records go to the other file.
+ *
+ * With LMDB alone, a message of a durable actor takes about 30 % longer (`npm run bench -- actors --only actors/lmdb`).
  */
 export class WriteAhead implements LogBackend {
   readonly #database: LateBackend;

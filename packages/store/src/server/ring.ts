@@ -1,5 +1,11 @@
 import { violation } from '../objects/transfer.ts';
 
+/*
+ * Ring buffers in shared memory carry large payloads between an object server and its clients.
+ *
+ * Over the socket alone, a put of 1 MB or more takes 1.6 to 2 times as long (`npm run bench -- store --only server/put`).
+ */
+
 /** Memory that the processes at both ends of a connection share. */
 export interface SharedMemory {
   /** Size in bytes. */

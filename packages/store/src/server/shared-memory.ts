@@ -16,9 +16,11 @@ import type { SharedMemory } from './ring.ts';
 import type { MemorySharing } from './sharing.ts';
 
 /*
- * Memory of two processes: a file in memory that has no name, so that nothing of it is left however they end. Who has made it tells the
- * other one its own number and that of the descriptor, by which the kernel opens it for processes of the same user. In another container
- * that would be another file, or none: it is looked at before it is opened.
+ * Shares memory between two processes through a file in memory. The file has no name, so nothing is left however they end. Its
+ * creator sends its process id and the descriptor, by which the kernel opens it for processes of the same user. In another
+ * container that path is another file, or none, so the file is checked before it is opened.
+ *
+ * Over the socket alone, a put of 1 MB or more takes 1.6 to 2 times as long (`npm run bench -- store --only server/put`).
  */
 
 const directory = '/dev/shm';

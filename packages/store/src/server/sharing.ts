@@ -9,6 +9,8 @@ import { ringsOf, type Rings, type SharedMemory } from './ring.ts';
  *       memory ---------------------------------->    makes it
  *       <-------------------------- {pid, descriptor …}
  *       share ----------------------------------->    from here on both put there what is large
+ *
+ * Over the socket alone, a put of 1 MB or more takes 1.6 to 2 times as long (`npm run bench -- store --only server/put`).
  */
 
 /** Where another process finds the shared memory. */

@@ -42,7 +42,13 @@ const lastLook = 50;
 /** Messages that the first request asks for while redeliveries are gathered, and the bytes at which gathering ends. */
 const gathering = { batch: 32, bytes: 64 * 2 ** 20 };
 
-/** One member of a group. Speaks to the consumer of JetStream itself, which is several times faster than the client's iterators. */
+/**
+ * Reads a topic as one member of a group. It sends its own pull requests, because it must bound each one by messages and by
+ * bytes, and must know how many messages are still due to find gaps and to order redeliveries.
+ *
+ * Speed is the lesser reason: events take about 20 % longer with the client's `fetch`, and under 10 % longer with its `consume`
+ * (`npm run bench -- stream --only events/jetStream`).
+ */
 export class JetStreamReader implements Subscription {
   readonly hasEnded: () => Promise<boolean>;
   readonly #options: JetStreamReaderOptions;

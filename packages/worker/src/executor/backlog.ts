@@ -26,6 +26,9 @@ interface Waiting {
  *
  * A task begins after three steps, in this order: the task before it is found clean, the kernel has that verdict, and a poll of the socket
  * finds no `hold`. `PrefetchedTasks` in the agent relies on that order to take tasks back while a job blocks this process.
+ *
+ * Without prefetching, short jobs take about 1.5 times the processor time
+ * (`npm run bench -- executors --only exclusive/dispatch`).
  */
 export class Backlog {
   readonly #options: BacklogOptions;

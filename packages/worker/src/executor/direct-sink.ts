@@ -5,7 +5,12 @@ import type { Sink } from '../wire/outbox.ts';
 /** Larger writes often find the socket full, and the error for that costs more than a stream. In bytes. */
 const maxDirect = 16_384;
 
-/** Writes small messages straight to the descriptor of a socket. Its stream would take a fifth of a short job, and gets only the rest. */
+/**
+ * Writes small messages straight to the descriptor of a socket. The socket's stream gets only the rest.
+ *
+ * With the stream alone, a short job takes about 20 % more processor time
+ * (`npm run bench -- executors --only exclusive/dispatch`).
+ */
 export class DirectSink implements Sink {
   readonly #socket: Socket;
   readonly #descriptor: number;

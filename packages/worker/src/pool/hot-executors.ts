@@ -31,6 +31,9 @@ export interface JobPrefetchOptions {
  *     send     puts a job into a prefetching executor, behind the running job
  *     began    a job has its executor, which prefetches from now on
  *     recall   the executor stops prefetching, and the jobs that wait in it return to the pool
+ *
+ * Without prefetching, short jobs take about 1.5 times the processor time
+ * (`npm run bench -- executors --only exclusive/dispatch`).
  */
 export class JobPrefetch {
   readonly #options: JobPrefetchOptions;

@@ -27,6 +27,9 @@ export interface PrefetchedTasksOptions<Item> {
  *     executor   writes its verdict, then reads, then begins the next task unless it is held
  *
  * Each side writes before it reads, so at least one of them sees what the other wrote.
+ *
+ * Without prefetching, short jobs take about 1.5 times the processor time
+ * (`npm run bench -- executors --only exclusive/dispatch`).
  */
 export class PrefetchedTasks<Item> {
   readonly #options: PrefetchedTasksOptions<Item>;

@@ -20,9 +20,11 @@ const maxShare = 2;
 const weight = 0.2;
 
 /**
- * Keeps the agent's event loop awake while a nearby caller runs short jobs one after the other. That saves about 15 % of
- * `call/shared/p50`, and more where a process is slow to wake. With several jobs at once there is always something
- * to do, or they need the processors.
+ * Keeps the agent's event loop awake while a nearby caller runs short jobs one after the other. With several jobs at once there
+ * is always something to do, or they need the processors.
+ *
+ * Without polling, an inline call takes about 20 % longer (`npm run bench -- call --only call/inline`). A call that needs an
+ * executor gains nothing on two busy processors.
  */
 export class Polling {
   readonly #clock: Pick<Clock, 'now' | 'soon'>;
