@@ -91,6 +91,7 @@ const names = [
     'log',
     'savesAtClose',
     'hasService',
+    'isOfCommand',
     'temporary',
     'copies',
     'embedding',
