@@ -7,7 +7,6 @@ import { ServerChannel } from './line.ts';
 import { addressOfInstance } from './names.ts';
 import type { ServerPorts } from './server-connector.ts';
 import type { ServerKey } from './server-key.ts';
-import { AnswerPolling } from './answer-polling.ts';
 import { ClientMemory, type MemorySharing } from './sharing.ts';
 import { WirePort } from './wire-port.ts';
 import { serverChunk, serverConstants } from './wire.ts';
@@ -25,10 +24,6 @@ export interface LinkedPortsOptions {
   readonly largest?: number | undefined;
   /** Shares memory with servers on this machine. Default: only the socket is used. */
   readonly memory?: MemorySharing | undefined;
-  /**
-   * A clock whose `soon` is a tick of the event loop. With it, the client polls for fast answers. Default: it sleeps.
-   */
-  readonly turns?: Clock | undefined;
 }
 
 /** Maximum number of open connections. */
@@ -137,30 +132,23 @@ async function dial(
 
 function portOver(
   link: Link,
-  { clock, largest, turns }: Pick<LinkedPortsOptions, 'clock' | 'largest' | 'turns'>,
+  { clock, largest }: Pick<LinkedPortsOptions, 'clock' | 'largest'>,
   over: () => void,
   sharing?: MemorySharing,
 ): WirePort {
   const table = serverConstants;
-  const polling = turns && new AnswerPolling(turns);
   const port: WirePort = new WirePort({
     instance: link.peer.incarnation,
     clock,
     chunk: serverChunk,
-    send: (message, tail) => {
-      channel.send(message, tail);
-      if (message.type === 'request') polling?.asked();
-    },
+    send: (message, tail) => channel.send(message, tail),
     hangUp: () => channel.close(1000, 'nobody asks any more'),
     ...(largest === undefined ? {} : { largest }),
   });
   const channel: ServerChannel = new ServerChannel(link, {
     clock,
     constants: table,
-    message: (message) => {
-      if (message.type !== 'heartbeat') polling?.answered();
-      port.receive(message);
-    },
+    message: (message) => port.receive(message),
     place: (id, offset, length) => port.place(id, offset, length),
     ended: ({ reason }) => {
       memory?.close();

@@ -11,7 +11,6 @@ import type { WhenFull } from './room.ts';
 import { ServerConnector } from './server-connector.ts';
 import { ServerLink } from './server-link.ts';
 import { ServerMemory, type MemorySharing } from './sharing.ts';
-import { AnswerPolling } from './answer-polling.ts';
 import { serverChunk, serverConstants } from './wire.ts';
 
 export interface ObjectServerOptions {
@@ -52,8 +51,6 @@ export interface ServerSeams {
   readonly user: number;
   /** Shares memory with clients on this machine. Default: only the socket is used. */
   readonly memory?: MemorySharing | undefined;
-  /** A clock whose `soon` is a tick of the event loop. With it, the server polls for fast calls. Default: it sleeps. */
-  readonly turns?: Clock | undefined;
 }
 
 /** An object server of this process. */
@@ -155,7 +152,6 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
     largest,
     callHandler,
     memory: seams.memory,
-    polling: seams.turns && new AnswerPolling(seams.turns),
     ends: [() => reader.close(), () => spill?.close()],
   });
   const accept = (link: Link): void => host.accept(link);
@@ -187,7 +183,6 @@ interface ObjectServerHostOptions {
   readonly largest: number;
   readonly callHandler: CallHandler;
   readonly memory: MemorySharing | undefined;
-  readonly polling: AnswerPolling | undefined;
   /** Resources that end with the server. */
   readonly ends: readonly (() => Promise<void> | undefined)[];
 }
@@ -222,14 +217,11 @@ class ObjectServerHost {
 
   accept(link: Link): void {
     if (this.#closing) return link.abort('the server ends');
-    const { clock, callHandler, largest, polling } = this.#options;
+    const { clock, callHandler, largest } = this.#options;
     const memory = this.#options.memory && new ServerMemory(this.#options.memory, (rings) => channel.share(rings));
     const served = new ServerLink({
       callHandler,
-      send: (message) => {
-        channel.send(message);
-        if (message.type === 'response') polling?.asked();
-      },
+      send: (message) => channel.send(message),
       largest,
       chunk: serverChunk,
       memory,
@@ -237,10 +229,7 @@ class ObjectServerHost {
     const channel: ServerChannel = new ServerChannel(link, {
       clock,
       constants: clients,
-      message: (message) => {
-        if (message.type !== 'heartbeat') polling?.answered();
-        served.receive(message);
-      },
+      message: (message) => served.receive(message),
       maxQueued,
       ended: () => {
         this.#channels.delete(channel);
