@@ -8,7 +8,7 @@ const maxDirect = 16_384;
 /**
  * Writes small messages straight to the descriptor of a socket. The socket's stream gets only the rest.
  *
- * With the stream alone, a short job takes about 20 % more processor time
+ * With the stream alone, a short job takes about 10 % more processor time; warm runs range from 0 to 25 %
  * (`npm run bench -- executors --only exclusive/dispatch`).
  */
 export class DirectSink implements Sink {

@@ -23,8 +23,8 @@ const weight = 0.2;
  * Keeps the agent's event loop awake while a nearby caller runs short jobs one after the other. With several jobs at once there
  * is always something to do, or they need the processors.
  *
- * Without polling, an inline call takes about 20 % longer (`npm run bench -- call --only call/inline`). A call that needs an
- * executor gains nothing on two busy processors.
+ * It needs idle processors. On two busy ones it gained nothing in most runs, and 20 % in one
+ * (`npm run bench -- call --only call/inline`).
  */
 export class Polling {
   readonly #clock: Pick<Clock, 'now' | 'soon'>;
