@@ -192,6 +192,7 @@ export type { TlsOptions } from './transport/tls-source.ts';
 export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';
 export type { WsLimits } from './transport/ws-limits.ts';
+export { writeAtOnce } from './transport/fast/write-at-once.ts';
 export { directTransport } from './transport/direct.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';

@@ -12,6 +12,7 @@ import type { SocketReads } from './socket-reads.ts';
 import type { UnixLinkOptions } from './unix-link.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';
 import { wsDefaults } from './ws-limits.ts';
+import { writeAtOnce } from './fast/write-at-once.ts';
 import { WsReader } from './fast/ws-reader.ts';
 
 export interface WsLinkOptions extends Pick<UnixLinkOptions, 'peer' | 'proofs' | 'clock' | 'closing'> {
@@ -127,7 +128,10 @@ export class WsLink implements Link {
     this.#needsDrain = true;
     for (const piece of pieces) {
       // Otherwise a wrong ack could make the socket send what was meant for another peer.
-      this.#socket.write(piece, largeMemory.holdUntil(piece, this.#written));
+      const written = largeMemory.holdUntil(piece, this.#written);
+      // TLS is never done at once.
+      if (isAlone && this.#socket === this.#tcp) writeAtOnce(this.#socket, piece, written);
+      else this.#socket.write(piece, written);
     }
   }
 

@@ -1,6 +1,7 @@
+import type { Socket } from 'node:net';
 import { SerialMap } from '@muster/base';
 import type { Clock, Reader } from '@muster/rexi';
-import { largeMemory } from '@muster/rexi';
+import { largeMemory, writeAtOnce } from '@muster/rexi';
 import { isKillStaged } from '../contract/chaos.ts';
 import type { Breach } from '../contract/limits.ts';
 import { describeBreach } from '../contract/limits.ts';
@@ -11,6 +12,7 @@ import { processes } from '../reaper/processes.ts';
 import { MemoryGroup } from '../reaper/memory-group.ts';
 import type { ExecutorEvents, Fault, Isolation, SpawnLimits, Task, Totals, Usage } from '../contract/executor.ts';
 import { Inbox, InvalidMessage, maxFrameBytes } from '../wire/inbox.ts';
+import type { Sink } from '../wire/outbox.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { heapBreach } from '../contract/heap-report.ts';
 import type { ExecutorListener, PooledExecutor } from './pool-slot.ts';
@@ -137,7 +139,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.lower = lower;
     const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
     // An exclusive executor only waits for this message, so it is sent before the end of the tick.
-    this.#outbox = new Outbox(spawned.socket, (flush) =>
+    this.#outbox = new Outbox(sinkOf(spawned.socket), (flush) =>
       this.isolation === 'exclusive' || this.#outbox.isCalm ? next(flush) : clock.soon(flush),
     );
     this.#requestOutbox = new Outbox(spawned.requestSocket, next);
@@ -521,6 +523,14 @@ export class ExecutorProcess implements PooledExecutor {
     // Only now, because a failed job asks whether it reached the limit. The next job here may already have its own.
     if (ends && message.task === this.#limited) this.#memory?.lift();
   }
+}
+
+function sinkOf(socket: Socket): Sink {
+  return {
+    cork: () => socket.cork(),
+    uncork: () => socket.uncork(),
+    write: (bytes, done) => writeAtOnce(socket, bytes, done),
+  };
 }
 
 function causeOf(code: number | null, signal: NodeJS.Signals | null): string {
