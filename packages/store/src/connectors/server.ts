@@ -4,7 +4,7 @@ import { checkConnector, someBytes, someTime } from '../backend/connector-rules.
 import { linkedPorts } from '../server/linked-ports.ts';
 import { policies } from '../server/memory-evictor.ts';
 import { ServerConnector } from '../server/server-connector.ts';
-import { ownSeams, type ServerSettings } from '../server/settings.ts';
+import { ownSeams, tickClockOf, type ServerSettings } from '../server/settings.ts';
 import { findObjectServer, startObjectServer } from '../server/start.ts';
 
 export interface ServerConnectorSettings extends ServerSettings, ConnectorSeams {
@@ -60,6 +60,7 @@ export async function serverConnector(settings: ServerConnectorSettings): Promis
       // If another process started the server, that one must restart it with its settings.
       next: () => (home.stop ? startObjectServer(server) : findObjectServer(server)),
       largest,
+      turns: tickClockOf(),
     }),
   });
 }

@@ -7,6 +7,7 @@ import { ServerChannel } from './server-channel.ts';
 import { addressOfInstance } from './names.ts';
 import type { ServerPorts } from './server-connector.ts';
 import type { ServerKey } from './server-key.ts';
+import { AnswerPolling } from './answer-polling.ts';
 import { ClientMemory, type MemorySharing } from './sharing.ts';
 import { WirePort } from './wire-port.ts';
 import { serverChunk, serverConstants } from './wire.ts';
@@ -24,6 +25,10 @@ export interface LinkedPortsOptions {
   readonly largest?: number | undefined;
   /** Shares memory with servers on this machine. Default: only the socket is used. */
   readonly memory?: MemorySharing | undefined;
+  /**
+   * A clock whose `soon` is a tick of the event loop. With it, the client polls for fast answers. Default: it sleeps.
+   */
+  readonly turns?: Clock | undefined;
 }
 
 /** Maximum number of open connections. */
@@ -132,23 +137,30 @@ async function dial(
 
 function portOver(
   link: Link,
-  { clock, largest }: Pick<LinkedPortsOptions, 'clock' | 'largest'>,
+  { clock, largest, turns }: Pick<LinkedPortsOptions, 'clock' | 'largest' | 'turns'>,
   over: () => void,
   sharing?: MemorySharing,
 ): WirePort {
   const table = serverConstants;
+  const polling = turns && new AnswerPolling(turns);
   const port: WirePort = new WirePort({
     instance: link.peer.incarnation,
     clock,
     chunk: serverChunk,
-    send: (message, tail) => channel.send(message, tail),
+    send: (message, tail) => {
+      channel.send(message, tail);
+      if (message.type === 'request') polling?.asked();
+    },
     hangUp: () => channel.close(1000, 'nobody asks any more'),
     ...(largest === undefined ? {} : { largest }),
   });
   const channel: ServerChannel = new ServerChannel(link, {
     clock,
     constants: table,
-    message: (message) => port.receive(message),
+    message: (message) => {
+      if (message.type !== 'heartbeat') polling?.answered();
+      port.receive(message);
+    },
     place: (id, offset, length) => port.place(id, offset, length),
     ended: ({ reason }) => {
       memory?.close();

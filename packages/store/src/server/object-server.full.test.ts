@@ -124,6 +124,15 @@ describe('an object server', () => {
     await client.close();
   });
 
+  it('polls for the next call for a moment after each answer', async () => {
+    let looked = 0;
+    const turns = { ...systemClock, soon: (run: () => void) => ((looked += 1), systemClock.soon(run)) };
+    const client = await open({}, { turns });
+    await client.put(pattern(1));
+    expect(looked).toBeGreaterThan(0);
+    await client.close();
+  });
+
   it('spills an upload in chunks if it is full, and returns it', async () => {
     const client = await open({ budget: 1_200_000, whenFull: 'spill', spill: new MemoryConnector() });
     const objects = [1, 2, 3, 4, 5, 6].map((n) => pattern(400_000 + n));

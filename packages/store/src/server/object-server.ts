@@ -11,6 +11,7 @@ import type { WhenFull } from './memory-evictor.ts';
 import { ServerConnector } from './server-connector.ts';
 import { ServerLink } from './server-link.ts';
 import { ServerMemory, type MemorySharing } from './sharing.ts';
+import { AnswerPolling } from './answer-polling.ts';
 import { serverChunk, serverConstants } from './wire.ts';
 
 export interface ObjectServerOptions {
@@ -51,6 +52,8 @@ export interface ServerSeams {
   readonly user: number;
   /** Shares memory with clients on this machine. Default: only the socket is used. */
   readonly memory?: MemorySharing | undefined;
+  /** A clock whose `soon` is a tick of the event loop. With it, the server polls for fast calls. Default: it sleeps. */
+  readonly turns?: Clock | undefined;
 }
 
 /** An object server of this process. */
@@ -152,6 +155,7 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
     largest,
     callHandler,
     memory: seams.memory,
+    polling: seams.turns && new AnswerPolling(seams.turns),
     ends: [() => reader.close(), () => spill?.close()],
   });
   const accept = (link: Link): void => host.accept(link);
@@ -183,6 +187,7 @@ interface ObjectServerHostOptions {
   readonly largest: number;
   readonly callHandler: CallHandler;
   readonly memory: MemorySharing | undefined;
+  readonly polling: AnswerPolling | undefined;
   /** Resources that end with the server. */
   readonly ends: readonly (() => Promise<void> | undefined)[];
 }
@@ -217,11 +222,14 @@ class ObjectServerHost {
 
   accept(link: Link): void {
     if (this.#closing) return link.abort('the server ends');
-    const { clock, callHandler, largest } = this.#options;
+    const { clock, callHandler, largest, polling } = this.#options;
     const memory = this.#options.memory && new ServerMemory(this.#options.memory, (rings) => channel.share(rings));
     const served = new ServerLink({
       callHandler,
-      send: (message) => channel.send(message),
+      send: (message) => {
+        channel.send(message);
+        if (message.type === 'response') polling?.asked();
+      },
       largest,
       chunk: serverChunk,
       memory,
@@ -229,7 +237,10 @@ class ObjectServerHost {
     const channel: ServerChannel = new ServerChannel(link, {
       clock,
       constants: clients,
-      message: (message) => served.receive(message),
+      message: (message) => {
+        if (message.type !== 'heartbeat') polling?.answered();
+        served.receive(message);
+      },
       maxQueued,
       ended: () => {
         this.#channels.delete(channel);

@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os';
 // oxlint-disable-next-line no-restricted-imports -- here a clock is made
 import { nextTick } from 'node:process';
 import { orUndefined } from '@muster/base';
@@ -71,5 +72,10 @@ export function ownSeams({ tls, secret, secretFile }: ServerSettings): ServerSea
   const clock: Clock = { ...systemClock, soon: (run) => nextTick(run) };
   const seams = { clock, entropy: systemEntropy };
   const transport = wsTransport({ clock: systemClock, entropy: systemEntropy, tls, keyring, limits: serverLimits });
-  return { ...seams, transport, keyring, user: ownUser() ?? -1, memory: memoryOfMachine };
+  return { ...seams, transport, keyring, user: ownUser() ?? -1, turns: tickClockOf(), memory: memoryOfMachine };
+}
+
+/** The clock for polling for answers. On a single processor, polling would keep the server from answering. */
+export function tickClockOf(): Clock | undefined {
+  return availableParallelism() > 1 ? systemClock : undefined;
 }

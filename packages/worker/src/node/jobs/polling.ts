@@ -23,7 +23,7 @@ const weight = 0.2;
  * Keeps the agent's event loop awake while a nearby caller runs short jobs one after the other. With several jobs at once there
  * is always something to do, or they need the processors.
  *
- * It needs idle processors. On two busy ones it gained nothing in most runs, and 20 % in one
+ * Without it, an inline call takes about 15 % longer on an idle machine. On a busy one it gains nothing
  * (`npm run bench -- call --only call/inline`).
  */
 export class Polling {
