@@ -28,7 +28,6 @@ export function linuxProcesses(): Processes {
     }),
     leading: { detached: true, windowsHide: false },
     variables: {},
-    writesDirectly: true,
     handsOnSockets: true,
     adopt({ pid }, marker) {
       setOomScore(pid, maxOomScore);

@@ -51,8 +51,6 @@ class WindowsProcesses implements Processes {
   readonly leading: Processes['leading'] = { detached: false, windowsHide: true };
   // libuv adds those that Windows needs.
   readonly variables: Processes['variables'] = {};
-  // The pipe is overlapped, and a plain write may take the end of a read for its own.
-  readonly writesDirectly = false;
   // It would stay bound to our completion port, and the child would have to wait for each write in a thread pool.
   readonly handsOnSockets = false;
   readonly viewPauseMs = 0;
