@@ -32,7 +32,17 @@ import { JetStreamReader } from './jetstream-reader.ts';
 import { labelOf } from './label.ts';
 import { fillLostEnd } from './lost-end.ts';
 import { Move } from './move.ts';
-import { isBounded, isGroup, isLog, nameOf, TopicLayout, timeOf, trusted, waitingFor, type Survey } from './topic-layout.ts';
+import {
+  isBounded,
+  isGroup,
+  isLog,
+  nameOf,
+  TopicLayout,
+  timeOf,
+  trusted,
+  waitingFor,
+  type Survey,
+} from './topic-layout.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
