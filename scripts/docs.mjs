@@ -11,7 +11,7 @@ import { catalogue, durationBounds, sources } from '@muster/metrics';
 import { queueCodes } from '@muster/queue/errors';
 import { storeCodes } from '@muster/store';
 import { commands, usage as musterUsage } from '@muster/cli';
-import { usage } from 'muster/worker-usage';
+import { usage } from '../lib/muster/node/bin/options.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 

@@ -17,7 +17,7 @@ const late = /\bimport\("(\.[^"]+)"/g;
 /** Marks the entries, the files that are imported late, and those that load the check anyway. Reapers and watchdogs load none of them. */
 export function markBuild(files, entries) {
   const hash = createHash('sha256');
-  for (const file of [...files.keys()].toSorted()) hash.update(files.get(file));
+  for (const file of [...files.keys()].toSorted((a, b) => (a < b ? -1 : 1))) hash.update(files.get(file));
   const build = `${version}+${hash.digest('hex').slice(0, 12)}`;
   const first = new Set([check]);
   // Grows during the loop.

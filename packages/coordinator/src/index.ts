@@ -39,7 +39,7 @@ export type { CircuitState } from './session/circuit.ts';
 export { rebalance } from './placement/rebalance.ts';
 export type { MovePlan } from './placement/rebalance.ts';
 export type { MoveOptions, MoveProgress } from './move/options.ts';
-export type { Bookmark } from './contract/results.ts';
+export type { Bookmark, ClusterLoad } from './contract/results.ts';
 export type { RetryPolicy } from './contract/options.ts';
 export type { Collation, MergeBy } from './contract/options.ts';
 export { progressBar } from './progress/progress-bar.ts';

@@ -93,7 +93,7 @@ export type {
   TypedActor,
 } from '@muster/actor';
 export type { ClusterJobs, FunctionVerbs, GeneratorVerbs, QueuedJobs } from './cluster/typed.ts';
-export type { ClusterLoad } from './cluster/cluster.ts';
+export type { ClusterLoad } from '@muster/coordinator';
 export type { ShutdownOptions } from './cluster/shutdown.ts';
 
 // For those who look into a cluster, and change what runs there.

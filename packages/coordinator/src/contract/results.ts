@@ -92,3 +92,19 @@ export type GroupStream<Item = Group> = RowReader<Item> & {
   /** The plan of the request so far, with `explain`. */
   readonly plan?: RequestPlan | undefined;
 };
+
+/** The current load of a coordinator, and the resources that it holds. */
+export interface ClusterLoad {
+  /** Requests in flight, and requests that wait for one of them to end. */
+  readonly running: number;
+  readonly waiting: number;
+  /** Open streams, of all requests. */
+  readonly streams: number;
+  /** Bytes that nodes may send beyond what was read: the windows of all streams. */
+  readonly granted: number;
+  /** Bytes that have come and were not read, and the most that there ever were. */
+  readonly held: number;
+  readonly peak: number;
+  /** The most bytes that all streams together may hold. */
+  readonly budget: number;
+}

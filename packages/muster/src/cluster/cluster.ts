@@ -50,6 +50,7 @@ import type {
   UnorderedOptions,
   Wire,
 } from '@muster/coordinator';
+import type { ClusterLoad } from '@muster/coordinator';
 import type { ClusterParts, Handle, Operations } from './assemble.ts';
 import type { ShutdownOptions } from './shutdown.ts';
 import type { ClusterJobs, QueuedJobs } from './typed.ts';
@@ -67,22 +68,6 @@ export function assembleWith(loaded: Assemble): void {
 export interface ClusterStarters {}
 
 type Starter<Name extends string> = ClusterStarters extends Record<Name, infer Start> ? Start : never;
-
-/** The current load of a coordinator, and the resources that it holds. */
-export interface ClusterLoad {
-  /** Requests in flight, and requests that wait for one of them to end. */
-  readonly running: number;
-  readonly waiting: number;
-  /** Open streams, of all requests. */
-  readonly streams: number;
-  /** Bytes that nodes may send beyond what was read: the windows of all streams. */
-  readonly granted: number;
-  /** Bytes that have come and were not read, and the most that there ever were. */
-  readonly held: number;
-  readonly peak: number;
-  /** The most bytes that all streams together may hold. */
-  readonly budget: number;
-}
 
 /**
  * A service's handle on its cluster: it runs jobs on the nodes, and reports their state. The end of its `await using`

@@ -1,5 +1,5 @@
 import { systemClock, within } from '@muster/base';
-import type { ClusterLoad } from 'muster';
+import type { ClusterLoad } from '@muster/coordinator';
 import type { NodeInfo, RequestPlan } from '@muster/coordinator';
 import type { Queue } from '@muster/queue/client';
 

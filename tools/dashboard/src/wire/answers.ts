@@ -1,7 +1,7 @@
 /**
  * The types of the server's answers to the page's requests. Timestamps are milliseconds on the server's clock, as in the events.
  */
-import type { ClusterLoad } from 'muster';
+import type { ClusterLoad } from '@muster/coordinator';
 import type { RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
 import type { SeenJob } from '@muster/queue/client';
