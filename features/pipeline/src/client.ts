@@ -1,3 +1,6 @@
+// `BatchClient`, the API through which users produce and consume the rows of a pipeline. It checks arguments and
+// delegates: `CatalogLink` talks to the catalog, `StorageManager` reads and writes cells, and `Claim`, `Stage` and
+// `BatchStream` consume rows.
 import { isInteger, isObject, shown, systemClock, warn } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream, type Failures } from './batch-stream.ts';
@@ -53,7 +56,7 @@ export class BatchClient {
   readonly #link: CatalogLink;
   readonly #storage: StorageManager;
   readonly #partition: string;
-  /** Of streams without order, by partition and task. */
+  /** The consecutive failures of unordered streams, by partition and task. */
   readonly #failures: Map<string, Failures> = new Map();
   readonly #closing: AbortController;
 
@@ -102,7 +105,7 @@ export class BatchClient {
   async open(given: OpenOptions, partition: string = this.#partition): Promise<void> {
     this.#check('open', given, { rules: partitionRules });
     const { schema = {}, removeAfter = [], ...limits } = given;
-    // The catalog would take an empty list for tasks that are all done.
+    // The catalog would read an empty list as "all tasks are done".
     const options = { ...limits, ...(removeAfter.length > 0 && { removeAfter: [...removeAfter] }) };
     const columns = Object.entries(schema).map(([name, type]) => formFor(name, type));
     if (columns.length > 0) await this.#link.ask({ op: 'declare', partition, columns });
@@ -314,7 +317,7 @@ export class BatchClient {
     return retrySetAside(this.#link, partition, task);
   }
 
-  /** No more rows will come: consumers end when they have seen all. */
+  /** Declares that no more rows will come. Consumers end when they have seen all rows. */
   async finish(partition: string = this.#partition): Promise<void> {
     const { beginning } = this.#storage;
     if (beginning.size > 0) await Promise.all(beginning);
@@ -335,7 +338,10 @@ export class BatchClient {
     return readStatus(this.#link);
   }
 
-  /** Deletes now what failed puts and dead clients have left. Every client does so each 30 s. Returns the number of objects. */
+  /**
+   * Deletes the objects that failed puts and dead clients have left, and returns their number. Every client also does
+   * so every 30 s.
+   */
   sweep(): Promise<number> {
     return this.#storage.sweep();
   }
@@ -360,12 +366,12 @@ export class BatchClient {
    * new name needs all units.
    */
   async checkpoint(to: StorageConfig | BlockStore, name: string): Promise<CheckpointFacts> {
-    return this.#with(to, (storage) => this.#storage.checkpoint(storage, name));
+    return this.#withStorage(to, (storage) => this.#storage.checkpoint(storage, name));
   }
 
   /** Brings a checkpoint back, into a catalog that never had rows. Open other clients afterwards. @throws BatchError */
   async restore(from: StorageConfig | BlockStore, name: string): Promise<CheckpointFacts> {
-    return this.#with(from, (storage) => this.#storage.restore(storage, name));
+    return this.#withStorage(from, (storage) => this.#storage.restore(storage, name));
   }
 
   /**
@@ -374,15 +380,15 @@ export class BatchClient {
    * It can miss those of earlier releases, and one of two that were added at the same moment. They still work by name.
    */
   checkpoints(from: StorageConfig | BlockStore): Promise<ListedCheckpoint[]> {
-    return this.#with(from, listCheckpoints);
+    return this.#withStorage(from, listCheckpoints);
   }
 
   /** Returns whether there was such a checkpoint. */
   removeCheckpoint(from: StorageConfig | BlockStore, name: string): Promise<boolean> {
-    return this.#with(from, (storage) => removeCheckpoint(storage, name, this.#link.clock));
+    return this.#withStorage(from, (storage) => removeCheckpoint(storage, name, this.#link.clock));
   }
 
-  async #with<T>(place: StorageConfig | BlockStore, work: (storage: BlockStore) => Promise<T>): Promise<T> {
+  async #withStorage<T>(place: StorageConfig | BlockStore, work: (storage: BlockStore) => Promise<T>): Promise<T> {
     if (isObject(place) && 'putMany' in place) return work(await this.#storage.viewOf(place as BlockStore));
     const opened = await openStorage(place);
     return work(opened).finally(() => opened.close());

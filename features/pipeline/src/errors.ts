@@ -1,3 +1,4 @@
+// The errors of a pipeline: `BatchError`, its codes, and messages that several files share.
 import { explained, hideRetryable, MusterError } from '@muster/base';
 import { StoreError } from '@muster/store';
 
@@ -62,7 +63,7 @@ export class BatchError extends MusterError<BatchErrorCode> {
   }
 }
 
-/** `what` may have row numbers where a meta has runs. */
+/** The error for an argument whose `rows` could be either row numbers or runs. `what` describes the argument. */
 export const unclearRows = (what: string): BatchError =>
   new BatchError(
     'bad_request',

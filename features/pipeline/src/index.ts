@@ -1,3 +1,4 @@
+// The public API of pipelines, which users import as `muster/batch`.
 export { BatchClient } from './client.ts';
 export type {
   BatchClientOptions,
@@ -25,7 +26,7 @@ export { balanced, groupsOf } from './samplers/samplers.ts';
 export type { BalancedOptions } from './samplers/samplers.ts';
 export type { Choice, ReadyRows, Sampler, Wanted } from './samplers/sampler.ts';
 
-// Where the rows are known.
+// The catalog, which tracks the rows.
 export { catalog } from './catalog/actor.ts';
 export { memoryCatalog } from './link.ts';
 export type { CallBounds, CatalogHandle } from './link.ts';
@@ -40,7 +41,7 @@ export type {
 } from './catalog/ops.ts';
 export type { Runs } from './catalog/runs.ts';
 
-// Where the cells are.
+// Storages, which hold the cells.
 export type { CheckpointFacts } from './storage/checkpoint.ts';
 export { unit } from './storage/unit.ts';
 export { nodeUnits } from './storage/node-units.ts';

@@ -1,3 +1,4 @@
+// `KeyedRows`: a key-value view of a partition. Each key is the token of the put that created its row.
 import { isUtf8 } from 'node:buffer';
 import { types } from 'node:util';
 import { shown } from '@muster/base';
@@ -22,19 +23,19 @@ export interface KeyedRowsParts {
 
 const noKey = (key: unknown): BatchError => new BatchError('bad_request', `a key must be a text; got ${shown(key)}`);
 
-/** Numbers and the like stand for their text. Most objects would all have the same one. */
+/** Converts a key to a string. Rejects values whose string is ambiguous, as that of most objects is. */
 function textOf(key: string): string {
-  if (key === undefined || key === null || Number.isNaN(key) || isBlurred(key)) throw noKey(key);
+  if (key === undefined || key === null || Number.isNaN(key) || hasAmbiguousText(key)) throw noKey(key);
   const text = typeof key === 'object' && key !== null && !('toString' in key) ? undefined : String(key);
   if (text === undefined || (typeof key !== 'string' && /\[object \w+\]/.test(text))) throw noKey(key);
   return text;
 }
 
-/** Whether the text of a key leaves out what tells it from others. */
-function isBlurred(key: unknown): boolean {
+/** Whether different keys of this kind could convert to the same string. */
+function hasAmbiguousText(key: unknown): boolean {
   if (types.isDate(key)) return key.getMilliseconds() !== 0;
   if (Buffer.isBuffer(key)) return !isUtf8(key);
-  return Array.isArray(key) && key.some((part) => isBlurred(part) || String(part).includes(','));
+  return Array.isArray(key) && key.some((part) => hasAmbiguousText(part) || String(part).includes(','));
 }
 
 /**

@@ -1,3 +1,6 @@
+// Connects a pipeline's client to its catalog. `CatalogLink.ask` batches calls into one message at a time, and retries
+// them. `CatalogLink.wait` also long-polls while there are no rows or no capacity. `memoryCatalog` is a catalog in this
+// process, with the same interface as the actor.
 import {
   ClusterError,
   holdProcess,
@@ -38,7 +41,7 @@ export interface CatalogHandle {
   call(handler: string, args?: unknown, options?: CallBounds): Promise<unknown>;
 }
 
-/** A catalog in this process, for tests and for pipelines that need neither several processes nor to survive. */
+/** A catalog in this process, for tests and for pipelines that need neither several processes nor durability. */
 export function memoryCatalog(options: { readonly clock?: Clock } = {}): CatalogHandle {
   refuseUnknown(options, ['clock'], 'memoryCatalog');
   const { clock = systemClock } = options;
@@ -55,7 +58,7 @@ export function memoryCatalog(options: { readonly clock?: Clock } = {}): Catalog
     for (const id of catalog.claims.keys()) if (renewed?.get(id)?.aborted !== false) return true;
     return catalog.rooms.size > 0;
   };
-  /** While callers wait, leases end although nobody calls, and the process stays for that. */
+  /** While callers wait, a timer expires leases, and keeps the process alive if a lease can expire. */
   const plan = (): void => {
     if (clock === systemClock && server.waiting > 0 && hasLease()) release ??= holdProcess();
     else {
@@ -95,13 +98,13 @@ export function memoryCatalog(options: { readonly clock?: Clock } = {}): Catalog
 }
 
 const defaultTimeout = 30_000;
-/** Calls of one message, at most. */
+/** The most calls in one message. */
 const maxOps = 500;
-/** After so long, a waiting caller asks again, so that a node that drains need not wait for longer. */
+/** A waiting caller polls again after this many ms, so that it delays a draining node no longer. */
 const parkMs = 5_000;
-/** A catalog that answers within this time is waited for, whatever the bounds of a call, so that no claim is left behind. */
+/** A call waits this many ms for the catalog's answer regardless of its bounds, so that no claim is orphaned. */
 const silentMs = 5_000;
-/** For so long, a caller that stops waiting still takes an answer. */
+/** A caller that stops waiting still accepts an answer for this many ms. */
 const stopMs = 1_000;
 const backoff = { first: 10, max: 1_000 };
 
@@ -109,7 +112,7 @@ const links = new WeakMap<CatalogHandle, CatalogLink>();
 
 interface Queued {
   readonly op: Op;
-  /** When its caller no longer waits for a catalog that is silent, and the signal that says the same. */
+  /** The time at which the caller stops waiting for a silent catalog. `signal` also ends the wait. */
   readonly limit: number;
   readonly signal: AbortSignal | undefined;
   readonly resolve: (answer: OpOutcome) => void;
@@ -130,7 +133,7 @@ export class CatalogLink {
   readonly warn: SpacedWarnings = spacedWarnings(() => this.clock.now());
   #isHalted = false;
   #queue: Queued[] = [];
-  /** Calls of other processes have other numbers. */
+  /** Random, so that the keys of different processes do not collide. */
   readonly #firstKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;
   #lastKey: number = this.#firstKey;
   /** Calls of the next message. Fewer after one that was too large, until the queue is empty. */
@@ -156,14 +159,14 @@ export class CatalogLink {
   }
 
   /**
-   * From now on it only gives rows back. Other calls wait for the kill instead of failing, so that the job's caller gets `maintenance`,
-   * and knows that it may call again.
+   * From now on the link sends only `nack`. Other calls wait for the job's kill instead of failing, so that the job's
+   * caller gets `maintenance`, and knows that it may call again.
    */
   halt(): void {
     this.#isHalted = true;
   }
 
-  /** A number for a call that must be known again. */
+  /** Returns a unique number, by which the catalog recognizes a repeated call. */
   newKey(): number {
     return (this.#lastKey += 1);
   }
@@ -179,7 +182,7 @@ export class CatalogLink {
     const start = this.clock.now();
     // A timeout of 0 asks for one answer.
     const [until, limit] = [start + timeout, silenceMs ? start + silenceMs : Infinity];
-    return this.#repeated(op, until, signal, async (call) => {
+    return this.#withRetries(op, until, signal, async (call) => {
       if (signal?.aborted) throw cancelled(signal);
       return accepted<O>(await this.#enqueue(call, limit, signal));
     });
@@ -222,11 +225,14 @@ export class CatalogLink {
       }
     };
     // oxlint-disable-next-line no-unmodified-loop-condition -- waitOnce sets it
-    while (answer === 'empty' || answer === 'full') await this.#repeated(op, until, signal, waitOnce);
+    while (answer === 'empty' || answer === 'full') await this.#withRetries(op, until, signal, waitOnce);
     return answer as Exclude<ResultOf<O>, 'empty' | 'full'>;
   }
 
-  /** A signal asks the catalog to answer now. To hang up would lose the rows or the room of an answer that is on its way. */
+  /**
+   * Long-polls the catalog. An aborted signal asks it to answer now, since hanging up could lose rows or room that it
+   * has just granted.
+   */
   async #park(
     op: Op & { readonly waiter: number },
     ms: number,
@@ -262,14 +268,14 @@ export class CatalogLink {
     return { [Symbol.for('muster.atClose')]: { id: this.#firstKey, job: 'ask', args: [stop] } };
   }
 
-  #repeated<O extends Op, T>(
+  #withRetries<O extends Op, T>(
     op: O,
     deadline: number,
     signal: AbortSignal | undefined,
     send: (call: O) => Promise<T>,
   ): Promise<T> {
     const policy = { clock: this.clock, backoff, deadline, signal, isTemporary: isPassing };
-    return callWithRetry((attempt) => send(attempt === 0 ? op : again(op)), policy).catch(throwBatchError);
+    return callWithRetry((attempt) => send(attempt === 0 ? op : asRetry(op)), policy).catch(throwBatchError);
   }
 
   #enqueue(op: Op, limit: number, signal: AbortSignal | undefined): Promise<OpOutcome> {
@@ -337,7 +343,7 @@ export class CatalogLink {
   #failed(sent: readonly Queued[], error: unknown): void {
     if (sent.length === 1 || !isUnsendable(error)) return sent.forEach(({ reject }) => reject(error));
     this.#maxCalls = Math.ceil(sent.length / 2);
-    this.#queue.unshift(...sent.map((call) => ({ ...call, op: again(call.op) })));
+    this.#queue.unshift(...sent.map((call) => ({ ...call, op: asRetry(call.op) })));
   }
 }
 
@@ -364,8 +370,8 @@ function undoOf({ op }: Op, answer: unknown): Op | undefined {
   return put === 0 ? undefined : { op: 'abandon', put };
 }
 
-/** A claim whose answer was lost may have rows. Other calls have their effect once anyway. */
-function again<O extends Op>(op: O): O {
+/** Marks a call as a retry, since a claim whose answer was lost may already hold rows. Other calls are idempotent. */
+function asRetry<O extends Op>(op: O): O {
   if (op.op === 'draw') return { ...op, seen: undefined }; // A catalog that restarts counts anew.
   return op.op === 'claim' || op.op === 'take' ? { ...op, isAgain: true } : op;
 }

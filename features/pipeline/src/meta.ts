@@ -40,7 +40,7 @@ function slicePlaces(places: Runs, start: number, end: number): number[] {
   return part;
 }
 
-/** Fractions are cut off, and negative places count from the end. */
+/** Resolves an index as `Array.slice` does: fractions are cut off, and negative indexes count from the end. */
 function placeIn({ rows }: BatchMeta, place: number): number {
   const whole = Math.trunc(place);
   if (Number.isNaN(whole)) throw wrong(`a place among rows must be a number; got ${shown(place)}`);

@@ -1,4 +1,5 @@
-// For the command line and the dashboard, which see no cells. Not a part of `muster/batch`.
+// The pipeline functions that the command line and the dashboard use. They read no cells, and are not part of
+// `muster/batch`.
 export { CatalogLink } from './link.ts';
 export { readSetAside, readStatus, retrySetAside } from './status.ts';
 export { listCheckpoints, removeCheckpoint } from './storage/checkpoint-list.ts';

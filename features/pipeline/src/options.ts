@@ -54,11 +54,14 @@ export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' |
    */
   readonly backoff?: number | undefined;
   /**
-   * Whether the wait of a row that has failed takes the place of a call, so that later claims pass it only with more `concurrency`.
-   * With false they pass it, except while nothing succeeds. Default: true, with a warning.
+   * Whether a failed row occupies one of the `concurrency` calls during its backoff, so that later rows wait for it.
+   * With false, later rows pass it, except while nothing succeeds. Default: true, with a warning.
    */
   readonly ordered?: boolean | undefined;
-  /** Hears of each failure. If it throws, the stage ends with that error. Default: the first failure is a warning of the process. */
+  /**
+   * Called for each failure. If it throws, the stage ends with that error. Default: the first failure is a process
+   * warning.
+   */
   readonly onError?: ((error: unknown, rows: readonly number[]) => unknown) | undefined;
 }
 
@@ -86,7 +89,7 @@ export interface ClaimOptions extends CallBounds {
   readonly partition?: string | undefined;
   /** Milliseconds after which the rows go to others, unless they are acknowledged or extended. Default: 60,000. */
   readonly lease?: number | undefined;
-  /** Waits until there are so many rows. Default: 1. */
+  /** Waits until at least this many rows are ready. Default: 1. */
   readonly least?: number | undefined;
   /** Chooses the rows. Default: the oldest. */
   readonly sampler?: Sampler | undefined;

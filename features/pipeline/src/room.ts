@@ -1,6 +1,6 @@
 import type { CatalogLink } from './link.ts';
 
-/** Room for rows that are still to be made. Several puts can share it. */
+/** Capacity in a partition that a producer has reserved for new rows. Several puts can share it. */
 export class Room {
   readonly partition: string;
   /** Its number in the catalog. */
@@ -13,7 +13,7 @@ export class Room {
     this.id = id;
   }
 
-  /** Gives back what no put has used. May be called twice. */
+  /** Releases the capacity that no put has used. May be called twice. */
   async release(): Promise<void> {
     await this.#link.ask({ op: 'leave', room: this.id });
   }

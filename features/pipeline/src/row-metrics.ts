@@ -1,7 +1,8 @@
+// Counts the rows of a pipeline that this process has put, claimed and failed on.
 import { shortened } from '@muster/base/text';
 import { shared } from '@muster/metrics';
 
-/** A name as the value of a label. */
+/** Shortens a name for use as a label value. */
 export const labelOf = (name: string): string => shortened(name, 100);
 
 /** Adds rows to the metrics of this process. */

@@ -1,7 +1,8 @@
+// Records the rows that a `BatchStream` has delivered, so that it can replay them.
 import { eachOf } from './catalog/runs.ts';
 import { BatchMeta } from './meta.ts';
 
-/** Those of these rows that were not removed. */
+/** Returns the rows of `meta` that have not been removed. */
 export type Remaining = (meta: BatchMeta) => Promise<BatchMeta>;
 
 /** A claim, and how many of its rows a loop has finished. */
@@ -10,7 +11,7 @@ interface Seen {
   count: number;
 }
 
-/** After so many claims, twice as many are looked up, round robin. */
+/** After this many new claims, twice as many old ones are checked for removed rows, round robin. */
 const checkEvery = 64;
 
 /** Remembers the rows that a stream's loop has finished, in order, for `replay`. It forgets claims whose rows were all removed. */

@@ -21,12 +21,12 @@ interface Origin {
   readonly holder: Holder | undefined;
 }
 
-/** Of the lists that callers get. */
+/** The origin of each list of rows that was returned to a caller. */
 const origins = new WeakMap<object, Origin>();
 
 const areRuns = (list: object): boolean => origins.get(list)?.areRuns === true;
 
-/** Of a list of rows, or of the `rows` of an object. */
+/** Returns the origin of a list of rows, or of the `rows` of an object. */
 export const originOf = (some: SomeRows | undefined): Origin | undefined =>
   origins.get(some as object) ?? origins.get((some as Located | undefined)?.rows as object);
 
@@ -39,14 +39,17 @@ export function handedOut<Some extends Pick<Located, 'rows'> & { readonly partit
   return counted(some);
 }
 
-/** Columns have a place for each row. A meta without any gets a count, so that it too is known after it has travelled. */
+/** Adds a row count to a meta without columns, so that it is still recognized as a meta after serialization. */
 export const counted = <Some extends Pick<Located, 'rows'> & Partial<Located>>(some: Some): Some =>
   some.columns?.length === 0 ? Object.assign(some, { count: countOf(some.rows) }) : some;
 
-/** Runs from what may be a meta of an earlier build, or row numbers. Only the catalog knows whether it has had such a client. */
+/**
+ * Lists that may be either the runs of an older release's meta or row numbers. Only the catalog knows whether it has
+ * had such a client.
+ */
 const uncounted = new WeakSet<Runs>();
 
-/** Of what `runsFrom` has returned. */
+/** Whether `runsFrom` could not tell if this list has runs or row numbers. */
 export const isUncounted = (runs: Runs | undefined): boolean => runs !== undefined && uncounted.has(runs);
 
 /** Notes that a caller gets these row numbers of a task. */
@@ -55,7 +58,7 @@ export function numbersFor(rows: number[], partition: string, holder: Holder | u
   return rows;
 }
 
-/** A list of the callee's own. @throws BatchError `bad_request` for what are no rows, or may be row numbers as well as runs */
+/** Returns a private copy of the rows, as runs. @throws BatchError `bad_request` if `some` is invalid or ambiguous */
 export function runsFrom(some: SomeRows): Runs {
   const runs = lentRuns(some);
   if (isRuns(runs)) {
@@ -77,7 +80,10 @@ function lentRuns(some: SomeRows): Runs {
   throw unclearRows(shown(some));
 }
 
-/** A meta that has travelled is known by its columns, which have a place for each row, or else by its partition. */
+/**
+ * Whether this is a complete meta. After serialization, a meta is recognized by columns that cover each row, or else by
+ * its partition.
+ */
 function isWhole({
   rows,
   columns,
@@ -95,7 +101,10 @@ function isWhole({
 export const isOptions = (value: unknown): value is object =>
   isObject(value) && !(Symbol.iterator in value) && !('then' in value);
 
-/** For calls whose default is all rows, so that no slip means all. @throws BatchError `bad_request` */
+/**
+ * Rejects unknown options in calls that default to all rows, so that a typo cannot select all.
+ * @throws BatchError `bad_request`
+ */
 export function mustNameRows(call: string, some: unknown): void {
   if (!isOptions(some)) return;
   if (Array.isArray((some as Located).rows) && isWhole(some as Located)) return;

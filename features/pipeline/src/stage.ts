@@ -1,3 +1,8 @@
+// Runs `BatchClient.stage`: applies a user's function to the rows of a task.
+//
+// `run` claims rows, up to `concurrency` claims at a time. `#work` calls the function, and `#save` stores its columns.
+// If the function fails, `#settle` bisects the rows, and `#blame` counts an attempt against each bad row. Rows that the
+// cluster interrupted are repeated in rounds by `#settleAll`, without counting an attempt.
 import { ClusterError, delayAfter, isInterruption, onAbort, pause, shown, Semaphore, type Clock } from '@muster/base';
 import { beginRetry, holderOf, isLastAttempt, isRetry, renew, loopYielder, withoutGone, type Claim } from './claim.ts';
 import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
@@ -63,7 +68,10 @@ interface Progress {
   hasGoneOn: boolean;
 }
 
-/** Rounds in which an interrupted claim stays whole, and so in order. Later, its other rows no longer wait for those that are affected. */
+/**
+ * For this many rounds an interrupted claim is retried whole, which keeps its order. Then it is split, so that
+ * unaffected rows go on.
+ */
 const wholeRounds = 2;
 
 /** The function has failed on some rows, or its cells were refused. */
@@ -80,16 +88,16 @@ export class Stage {
   readonly #parts: StageParts;
   readonly #counts: StageCounts = { done: 0, dropped: 0, failed: 0 };
   /** Its reason is the first error that is no failure of rows. */
-  readonly #over: AbortController = new AbortController();
+  readonly #abort: AbortController = new AbortController();
   readonly #yieldToLoop: () => Promise<void> | undefined;
   /** The claims that are not over, also those that have left their slot to wait for a backoff. */
   readonly #open: Set<Promise<unknown>> = new Set();
   /** Keeps the calls within `concurrency`, since an interrupted claim goes on after it has left its slot. */
   readonly #calls: Semaphore;
-  /** The rows that had succeeded when new ones failed last. */
+  /** How many rows had succeeded at the last failure of a first attempt. */
   #succeeded = 0;
-  /** Whether none had succeeded since the failure before that. This looks like an outage, in which further rows would fail too. */
-  #wasInVain = true;
+  /** Whether no row succeeded between the last two such failures. Then further rows would probably fail too. */
+  #looksLikeOutage = true;
 
   constructor(parts: StageParts) {
     this.#yieldToLoop = loopYielder(parts.clock);
@@ -99,7 +107,7 @@ export class Stage {
 
   async run(): Promise<StageCounts> {
     const { signal, closed, concurrency } = this.#parts;
-    const over = this.#over;
+    const over = this.#abort;
     const cancel = (): void => over.abort(new BatchError('cancelled', undefined, { cause: signal?.reason }));
     if (signal?.aborted === true) cancel();
     const forgets = [signal && onAbort(signal, cancel), onAbort(closed, () => over.abort(new BatchError('closed')))];
@@ -117,7 +125,7 @@ export class Stage {
           slots.give();
           continue;
         }
-        // Rows that have failed may kill this process, so no others are in work beside them.
+        // A retried row may crash this process, so no other claim runs beside it.
         const before = isRetry(claim) ? Promise.all(running) : undefined;
         const working = new Promise<void>((leave) => {
           const whole = this.#finish(claim, before, leave).finally(() => (this.#open.delete(whole), leave()));
@@ -150,7 +158,7 @@ export class Stage {
           return open.length === 0 ? undefined : this.#failed(error, claim, open);
         });
     } catch (error) {
-      this.#over.abort(error);
+      this.#abort.abort(error);
       await Promise.all(progress.backoffs);
       await claim.release().catch(() => undefined); // Otherwise they return when the lease ends.
     }
@@ -164,13 +172,13 @@ export class Stage {
     const succeeded = this.#counts.done + this.#counts.dropped;
     const hasGoneOn = succeeded > this.#succeeded;
     // Bad rows fail again, which says nothing about an outage.
-    if (!isRetry(claim)) [this.#succeeded, this.#wasInVain] = [succeeded, !hasGoneOn];
-    return !this.#parts.isOrdered && (hasGoneOn || !this.#wasInVain);
+    if (!isRetry(claim)) [this.#succeeded, this.#looksLikeOutage] = [succeeded, !hasGoneOn];
+    return !this.#parts.isOrdered && (hasGoneOn || !this.#looksLikeOutage);
   }
 
   async #settleAll(claim: Claim, progress: Progress, leave: () => void): Promise<void> {
     for (let open = claim.meta, hasLeft = false; ; progress.round += 1) {
-      await this.#calls.take(this.#over.signal);
+      await this.#calls.take(this.#abort.signal);
       await this.#settle(claim, open, progress).finally(() => this.#calls.give());
       if (progress.interrupted.length === 0) return;
       open = BatchMeta.concat(progress.interrupted.splice(0));
@@ -185,13 +193,13 @@ export class Stage {
 
   #pause(failures: number): Promise<void> {
     const { clock, backoff } = this.#parts;
-    return pause(delayAfter(failures, backoff), { clock, signal: this.#over.signal, holdsProcess: true });
+    return pause(delayAfter(failures, backoff), { clock, signal: this.#abort.signal, holdsProcess: true });
   }
 
   /** If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed. */
   async #settle(claim: Claim, meta: BatchMeta, progress: Progress): Promise<void> {
     await this.#yieldToLoop();
-    this.#over.signal.throwIfAborted();
+    this.#abort.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
     const { interrupted, round } = progress;
     // If the first rows are interrupted one by one, it looks like an outage, at whose end the others would pass them.
@@ -201,7 +209,7 @@ export class Stage {
       if (count > 0) await this.#work(claim, meta, progress.ended);
       progress.hasGoneOn = true;
     } catch (error) {
-      this.#over.signal.throwIfAborted();
+      this.#abort.signal.throwIfAborted();
       const remaining = (some: BatchMeta): Promise<BatchMeta> => this.#parts.storage.remaining(some);
       if (hasCode(error, 'gone'))
         return this.#settle(claim, await withoutGone(claim, meta, remaining, error), progress);
@@ -223,7 +231,7 @@ export class Stage {
 
   async #blame(claim: Claim, row: number, { message, cause }: RowsFailed, progress: Progress): Promise<void> {
     const nack = (): Promise<void> => claim.nack(message, [row]);
-    const stop = (error: unknown): void => void (hasCode(error, 'expired') || this.#over.abort(error));
+    const stop = (error: unknown): void => void (hasCode(error, 'expired') || this.#abort.abort(error));
     if (this.#parts.backoff === 0 || isLastAttempt(claim, row)) await nack();
     else progress.backoffs.push(this.#pause(claim.attempt(row)).then(nack).catch(stop));
     await this.#failed(cause, claim, [row]);
@@ -231,7 +239,7 @@ export class Stage {
   }
 
   async #work(claim: Claim, meta: BatchMeta, ended: Set<number>): Promise<void> {
-    const { signal } = this.#over;
+    const { signal } = this.#abort;
     const rows = BatchMeta.rows(meta);
     const { storage } = this.#parts;
     // Halves and rows that have failed have waited for other work, which may have removed some.

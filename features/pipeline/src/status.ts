@@ -8,7 +8,7 @@ import { isUnsendable, type CallBounds, type CatalogLink } from './link.ts';
 type Listing = Extract<Question, { op: 'keys' | 'locate' }>;
 type Whole<Call extends Listing> = Exclude<ResultOf<Call>, StatePiece>;
 
-/** Tries for an answer in pieces, whose catalog may restart meanwhile. */
+/** How often to try reading an answer in pieces, since the catalog may restart meanwhile. */
 const tries = 3;
 
 /** Reads an answer that may be larger than a message. */
@@ -43,7 +43,7 @@ export async function readStatus(link: CatalogLink, bounds: CallBounds = {}): Pr
   return JSON.parse(answer.toString()) as CatalogStatus;
 }
 
-/** Keys, or the places of cells, also if they are more than a message holds. */
+/** Reads a list of keys or cell locations, in pieces if it exceeds a message. */
 export async function readWhole<Call extends Listing>(
   link: CatalogLink,
   call: Call,
@@ -71,7 +71,7 @@ export async function readSetAside(
   return tasks[task]?.setAside ?? [];
 }
 
-/** Gives them to the task again. Returns their number. */
+/** Returns a task's set-aside rows to it for another attempt. Returns their number. */
 export async function retrySetAside(link: CatalogLink, partition: string, task: string): Promise<number> {
   const rows = (await readSetAside(link, partition, task)).map(({ row }) => row).sort((a, b) => a - b);
   if (rows.length > 0)

@@ -1,3 +1,4 @@
+// `QueueError` and its codes.
 import { explained, hideRetryable, MusterError } from '@muster/base';
 
 /** The closed list of a queue's error codes. `says` describes the error, and `todo` is advice. */

@@ -1,3 +1,4 @@
+// The public API of queues.
 export type { QueueOptions } from './actor/declaration.ts';
 export { queue } from './actor/queue.ts';
 export type { QueueDeclaration } from './actor/queue.ts';

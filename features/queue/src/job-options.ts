@@ -1,3 +1,4 @@
+// The options of a queued job, the rules that validate them, and their conversion into the fields of a new job.
 import { anInteger, anObject, checkOptions, ClusterError, hasLoneSurrogate, isObject, oneOf } from '@muster/base';
 import type { Rule, Rules } from '@muster/base';
 import type { NewJob, Retrying, Unique } from './protocol.ts';

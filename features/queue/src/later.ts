@@ -1,7 +1,8 @@
 import { ClusterError, shown } from '@muster/base';
 
 /**
- * Throw this in a queued job to run it again after so many milliseconds. That counts as no attempt. A time that has passed means at once.
+ * Throw this in a queued job to run it again after `ms` milliseconds, or at once if `ms` is negative. That does not
+ * count as an attempt.
  * @example
  * if (response.status === 429) throw later(30_000);
  * @throws ClusterError `bad_options`

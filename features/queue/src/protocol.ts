@@ -1,4 +1,9 @@
-// The messages that clients and runners send to the actor of a queue. Old and new builds exchange them, so fields are only ever added.
+// The messages that clients and runners send to the actor of a queue. Old and new builds exchange them, so fields are
+// only ever added.
+//
+// Clients add jobs with `AddMessage`, wait with `WatchMessage`, and send everything else as a `Question`. A runner
+// repeats one long poll, `WorkMessage`, which reports ended attempts, renews its lease and takes jobs. A fence is the
+// number of one attempt, and grows with each start. `Handlers`, at the end, pairs each message with its answer.
 import type { Carrier } from '@muster/base';
 import type { Queued } from '@muster/rexi';
 import type { QueueErrorCode } from './errors.ts';
@@ -7,12 +12,12 @@ import type { QueueErrorCode } from './errors.ts';
 export const actorKey = 'queue';
 /** The handler for runners. A kind that has it is a queue. */
 export const workHandler = 'work-off';
-/** A renamed queue has the first handler, whose name ends with that of the new queue. That one has the second. */
+/** A renamed queue has the handler `giveHandler` plus the new queue's name. The new queue has `takeHandler`. */
 export const giveHandler = 'give-to-';
 export const takeHandler = 'take-over';
 /** Larger arguments and results travel in messages of their own, and go to the queue's store if it has one. */
 export const inlineBytes = 65_536;
-/** A message takes no further jobs when their values have so many bytes. */
+/** A message takes no further jobs once their values reach this many bytes. */
 export const messageBytes: number = 4 * 2 ** 20;
 export const maxValueBytes = 16_000_000;
 
@@ -25,7 +30,7 @@ export type JobState = 'waiting' | 'delayed' | 'running' | 'completed' | 'failed
 
 /** How often a job is tried, and for how long. */
 export interface Retrying {
-  /** The job has failed when so many attempts have thrown, timed out or exceeded a limit. Default 3. */
+  /** The job has failed when this many attempts have thrown, timed out or exceeded a limit. Default 3. */
   readonly attempts?: number | undefined;
   /** The same for attempts whose process or node died. Default 3. */
   readonly crashes?: number | undefined;
@@ -43,7 +48,10 @@ export interface Unique {
    * afterwards. `replace`: like `after`, but a job that waits gets the new arguments and options.
    */
   readonly second?: 'drop' | 'after' | 'replace' | undefined;
-  /** With `drop`: for so many milliseconds after a job was added, a second one is dropped even if the first has finished. Default 0. */
+  /**
+   * With `drop`: for this many milliseconds after a job was added, a second one is dropped even if the first has
+   * finished. Default 0.
+   */
   readonly ms?: number | undefined;
 }
 
@@ -85,9 +93,9 @@ export type AddAnswer = readonly (readonly [index: number, instead: string | Ref
 export interface AttemptError {
   readonly name: string;
   readonly message: string;
-  /** That of the job's own error, or else Muster's. */
+  /** The code of the job's own error, or else Muster's. */
   readonly code?: string | undefined;
-  /** With those of its causes. */
+  /** Includes the stacks of its causes. */
   readonly stack?: string | undefined;
 }
 
@@ -263,18 +271,18 @@ export interface WorkMessage {
   readonly ahead?: number | undefined;
   /** The fences of all attempts whose end the queue has not confirmed, except those in `ended`. */
   readonly holds: readonly number[];
-  /** Those of them that it is killing, which the queue need not name again. */
+  /** The fences in `holds` that it is already killing, which the queue need not name again. */
   readonly killing: readonly number[];
-  /** Those of `holds` that will not begin unless an answer has them in `begin`. */
+  /** The fences in `holds` that will not begin unless an answer has them in `begin`. */
   readonly waiting: readonly number[];
-  /** Those of `waiting` that have an executor. The answer has each in `begin` or `kill`. */
+  /** The fences in `waiting` that have an executor. The answer has each in `begin` or `kill`. */
   readonly ready: readonly number[];
   /** With results of at most `inlineBytes`. Larger ones go to the handler `end`, one at a time. */
   readonly ended: readonly Ended[];
   readonly progress: readonly (readonly [id: string, fence: number, value: Uint8Array])[];
   /** Earlier runners of this node, whose jobs are surely dead. */
   readonly dead?: readonly string[] | undefined;
-  /** Those of `dead` whose service has chosen to exit, which is no crash of their jobs. */
+  /** The runners in `dead` whose service exited on purpose. That does not count as a crash of their jobs. */
   readonly exited?: readonly string[] | undefined;
   readonly wait: boolean;
 }
@@ -284,7 +292,9 @@ export interface Start extends Omit<Queued, 'queue'> {
   /** `true`: ask for them with `value`. */
   readonly args: Uint8Array | true;
   readonly timeout: number | undefined;
-  /** An attempt of it has crashed. It gets a process of its own, so that nobody else is blamed for it, nor it for them. */
+  /**
+   * An attempt of this job has crashed. It gets its own process, so that a further crash is blamed on the right job.
+   */
   readonly alone: boolean;
   /** True: it is among the `waiting` from the outset. False: only if it finds no executor soon. */
   readonly asks: boolean;
@@ -293,8 +303,8 @@ export interface Start extends Omit<Queued, 'queue'> {
 
 export interface WorkAnswer {
   /**
-   * The runner may run its jobs until so many milliseconds after it sent the message. Undefined: its lease ends as before. An answer with
-   * jobs always has one.
+   * The runner may run its jobs until this many milliseconds after it sent the message. Undefined: its lease ends as
+   * before. An answer with jobs always has a lease.
    */
   readonly lease: number | undefined;
   readonly start: readonly Start[];
@@ -317,7 +327,7 @@ export interface GiveQuestion {
 export interface GiveAnswer {
   /** `problem`: the job has failed with this message. */
   readonly jobs: readonly (NewJob & { readonly problem?: string | undefined })[];
-  /** Some of those that clients have set. */
+  /** A batch of the schedules that clients have set. */
   readonly schedules?: readonly (readonly [name: string, spec: ScheduleSpec])[];
   readonly isEmpty: boolean;
 }

@@ -1,3 +1,4 @@
+// The options of a queue's schedule, and their validation.
 import { anInteger, anything, aText, badOptions, oneOf, shown, type Rules } from '@muster/base';
 import { aName, checkWithin, fieldsOf, jobRules, milliseconds, type JobOptions } from './job-options.ts';
 import type { ScheduleSpec } from './protocol.ts';
@@ -40,7 +41,10 @@ const scheduleRules: Rules<ScheduleOptions> = {
 
 const weekMs = 7 * 86_400_000;
 
-/** `within` stands before the names of options in errors. @throws ClusterError `bad_options`, `not_serializable` */
+/**
+ * Validates a schedule's options. `within` is the prefix of option names in errors.
+ * @throws ClusterError `bad_options`, `not_serializable`
+ */
 export function specOf(name: string, options: ScheduleOptions, within = ''): ScheduleSpec {
   const of = `the schedule "${checkedName(name)}"`;
   checkWithin(options ?? null, scheduleRules, { of, within, needed: ['job'] });

@@ -1,3 +1,4 @@
+// Serializes the values of queued jobs. Rejects references to objects that would not live as long as the job.
 import { ClusterError } from '@muster/base';
 import { ValueCodec, withConversion } from '@muster/rexi';
 import { isHoldToken, looksLikeObjectKey, refHook, type Resolver } from '@muster/store';
@@ -18,13 +19,13 @@ function lastingCodec(): ValueCodec {
   const hook = refHook(undefined as unknown as Resolver);
   const encode = (value: object): string | undefined => {
     const key = isHoldToken(value) ? undefined : hook.encode(value);
-    if (isHoldToken(value) || (key !== undefined && looksLikeObjectKey(key))) throw passing();
+    if (isHoldToken(value) || (key !== undefined && looksLikeObjectKey(key))) throw shortLivedReference();
     return key;
   };
   return new ValueCodec({ refs: { ...hook, encode }, limits: { bytes: maxValueBytes } });
 }
 
-function passing(): ClusterError {
+function shortLivedReference(): ClusterError {
   return new ClusterError(
     'not_serializable',
     'A queue cannot keep an object that ends with its node, session or owner; pass the value itself, or a reference to it in a store that lasts (openStore).',

@@ -1,4 +1,5 @@
-// Reads columns exactly, and refuses those that the service would compare in another way than the database.
+// Checks the columns of a shard's query: formats times exactly, and rejects types and collations that the service would
+// compare differently from the database.
 import { badOptions, shown } from '@muster/base';
 import type { Column, Connection, Driver } from './driver.ts';
 import { identifier, sql, type Sql, subquery } from './statement.ts';
@@ -36,7 +37,10 @@ export function columnOf(columns: readonly Column[], name: string, need: 'equali
 const samples = ['01', '1', '10', '2', 'A', 'B', 'a', 'a ', 'a-', 'e', 'e\u0301', 'z', '\u00e9', '\uff5a', '\u{1f600}'];
 const sampleRows = sql.raw(samples.map((text) => `UNION ALL SELECT '${text}'`).join(' '));
 
-/** Lets the database sort samples by the column's collation, which reads no row. Returns what that has in common with code points. */
+/**
+ * Probes a column's collation by sorting samples, which reads no row. Returns whether it agrees with code points in
+ * order, only in equality, or in nothing.
+ */
 export async function likenessOf(
   connection: Connection,
   query: Sql,

@@ -1,3 +1,4 @@
+// The connection pool of `muster/sql`: gives each job a transaction on its shard's database.
 import { AsyncResource } from 'node:async_hooks';
 import { badOptions, ClusterError, pause, retry, systemClock, whenAborted } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
@@ -13,7 +14,7 @@ export interface Transaction extends AsyncDisposable {
   commit(): Promise<void>;
 }
 
-/** Only databases in files ask for `dataDir`, which creates it. */
+/** Describes the replica on which a job runs. `dataDir` is lazy, since reading it creates the directory. */
 export function replicaOf(ctx: JobContext): Replica {
   if (ctx.shard !== undefined)
     return {

@@ -1,3 +1,5 @@
+// `Database`, the main object of `muster/sql`: `select`, `groups` and `write` turn SQL into jobs that run on each
+// shard's database.
 import { aFunction, anObject, anything, aSwitch, badOptions, checkOptions, oneOf, type Rule } from '@muster/base';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import { job, type Job, type JobContext, partials } from '@muster/worker/jobs';

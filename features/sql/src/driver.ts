@@ -1,3 +1,4 @@
+// `Driver` and `Connection`: the interfaces that SQLite, PostgreSQL and DuckDB implement for `muster/sql`.
 import type { JobContext } from '@muster/worker/jobs';
 import type { Sql } from './statement.ts';
 
@@ -15,7 +16,10 @@ export type Row = Record<string, unknown>;
 
 export interface Column {
   readonly name: string;
-  /** How its values compare. `plain` ones compare as in JavaScript, `text` has a collation, and only the database can compare `opaque` ones. It alone can sort a `label` of an enum. */
+  /**
+   * How its values compare. `plain` values compare as in JavaScript, and `text` has a collation. Only the database can
+   * sort a `label` of an enum, or compare `opaque` values.
+   */
   readonly kind: 'decimal' | 'plain' | 'text' | 'label' | 'opaque';
   /** Names how its values arrive. Types with the same form give equal values for equal contents. Undefined: that depends on the value. */
   readonly form?: string | undefined;

@@ -1,3 +1,4 @@
+// Caches what a DuckDB connection has found out about the columns of a query.
 import { ClusterError } from '@muster/base';
 import type { Column } from './driver.ts';
 import type { Sql } from './statement.ts';
@@ -43,7 +44,10 @@ export class ColumnCheckCache {
     this.#unconfirmed.length = 0;
   }
 
-  /** A transaction that was refused before its rows leaves nothing that could refuse the next. */
+  /**
+   * Clears the cache if it is too large, or if the transaction left answers unconfirmed, since they could wrongly fail
+   * the next one.
+   */
   endTransaction(): void {
     if (this.#unconfirmed.splice(0).length === 0 && this.#length <= maxLength) return;
     this.#answers.clear();

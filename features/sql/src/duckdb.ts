@@ -45,11 +45,12 @@ export function duckdb(options: DuckDbOptions = {}): Database {
     ...files,
     dialect: 'duckdb',
     settings: options.settings,
-    // File locks belong to a process, so each writer needs its own. A statement holds one of the four threads of its process, so each reader does too.
+    // File locks belong to a process, so each writer needs its own process. So does each reader, since a statement
+    // holds one of the four threads of its process.
     isolation: { read: 'exclusive', write: 'exclusive' },
     nulls: { asc: 'last', desc: 'last' },
     binary: '"binary"',
-    // It has no limit, but needs much memory for each.
+    // DuckDB has no limit, but needs much memory for each value.
     maxValues: 300_000,
     tables: sql`SELECT schema_name AS schema, table_name AS name FROM duckdb_tables() WHERE database_name = current_database()`,
     isBusy: (error) => /Could not set lock|\.lock\b/.test(messageOf(error)),

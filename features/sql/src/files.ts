@@ -31,7 +31,7 @@ export function inFiles(
       const path = nameOf(replica);
       await mkdir(dirname(path), { recursive: true });
       await clone(dump, `${path}.new`);
-      // An older node sends none.
+      // An older node sends no rights.
       if (about) await setRights(`${path}.new`, about as Rights);
       await publish(path);
     },
@@ -46,7 +46,9 @@ export function inFiles(
   };
 }
 
-/** An id of -1 stands for that of the node's own process, which may differ between machines. */
+/**
+ * A file's mode and owner. An id of -1 stands for that of the node's own process, which may differ between machines.
+ */
 interface Rights {
   readonly mode: number;
   readonly uid: number;

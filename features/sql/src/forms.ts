@@ -6,7 +6,7 @@ import { codeOf, type Sql } from './statement.ts';
 const unmergeable =
   'avg|mean|median|mode|mad|stddev\\w*|variance|var_pop|var_samp|corr|covar_\\w+|regr_\\w+|(?:approx_|reservoir_)?quantile\\w*|percentile\\w*|approx_count_distinct';
 
-/** With its name in the error. Undefined: the function that was found. */
+/** A pattern, and its name in the error. Without a name, the error shows the function that matched. */
 type Form = readonly [RegExp, string?];
 
 const forms: readonly Form[] = [
@@ -25,7 +25,10 @@ const forms: readonly Form[] = [
 const aggregates =
   'count|count_?if|sum|total|product|list|every|any_value|arg_?(?:min|max)|(?:min|max)_by|(?:bool|bit)_(?:and|or|xor)|\\w+_agg|group_concat|json_group_\\w+';
 
-/** Only `groups` combines them. With two arguments, min and max of SQLite are no aggregates. */
+/**
+ * Patterns of grouping, which only `groups` combines across shards. With two arguments, SQLite's min and max are not
+ * aggregates.
+ */
 const groupings: readonly Form[] = [
   [/\bgroup\s+by\b/, 'GROUP BY'],
   [new RegExp(`\\b(?:${aggregates})(?=\\s*\\()`)],

@@ -23,7 +23,10 @@ export interface SqlGrouping<Of extends Measures> {
   readonly by?: readonly string[] | undefined;
   /** How to combine the column of each name; counts need `sum`. A measure of `muster/reduce` gets the query's rows instead. */
   readonly of: Of;
-  /** States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries warn over several shards. */
+  /**
+   * States that the SQL is meant for each shard alone. Default: HAVING, DISTINCT, avg, LIMIT, windows and subqueries
+   * are refused over several shards.
+   */
   readonly perShard?: boolean;
 }
 

@@ -1,4 +1,5 @@
-// For shards that are databases. `database.ts` makes the jobs, and `driver.ts` says what each kind of database provides.
+// The public API of `muster/sql`, for shards that are databases or files. `database.ts` makes jobs that run SQL on each
+// shard, and `tables` runs one statement over all shards.
 export type { Database } from './database.ts';
 export type { Replica } from './driver.ts';
 export { duckdb } from './duckdb.ts';

@@ -33,7 +33,7 @@ export class Insert {
     return end % width === 0 && tail.startsWith(close) && isTail ? new Insert(statement, width, end) : undefined;
   }
 
-  /** Statements of at most so many values each. */
+  /** Yields statements of at most `maxValues` values each. */
   *pieces(maxValues: number): Generator<Sql, void> {
     const { values } = this.#statement;
     const ofTail = values.slice(this.#end);

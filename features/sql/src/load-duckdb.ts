@@ -18,14 +18,19 @@ export function settingsForWriting(api: Pick<typeof Api, 'version'>): Readonly<R
   return { ...freesSoon, ...(api.version().startsWith('v2.0.') && synchronous) };
 }
 
-/** No file with public types may export this, since they would then need the optional package. */
+/**
+ * Loads `@duckdb/node-api`. No file with public types may export this, since they would then need the optional package.
+ */
 export async function load(): Promise<typeof Api> {
   const api = required() ?? (await importPeer('duckdb adapter', '@duckdb/node-api', () => import('@duckdb/node-api')));
   if (!/^v[01]\./.test(api.version())) return api;
   throw badOptions(`The duckdb adapter needs @duckdb/node-api 2; got DuckDB ${api.version()}.`);
 }
 
-/** An import takes twice as long, since Node first searches the package's files for their exports. But only that works in every bundle. */
+/**
+ * Loads the package with `require`, which is twice as fast as `import`: Node need not scan it for exports. Returns
+ * undefined if that fails, as it does in some bundles.
+ */
 function required(): typeof Api | undefined {
   try {
     return { ...(createRequire(import.meta.url)('@duckdb/node-api') as typeof Api) };

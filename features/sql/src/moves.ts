@@ -110,7 +110,7 @@ async function digestOf(file: string): Promise<string> {
   return hash.digest('hex');
 }
 
-/** A large database takes longer than a job may be silent. */
+/** Pings until `work` ends, since a large database takes longer than a job may be silent. */
 function pinging<T>(ctx: JobContext, work: Promise<T>): Promise<T> {
   const timer = setInterval(() => ctx.ping(), 1_000);
   return work.finally(() => clearInterval(timer));

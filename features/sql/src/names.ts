@@ -1,3 +1,4 @@
+// Keeps a shard id with `..` from leading a database's path or URL to another database.
 import { badOptions, shown } from '@muster/base';
 import type { Replica } from './driver.ts';
 

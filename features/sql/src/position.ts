@@ -29,7 +29,9 @@ export async function boundsOf(connection: Connection, keys: readonly Key[], row
   return bounds;
 }
 
-/** As the drivers give them. A job of the user's own may have turned its rows into any other form. */
+/**
+ * Whether this is a time in the drivers' format. A job of the user's own may have turned its rows into any other form.
+ */
 const isTime = (value: unknown): value is string =>
   typeof value === 'string' && /^\d{4}-\d\d-\d\d(?:T[\d:]{8}\.\d{6,9}Z?)?$/.test(value);
 

@@ -29,7 +29,7 @@ define({ date: 1082 }, 'plain', isoTime);
 define({ timestamp: 1114 }, 'plain', isoTime, 'timestamp');
 define({ timestamptz: 1184 }, 'plain', isoTime, 'timestamptz');
 
-/** The ids below it belong to built-in types, none of which is an enum. */
+/** Lower type ids belong to built-in types, none of which is an enum. */
 const firstOwnType = 16_384;
 
 const readerOf = ({ dataTypeID }: FieldDef): Reader => readers.get(dataTypeID) ?? ['opaque', String];

@@ -1,3 +1,5 @@
+// The driver for shards in PostgreSQL databases. It names and creates the database of each replica, limits the
+// connections of all executors, and moves a replica with `pg_dump` and `pg_restore`.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { aText, anything, badOptions, checkOptions, messageOf, pause, shown, systemClock } from '@muster/base';

@@ -1,3 +1,4 @@
+// The driver for shards in SQLite files.
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { importPeer } from '@muster/backends';

@@ -1,3 +1,4 @@
+// The `sql` template tag, which keeps a statement's text apart from its bound values, and helpers for such statements.
 import { badOptions, hasLoneSurrogate, isObject, shown } from '@muster/base';
 
 /** A statement or a part of one. It is a class, so that no argument of a caller can pass for SQL. */

@@ -1,3 +1,4 @@
+// Validates and copies the arguments and options that users pass to producers and consumers of event streams.
 import { types } from 'node:util';
 import { aText, badOptions, ClusterError, isObject, shown, unknownText, type Rule } from '@muster/base';
 

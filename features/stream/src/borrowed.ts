@@ -1,12 +1,14 @@
+// Protects an event's `ref` that is sent on in another event. Its object is deleted with the first event, so consumers
+// register each such reference (`lent`), and producers send a copy of the object instead (`Borrowed`).
 import { ClusterError } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
 import { findStore, storeCodec, storeNameOf, type ObjectRef, type Store } from '@muster/store';
 import { warn } from './warning.ts';
 
-/** The reference to the value of an event. Its object goes with that event, whoever else has got the reference. */
+/** A reference to the value of an event. Its object is deleted with that event, even if others hold the reference. */
 interface Loan<T = unknown> {
   readonly ref: ObjectRef<T>;
-  /** That of its consumer. */
+  /** The store of the consumer that received it. */
   readonly store: Store | undefined;
   /** Otherwise the event was broadcast, and its object goes after a lease. */
   readonly isStored: boolean;
@@ -47,7 +49,10 @@ export class Borrowed {
   #met: Map<string, Loan> | undefined;
   #hasWarned = false;
 
-  /** From one broadcast to the next, a value keeps its lease. */
+  /**
+   * A producer that is not durable copies only the objects of stored events: from one broadcast to the next, a value
+   * keeps its lease.
+   */
   constructor(refs: RefHook, isDurable: boolean) {
     this.#refs = refs;
     const encode: RefHook['encode'] = (value) => {
@@ -59,14 +64,14 @@ export class Borrowed {
     this.hook = { ...refs, encode };
   }
 
-  /** Those that the hook has met since the last call. */
+  /** Returns the borrowed references that the hook has met since the last call. */
   take(): readonly Loan[] | undefined {
     const met = this.#met;
     this.#met = undefined;
     return met && [...met.values()];
   }
 
-  /** Copies the objects. @returns what puts the keys of the copies into encoded values */
+  /** Copies the objects. Returns a function that puts the keys of the copies into an encoded value. */
   async copy(met: readonly Loan[], signal: AbortSignal): Promise<(encoded: Uint8Array) => Uint8Array> {
     if (!this.#hasWarned)
       warn(
@@ -80,7 +85,7 @@ export class Borrowed {
   }
 }
 
-/** In the store of the original, so that whoever could read that can read the copy. @returns its key */
+/** Copies an object within its store, so that the same readers can read the copy. Returns the copy's key. */
 async function copyOf({ ref, store }: Loan, signal: AbortSignal): Promise<string> {
   const value = await ref.get({ signal });
   const home = await homeOf(ref.key, store);

@@ -1,3 +1,5 @@
+// The code that all brokers of event streams share: heartbeats of producers, limits of retention, the interface for
+// `muster topics`, and common errors.
 import { ClusterError, messageOf, within, type Clock, type Timer } from '@muster/base';
 import type { DurablePublisher, OpenOptions, Subscriber, TopicSettings } from './events.ts';
 import { isRetryable } from './pause.ts';
@@ -6,11 +8,13 @@ import { isRetryable } from './pause.ts';
 export const producerTimes = {
   /** The time between two heartbeats of a producer. */
   beat: 8_000,
-  /** The same while the broker is away. */
+  /** The time between two heartbeats while the broker is unreachable. */
   hurry: 500,
-  /** The silence after which a later producer succeeds it. */
+  /** The silence after which a producer counts as dead, and a later one succeeds it. */
   life: 30_000,
-  /** For which the broker must have worked at the end of that silence. After an outage, all producers look dead at first. */
+  /**
+   * How long the broker must have worked at the end of that silence. After an outage, all producers look dead at first.
+   */
   grace: 5_000,
   /**
    * The maximum gap between two polls of consumers. Above it, the broker may have been unavailable, and the grace period
@@ -19,7 +23,7 @@ export const producerTimes = {
   gap: 10_000,
 } as const;
 
-/** Sends the signs of life of a producer until it is cancelled. `refused` hears the errors that do not pass. */
+/** Sends a producer's heartbeats until it is cancelled. `refused` is called with errors that are not retryable. */
 export function signsOfLife(clock: Clock, send: () => Promise<void>, refused?: (error: unknown) => void): Timer {
   let timer: Timer | undefined;
   const plan = (ms: number): void => {

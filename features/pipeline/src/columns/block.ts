@@ -24,9 +24,9 @@ export interface Block extends Omit<BlockFacts, 'bytes'> {
   readonly bytes: Uint8Array;
 }
 
-/** Columns that are smaller than this share a block, since each object of a store has its price. */
+/** Columns of fewer bytes share a block, since a store has a fixed cost per object. */
 const smallColumn = 64 * 1024;
-/** More runs of rows are not searched one by one. */
+/** A block with more runs of rows than this gets an index instead of a linear search. */
 const fewRuns = 16;
 const aligned = (length: number): number => Math.ceil(length / 8) * 8;
 
@@ -37,7 +37,7 @@ export interface BlockOptions {
   readonly blockBytes: number;
 }
 
-/** Encodes columns as blocks. Their rows are written into them by `giveRows`, since a put gets them later. */
+/** Encodes columns as blocks. `giveRows` adds the row numbers later, when the catalog has assigned them. */
 export function blocksOf(columns: Columns, { forms, count, blockBytes }: BlockOptions): Block[] {
   const small: ColumnForm[] = [];
   const blocks: Block[] = [];
@@ -90,7 +90,7 @@ function blockOf(columns: Columns, forms: readonly ColumnForm[], start: number, 
   return { columns: forms.map(({ name }) => name), start, count: end - start, bytes };
 }
 
-/** Says in a block which rows it has. Returns the block's bytes. */
+/** Writes the row numbers into a block's header. Returns the block's bytes. */
 export function giveRows({ bytes }: Block, rows: Runs): Uint8Array {
   if (rows.length === 2) {
     new DataView(bytes.buffer, bytes.byteOffset).setFloat64(8, rows[0] as number, true);
@@ -157,7 +157,7 @@ function headerOf(text: Buffer): Header | undefined {
   }
 }
 
-/** `bodyBytes`: the bytes behind the header. */
+/** Validates a header. `bodyBytes` is the number of bytes after it. */
 function isSound({ count, rows, columns }: Header, bodyBytes: number): boolean {
   const isSize = (size: number): boolean => isInteger(size);
   const fits = ({ name, at, bytes }: Header['columns'][number]): boolean =>

@@ -144,7 +144,7 @@ export function interner(): (cell: unknown) => unknown {
   };
 }
 
-/** The cells at some places. */
+/** Returns the cells at these indexes. */
 export function pick(column: Column, places: readonly number[]): Column {
   const cells = places.map((at) => column[at]);
   return withType(isArray(column) ? constructorOf(nameOf(column)).from(cells as number[]) : cells, typeOf(column));
@@ -240,7 +240,7 @@ export interface ColumnBuilder {
 const constructorOf = (type: string): typeof Float64Array =>
   arrays[type.replace('[]', '') as ArrayName] as typeof Float64Array;
 
-/** Begins a column for cells of a type. `elements`: those of all cells together. */
+/** Allocates a column for `count` cells of a type. `elements` is the total length of all cells. */
 export function builderFor({ type }: ColumnForm, count: number, elements: number): ColumnBuilder {
   if (type === 'string' || type === 'value')
     return { column: Array.from({ length: count }), memory: undefined, used: 0 };

@@ -4,7 +4,7 @@ import type { ReadBlock } from './block.ts';
 import { builderFor, fitted, withNulls, type Column } from './column.ts';
 import { sharedType, withForm, withType } from './source-type.ts';
 
-/** Copies the cells of rows from their blocks into a column of the caller's own. */
+/** Assembles one column for a reader: copies the cells of `rows` out of the blocks in `found`. */
 export function gathered(places: ColumnPlaces, rows: readonly number[], found: ReadonlyMap<number, ReadBlock>): Column {
   const picks: { readonly at: number; readonly count: number; readonly block: ReadBlock }[] = [];
   let start = 0;
@@ -35,7 +35,7 @@ export function gathered(places: ColumnPlaces, rows: readonly number[], found: R
     const { cells } = columnIn(block);
     for (let n = at; n < at + count; n += 1) cells.copy(cellOf(block, rows[n] as number), builder, n);
   }
-  // The nulls of a block may be in other rows.
+  // The block's nulls may all be in rows that were not requested. Then the column gets its numeric type back.
   const column = (hasNulls ? fitted(places, builder.column)?.column : undefined) ?? builder.column;
   const texts = new Set((rows.length === 0 ? [places] : forms).flatMap((form) => form.arrow ?? []));
   return withType(withForm(column, places), sharedType([...texts]));

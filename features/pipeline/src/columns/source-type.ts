@@ -1,3 +1,4 @@
+// Remembers the Arrow type and the catalog type of a column, which a plain array of cells does not show.
 import { isDeepStrictEqual } from 'node:util';
 import type { ColumnForm } from '../catalog/ops.ts';
 
@@ -11,7 +12,9 @@ export function withType<Cells extends object>(column: Cells, type: string | und
   return column;
 }
 
-/** The forms that columns which were read have in their catalog. Some rows alone do not show them, as with nulls. */
+/**
+ * The catalog's form of each column that was read. A subset of the cells may not show it, for example if all are null.
+ */
 const forms = new WeakMap<object, ColumnForm>();
 
 export const catalogFormOf = (column: object): ColumnForm | undefined => forms.get(column);
@@ -28,7 +31,9 @@ const nullTypeId = 1;
 const isTyped = (text: string): boolean =>
   (JSON.parse(text) as { type: { typeId: number } }).type.typeId !== nullTypeId;
 
-/** A type without what differs between tables that have it: what may be null, metadata, and how its JSON is written. */
+/**
+ * Parses a type, and drops what may differ between tables of the same type: nullability, metadata and JSON formatting.
+ */
 function plainOf(text: string): unknown {
   return JSON.parse(text, (key, value: unknown) =>
     value === null || key === 'nullable' || key === 'metadata' ? undefined : value,

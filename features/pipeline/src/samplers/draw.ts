@@ -1,3 +1,5 @@
+// Claims rows through a sampler: reads the ready rows from the catalog, lets the sampler choose, and takes the chosen
+// rows.
 import type { Claimed, Op, ResultOf } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf } from '../catalog/runs.ts';
 import { copyOf, formFor, type Column } from '../columns/column.ts';
@@ -24,7 +26,7 @@ export interface DrawOptions extends WaitBounds {
 /** Rows that a sampler gets to see at first. If it finds nothing among them, it gets more. */
 const defaultReady = 10_000;
 
-/** The first rows, for ranks that get the same ones. */
+/** The default sampler: chooses the oldest rows, and gives every rank the same ones. */
 export const inOrder: Sampler = {
   choose: ({ rows }, { count }) => (rows.length < count ? undefined : { shares: [[...rows.keys()].slice(0, count)] }),
 };
@@ -79,7 +81,7 @@ export async function draw(
       const none = { partition, task, version, shares: [[]], ranks: 1, rank: 0, state: drawn.state, lease };
       const taken = await ask({ op: 'take', ...none });
       if (taken === 'changed') continue;
-      return fetch(taken); // The others have to wait until it has caught up.
+      return fetch(taken); // The other ranks must wait until this rank has caught up.
     }
     const rows = [...eachOf(drawn.rows)];
     const names = sampler.columns ?? [];
@@ -94,7 +96,7 @@ export async function draw(
     const chooser = drawn.isOver && !hasMore ? chooseLast : chooseNext;
     let wanted = { count, ranks, state: drawn.state };
     let choice = rows.length === 0 ? undefined : chooser(sampler, ready, wanted);
-    // Its state may say that it has had the rows that were reset.
+    // After a reset, the sampler's state may exclude the rows that came back. Try again without the state.
     const isAnew = choice === undefined && drawn.isStateOld === true && rows.length > 0 && !hasMore;
     if (isAnew) choice = chooser(sampler, ready, (wanted = { ...wanted, state: undefined }));
     if (choice === undefined && hasMore) {

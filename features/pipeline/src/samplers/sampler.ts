@@ -1,3 +1,5 @@
+// The `Sampler` interface, through which users choose the rows of a claim, and the functions that run a sampler under a
+// time limit and validate its choice.
 import { isDeepStrictEqual } from 'node:util';
 import { createContext, Script, type Context } from 'node:vm';
 import { shown } from '@muster/base';
@@ -71,7 +73,7 @@ function choose<State>(sampler: Sampler<State>, ready: ReadyRows, wanted: Wanted
       'bad_request',
       `a sampler returns { shares: [places] } or undefined, at once; got ${shown(choice)}`,
     );
-  // Nobody would come for these rows.
+  // No rank would claim the extra shares.
   if (hasRows({ shares: choice.shares.slice(wanted.ranks) }))
     throw new BatchError('bad_request', `the sampler has made ${shares.length} shares, and ranks is ${wanted.ranks}`);
   // A choice that changes nothing would be made again and again.
@@ -80,7 +82,7 @@ function choose<State>(sampler: Sampler<State>, ready: ReadyRows, wanted: Wanted
     : undefined;
 }
 
-/** A typed array may have no room for the numbers of its rows. */
+/** Converts a share to a plain array, since row numbers may overflow a typed array. */
 const listOf = (share: readonly number[]): readonly number[] => (isArray(share) ? Array.from(share) : share);
 
 function timed<T>(work: () => T): T {
@@ -91,7 +93,7 @@ function timed<T>(work: () => T): T {
       return script.runInContext(context, { timeout: maxChoiceMs }) as T;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
-      // The first time, the process may only have stood still.
+      // The first timeout may come from a pause of the whole process, so try once more.
       if (isLast)
         throw new BatchError('bad_request', `the sampler took longer than ${maxChoiceMs} ms`, { cause: error });
     } finally {
@@ -99,7 +101,7 @@ function timed<T>(work: () => T): T {
     }
 }
 
-/** For a row that has its last attempt, so that it takes few good ones with it: asks for more and more. */
+/** Returns the smallest possible choice. Used when a row has its last attempt, so that few good rows fail with it. */
 export function chooseFewest<State>(
   sampler: Sampler<State>,
   ready: ReadyRows,
@@ -112,7 +114,7 @@ export function chooseFewest<State>(
       const choice = choose(sampler, ready, { ...wanted, count, state });
       if (hasRows(choice)) return choice;
     } catch {
-      // It has chosen for the whole count, so this one is too small for it.
+      // The sampler worked for the full count, so this count is too small for it.
     }
   return undefined;
 }
@@ -133,7 +135,7 @@ function chooseRows<State>(
   return undefined;
 }
 
-/** While more rows may come. Empty choices that never lead to rows would follow each other without end. */
+/** Chooses while more rows may come. Rejects an empty choice that never leads to rows, which would repeat for ever. */
 export function chooseNext<State>(
   sampler: Sampler<State>,
   ready: ReadyRows,
@@ -144,7 +146,7 @@ export function chooseNext<State>(
   return chooseRows(sampler, ready, { ...wanted, state: choice.state }) && choice;
 }
 
-/** For the last rows of a task. Passes over empty choices, and then asks for fewer and fewer. */
+/** Chooses the last rows of a task. Skips empty choices, and then tries ever smaller counts. */
 export function chooseLast<State>(
   sampler: Sampler<State>,
   ready: ReadyRows,

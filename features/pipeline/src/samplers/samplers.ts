@@ -1,3 +1,4 @@
+// The built-in samplers: `groupsOf` claims whole groups of rows, and `balanced` spreads rows evenly over ranks.
 import { types } from 'node:util';
 import { aText, isInteger, shown } from '@muster/base';
 import { interner, packedText } from '../columns/column.ts';
@@ -5,7 +6,7 @@ import { BatchError } from '../errors.ts';
 import { checkCall } from '../options.ts';
 import { builtIn, type Sampler } from './sampler.ts';
 
-/** A cell without what differs between sources of one value: the order of keys, and undefined for null. */
+/** Normalizes a cell, so that equal values compare equal: sorts keys, and turns undefined into null. */
 function canonical(cell: unknown): unknown {
   if (typeof cell !== 'object' || cell === null) return cell ?? null;
   if (Array.isArray(cell)) return cell.map(canonical);
@@ -22,7 +23,7 @@ const orderOf = (key: unknown): string => (typeof key === 'object' ? packedText(
 const byKeys = <Key>(entries: [Key, unknown][]): [Key, unknown][] =>
   entries.toSorted(([a], [b]) => (orderOf(a) < orderOf(b) ? -1 : 1)).map(([key, value]) => [key, canonical(value)]);
 
-/** The places of rows by what a column says, in the order in which groups appear. */
+/** Groups the indexes of rows by the value of a column, in order of first appearance. */
 function grouped(by: ArrayLike<unknown>): Map<unknown, number[]> {
   const groups = new Map<unknown, number[]>();
   const same = interner();

@@ -1,7 +1,8 @@
+// `BlockStore`, the interface that every storage of a pipeline implements, and the types of its calls.
 import { systemEntropy } from '@muster/base';
 import type { CallOptions, Reply } from '@muster/store';
 
-/** A beginning for names that no other catalog or checkpoint has. */
+/** Returns a random prefix for object names, unique to one catalog or checkpoint. */
 export const newPrefix = (): string => Buffer.from(systemEntropy.bytes(9)).toString('base64url').replaceAll('_', '-');
 
 export interface NamedBlock {
@@ -24,7 +25,7 @@ export interface Settling {
   readonly isCurrent?: () => Promise<boolean>;
   /** The most copies that any client has asked for. */
   readonly copies?: number | undefined;
-  /** Hears the place in the list of each block that no unit has. */
+  /** Called with the index of each block that no unit has. */
   readonly lacks?: (at: number) => void;
 }
 

@@ -1,13 +1,15 @@
+// Tracks the rows whose cells a client knows to be removed or replaced, so that it does not read stale cells from a
+// block.
 import { eachOf, type Runs } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
 import type { BatchMeta } from '../meta.ts';
 
-/** Columns and partitions that are remembered one by one. Changes of older ones count for all. */
+/** How many columns and partitions are tracked separately. The changes of older ones are merged, and apply to all. */
 const kept = 1_000;
 
 type Span = readonly [first: number, end: number];
 
-/** Default: all. */
+/** Returns the smallest range that covers these rows. Without `runs`, it covers all rows. */
 function spanOf(runs: Runs | undefined): Span {
   if (runs === undefined) return [0, Infinity];
   let [first, end] = [Infinity, 0];
@@ -77,20 +79,23 @@ interface Change {
  */
 export class ChangedRows {
   readonly #rows: ChangesByKey = new ChangesByKey();
-  /** Of the partitions that it has emptied. */
+  /** The removed blocks of the partitions that this client has emptied. */
   readonly #blocks: ChangesByKey = new ChangesByKey();
   readonly #watches: Set<(change: Change) => void> = new Set();
-  /** How many changes there were when each of these was asked for. */
+  /** The value of `#count` when each meta was requested. */
   readonly #asked: WeakMap<BatchMeta, number> = new WeakMap();
   #count = 0;
 
-  /** Call it before the catalog is asked, and its result with the answer. The changes so far do not touch that. */
+  /**
+   * Call this before asking the catalog, and pass the answer to the returned function. Earlier changes then do not mark
+   * that meta as stale.
+   */
   asking(): (meta: BatchMeta) => BatchMeta {
     const count = this.#count;
     return (meta) => (this.#asked.set(meta, count), meta);
   }
 
-  /** Knows the changes to these cells from now on, row by row. */
+  /** Tracks changes to these cells from now on, row by row. */
   watch(meta: BatchMeta): Watch {
     const [span, changed] = [spanOf(meta.rows), new Set<number>()];
     let own: ReadonlySet<number> | undefined;

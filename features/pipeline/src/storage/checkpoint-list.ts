@@ -13,7 +13,10 @@ import {
   type Manifest,
 } from './manifest.ts';
 
-/** Storages cannot list, so one object has the names of all checkpoints. Its own is too long to be one of them. */
+/**
+ * Storages cannot list objects, so this object holds the names of all checkpoints. Its name is too long for a
+ * checkpoint.
+ */
 const index = 'checkpoints'.padEnd(84, '-');
 
 /** Milliseconds for which a change holds up the next one, at most. */
@@ -42,7 +45,7 @@ export async function namesIn(storage: BlockStore): Promise<string[]> {
   return linesOf(await readObject(storage, index));
 }
 
-/** With those in the lists of all units, since the first may be an old one. */
+/** The names in the lists of all units, since the first list found may be outdated. */
 async function allNamesIn(storage: BlockStore): Promise<Set<string>> {
   return new Set([...(await namesIn(storage)), ...(await copiesIn(storage, index)).flatMap(linesOf)]);
 }
@@ -75,7 +78,10 @@ export async function keepListed(storage: BlockStore, names: readonly string[], 
   for (const name of names) await serialized(clock, () => setListed(storage, name, true));
 }
 
-/** The same as `manifestOf`, but a listed one that is damaged has no segments. Any other object may be part of something else. */
+/**
+ * Like `manifestOf`, but returns an empty manifest for a listed checkpoint that is damaged. Unlisted objects may belong
+ * to something else, so they still throw.
+ */
 export async function replaceable(storage: BlockStore, name: string): Promise<Manifest | undefined> {
   try {
     return await manifestOf(storage, name);
@@ -105,7 +111,7 @@ export async function listCheckpoints(storage: BlockStore): Promise<ListedCheckp
   return listed.sort((a, b) => a.at - b.at);
 }
 
-/** Returns whether there was one. */
+/** Removes a checkpoint. Returns whether it existed. */
 export function removeCheckpoint(storage: BlockStore, name: string, clock: Clock = systemClock): Promise<boolean> {
   return serialized(clock, () => remove(storage, name));
 }

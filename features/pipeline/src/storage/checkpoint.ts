@@ -26,7 +26,10 @@ export interface CheckpointFacts {
   readonly bytes: number;
 }
 
-/** No block is deleted during a checkpoint, unless it stands still for about so long: its process may have died. */
+/**
+ * A checkpoint blocks the deletion of blocks. This hold expires after this many ms without progress, since its process
+ * may have died.
+ */
 const holdMs = 300_000;
 const renewMs = 30_000;
 /** Bytes of a segment, about. */
@@ -94,7 +97,7 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
     const replaced = await serialized(link.clock, async () => {
       await setListed(to, name, true);
       const earlier = await replaceable(to, name);
-      // One that began later has overtaken this one.
+      // A checkpoint that began later has already been saved under this name.
       if (earlier?.born === born && (earlier.stamp ?? 0) > stamp) return undefined;
       // If only some units took the manifest, the segments of both checkpoints would have to stay.
       for (const { reply, isKeeper } of (await to.copiesOf?.(name)) ?? []) if (isKeeper) valueOf(reply);

@@ -1,8 +1,9 @@
+// Adapts a connector of the object store to `BlockStore`, so that a pipeline can keep its blocks there.
 import type { Connector, Reply } from '@muster/store';
 import { StoreError } from '@muster/store';
 import type { BlockStore } from './block-store.ts';
 
-/** Calls of one batch at the same time. */
+/** The most concurrent connector calls for one batch. */
 const width = 64;
 
 /**

@@ -1,10 +1,12 @@
+// Checks that a new client uses the same storage as its catalog's other clients. The proof is the mark: a small object
+// that the first client writes, and whose name the catalog keeps.
 import type { Mark } from '../catalog/ops.ts';
 import { eachOf } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 
-/** Blocks that are looked for where the mark is missing. */
+/** How many blocks to look for if the mark is missing. */
 const samples = 8;
 
 export interface Handshake {

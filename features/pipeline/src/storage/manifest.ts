@@ -11,7 +11,10 @@ export interface Segment {
   readonly blocks?: readonly (readonly [number: number, length: number])[];
 }
 
-/** Is written last, under the checkpoint's name. That one write replaces an earlier checkpoint of this name. */
+/**
+ * Describes a checkpoint. It is written last, under the checkpoint's name, and so replaces an earlier checkpoint
+ * atomically.
+ */
 export interface Manifest {
   readonly version: number;
   /** The prefix of the names of its segments. Version 1 has none, and uses the checkpoint's name. */
@@ -19,7 +22,7 @@ export interface Manifest {
   /** When it was taken, in milliseconds since 1970 and always after the one that it replaces, and its size. */
   readonly at?: number;
   readonly bytes?: number;
-  /** The catalog that it is of, and a number that grows with each of its states. */
+  /** The id of its catalog, and a number that grows with each state of that catalog. */
   readonly born?: string;
   readonly stamp?: number;
   readonly segments: readonly Segment[];
@@ -27,7 +30,7 @@ export interface Manifest {
 
 class DamagedManifest extends BatchError {}
 
-/** Whether `manifestOf` has failed since the object is no manifest. */
+/** Whether `manifestOf` failed because the object is not a valid manifest. */
 export const isDamage = (error: unknown): boolean =>
   error instanceof DamagedManifest ||
   (error instanceof BatchError && error.cause instanceof StoreError && error.cause.code === 'corrupt');
@@ -38,7 +41,7 @@ export async function objectsOf(storage: BlockStore, name: string): Promise<stri
   return [name, ...segments.map((_, at) => `${prefix}.${at}`)];
 }
 
-/** Every storage can have objects with these names and a number. */
+/** Valid checkpoint names. Every storage accepts them, also with a number appended. */
 const nameForm = /^[\w.-]{1,80}$/;
 
 /** Undefined: there is no object of this name. @throws BatchError `bad_request` for the name, `storage` if it is something else */

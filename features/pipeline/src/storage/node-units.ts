@@ -1,3 +1,5 @@
+// `nodeUnits`: a pipeline storage on the disks of cluster nodes. This is the client side, which sends blocks to the
+// `unit` actor of each node.
 import { untracedActor } from '@muster/actor/builtin';
 import { anything, aText, checkOptions, ClusterError, shown } from '@muster/base';
 import { isObjectRef, StoreError, type ObjectRef, type Reply } from '@muster/store';
@@ -54,7 +56,7 @@ export function nodeUnits(place: UnitPlace, nodes: readonly string[], options: N
 }
 
 function unitOf({ cluster, store }: UnitPlace, name: string, node: string): BlockStore {
-  // An actor lives once, so each node has one of its own name.
+  // An actor's key is unique in the cluster, so the key includes the node's name.
   const unit = untracedActor(cluster.actor('unit', `${name}-${node}`, { node }));
   const ask = async <T>(handler: string, args: readonly unknown[]): Promise<Reply<T>[]> => {
     const replies = (await unit.call(handler, args, { timeout })) as UnitReply<T>[];
@@ -112,7 +114,7 @@ async function received(sent: Sent | null): Promise<Uint8Array | undefined> {
   return bytes;
 }
 
-/** Blocks that fit in a message together. */
+/** Splits blocks into groups that each fit in one message. */
 function parts(blocks: readonly NamedBlock[]): NamedBlock[][] {
   const all: NamedBlock[][] = [[]];
   let bytes = 0;

@@ -1,10 +1,11 @@
+// Opens a pipeline's storage from its configuration, and lets users register further kinds of storage.
 import { anything, badOptions, checkOptions, isObject, shown } from '@muster/base';
 import { openConnector } from '@muster/store';
 import type { BlockStore } from './block-store.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
 import { connectorBlocks } from './connector-blocks.ts';
 
-/** A storage by its kind, and the options of that. Every kind of connector is one: `{ kind: 'file', directory: 'cells' }`. */
+/** The kind of a storage, and its options. Every kind of connector is valid: `{ kind: 'file', directory: 'cells' }`. */
 export interface StorageConfig {
   readonly kind: string;
   readonly [option: string]: unknown;

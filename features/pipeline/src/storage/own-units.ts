@@ -1,4 +1,5 @@
-// Keeps a storage consistent while its units change: each client gets its own view, and checkpoints stay readable.
+// Keeps a spread storage consistent while its units (the stores that share its blocks) change: each client gets its own
+// view of the units, and checkpoints stay readable.
 import type { UnitList } from '../catalog/ops.ts';
 import { BatchError, reasonOf } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';
@@ -36,14 +37,18 @@ export function withOwnUnits(store: BlockStore): BlockStore {
   };
 }
 
-/** The names of checkpoints in the lists of all units, since one that was away has an old list. A unit that is lost holds nothing up. */
+/**
+ * Returns the checkpoint names that any unit lists, since a unit that was offline has an old list. Skips units that
+ * fail.
+ */
 export async function listedIn(units: ReadonlyMap<string, BlockStore>): Promise<string[]> {
   const lists = await Promise.all([...units.values()].map((store) => namesIn(store).catch(() => [])));
   return [...new Set(lists.flat())];
 }
 
 /**
- * Checkpoints are not moved, since their readers name units by themselves. A unit that is lost holds nothing up.
+ * Checks units that are about to leave. Checkpoints are not moved, since their readers name the units themselves. Skips
+ * units that fail.
  * @throws BatchError `bad_request` if one of these units has a part of a checkpoint
  */
 export async function mustHaveNoCheckpoint(
@@ -67,7 +72,7 @@ export async function mustHaveNoCheckpoint(
 }
 
 /**
- * Removes the checkpoints from new units that were replaced while these were left out.
+ * Removes from joining units the checkpoints that were replaced while these units were out of use.
  * @throws BatchError `bad_request` if one of these units has one of another catalog under a listed name, `storage`
  */
 export async function removeReplaced(
@@ -112,7 +117,8 @@ export function whileUnitsStay(store: BlockStore, link: CatalogLink, known: () =
 }
 
 /**
- * The mark proves only the unit that has it. So where each block is on one fixed unit, each gets the list of all that were seen.
+ * Checks that each unit is the one that other clients use, since the catalog's mark proves only the unit that holds it.
+ * If units are fixed and blocks have one copy, each unit stores a list of all units seen.
  * @throws BatchError `bad_request` if a unit of that list is another place now
  */
 export async function proveUnits(store: BlockStore, mark: string, isReplacement: boolean): Promise<void> {
@@ -139,7 +145,7 @@ export async function proveUnits(store: BlockStore, mark: string, isReplacement:
           'If it has lost its data, open the storage once with `replacesLostStorage`',
       );
   if (lacking.length === 0) return;
-  // No list names a unit before that has one.
+  // Write an empty list first, so that no list names a unit that has no list.
   for (const { id, unit } of lacking) if (await write(unit, [])) known.add(id);
   await Promise.all(units.filter(({ list }) => list !== undefined).map(({ unit }) => write(unit, [...known])));
 }

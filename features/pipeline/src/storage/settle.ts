@@ -1,3 +1,5 @@
+// Implements `BatchClient.settle`: tells the catalog the new units of a spread storage, and moves each block to the
+// units that should hold it.
 import type { Joined, Mark, UnitList } from '../catalog/ops.ts';
 import { eachOf } from '../catalog/runs.ts';
 import { BatchError, reasonOf } from '../errors.ts';
@@ -61,7 +63,7 @@ export async function settle(mover: Mover, units?: readonly string[]): Promise<n
   return moveAll(mover, []);
 }
 
-/** `others`: units to which this client has written, and which the catalog may have forgotten. */
+/** Moves all blocks. `others` are units to which this client has written, and which the catalog may have forgotten. */
 export async function moveAll(mover: Mover, others: readonly string[]): Promise<number> {
   const { link, store } = mover;
   const { units = null, copies } = await mover.joined();
@@ -105,7 +107,10 @@ export async function moveAll(mover: Mover, others: readonly string[]): Promise<
   return moved;
 }
 
-/** A failure if rows need one of these blocks, and it is nowhere. Another mover or a `clear` may only have been faster. */
+/**
+ * Returns a failure if rows need one of these blocks and no unit has it. Checks again, since another mover or a `clear`
+ * may have interfered.
+ */
 async function lost(
   mover: Mover,
   blocks: readonly number[],

@@ -1,3 +1,4 @@
+// `SpreadBlocks`: a pipeline storage that spreads and replicates blocks over several other storages, its units.
 import { anObject, anything, checkOptions, ClusterError, isInteger, systemClock } from '@muster/base';
 import { rendezvous } from '@muster/rexi';
 import { StoreError, type CallOptions, type Reply } from '@muster/store';
@@ -177,7 +178,7 @@ export class SpreadBlocks implements BlockStore {
           }),
       ),
     );
-    // Those that are left out may be lost for good.
+    // Former units may be lost for good, so their failures are ignored.
     await Promise.all(
       former.map((unit) => this.#ask(unit, blocks.length, options, (store) => store.deleteMany(blocks, options))),
     );

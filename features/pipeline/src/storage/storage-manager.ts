@@ -1,3 +1,8 @@
+// Reads and writes the cells of a pipeline for one client, and keeps the storage and the catalog in step.
+//
+// A put packs columns into blocks, reserves their numbers in the catalog (`begin`), writes them, and makes them visible
+// (`publish`). A read fetches blocks through a cache, and asks the catalog again if some have moved. Blocks that no row
+// needs are deleted by `remove` and `sweep`. Checkpoints and changes of units are delegated to other files.
 import { LruCache, pause } from '@muster/base';
 import type { Begun, BlockList, Change, ColumnForm, Joined, Mark, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
@@ -35,7 +40,7 @@ export interface PutTarget extends CallBounds {
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
   readonly claim?: number | undefined;
-  /** In place of `claim`: one of which only the lease counts. */
+  /** An alternative to `claim`: the put checks only the lease of this claim. */
   readonly lentBy?: number | undefined;
   /** The task and the step of that claim. A task without a claim only says who writes these columns. */
   readonly task?: string | undefined;
@@ -99,7 +104,7 @@ export class StorageManager {
     this.#options = { ...options, blocks: withOwnUnits(options.blocks) };
     this.#cache = new LruCache(options.cacheBytes);
     this.#born = born;
-    if (units !== undefined) this.#learn(units);
+    if (units !== undefined) this.#adoptUnits(units);
   }
 
   /** Agrees with the catalog on where blocks are. @throws BatchError `bad_request` if they are in another storage */
@@ -115,11 +120,11 @@ export class StorageManager {
       counts: true,
     });
     const manager = new StorageManager(options, joined);
-    if (joined.mark !== undefined) await manager.#prove(joined.mark);
+    if (joined.mark !== undefined) await manager.#verifyStorage(joined.mark);
     return manager;
   }
 
-  async #prove(mark: Mark | null, isReplacement: boolean = this.#options.isReplacement): Promise<void> {
+  async #verifyStorage(mark: Mark | null, isReplacement: boolean = this.#options.isReplacement): Promise<void> {
     const nameOf = this.#nameOf.bind(this);
     this.#isUnproven = !(await shakeHands({ ...this.#options, mark, isReplacement, nameOf }));
     if (this.#isUnproven || !(this.#given instanceof SpreadBlocks)) return;
@@ -130,11 +135,11 @@ export class StorageManager {
   /** A storage for checkpoints. This client's own one has the units of its catalog. */
   async viewOf(storage: BlockStore): Promise<BlockStore> {
     if (storage !== this.#given) return storage;
-    if (this.#units !== undefined) this.#learn(await this.#options.link.ask({ op: 'units' }));
+    if (this.#units !== undefined) this.#adoptUnits(await this.#options.link.ask({ op: 'units' }));
     return this.#options.blocks;
   }
 
-  /** Lets `finish` wait until the result is called. */
+  /** Makes `finish` wait until the returned function is called. */
   holdFinish(): () => void {
     let end: () => void;
     const held = new Promise<void>((resolve) => (end = resolve));
@@ -148,7 +153,7 @@ export class StorageManager {
     return current(handedOut((await this.putOnce(columns, target)).meta));
   }
 
-  /** The same, and whether the rows are those of an earlier put with this token, which stay as they are. */
+  /** Like `putData`, but also says whether an earlier put with this token had already stored the rows. */
   async putOnce(columns: Columns, target: PutTarget): Promise<PutResult> {
     const packed = this.#pack(columns, target, []); // From here on, the caller may change its columns.
     const onBegun = target.onBegun ?? (target.rows === undefined ? this.holdFinish() : undefined);
@@ -202,7 +207,7 @@ export class StorageManager {
       const columns = forms.map((form) => ({ ...form, blocks: [] }));
       return { meta: { partition, rows: [], columns }, isRepeated: false };
     }
-    if (this.#isUnproven) await this.#prove(await link.ask({ op: 'marked' }));
+    if (this.#isUnproven) await this.#verifyStorage(await link.ask({ op: 'marked' }));
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
     const target = { partition, rows: existing, count, token, room, ...(token !== undefined && { isKey }) };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
@@ -243,7 +248,7 @@ export class StorageManager {
     return { meta: await this.#locate(partition, existing ?? earlier, forms), isRepeated: true };
   }
 
-  /** Stores those cells of a repeated put again that were cleared from its rows. */
+  /** For a repeated put: stores again the cells that have since been cleared from its rows. */
   async #refilled(packed: Packed, meta: BatchMeta, writer: Partial<PutTarget> | undefined): Promise<BatchMeta> {
     const { partition } = meta;
     const lacking = meta.columns.filter(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block === 0));
@@ -316,7 +321,7 @@ export class StorageManager {
         const earlier = await this.#options.link.ask({ ...call, offersAll: true });
         if (earlier !== null && 'blocks' in earlier) return { earlier: null, notes, garbage: earlier };
         if (!isUnitList(earlier)) return { earlier, notes };
-        this.#learn(earlier); // Readers look there.
+        this.#adoptUnits(earlier); // Readers look there.
       } catch (error) {
         if (error instanceof BatchError && error.code !== 'unavailable') await this.#undo(begun.put, notes);
         throw error;
@@ -354,14 +359,14 @@ export class StorageManager {
       this.#locate(meta.partition, meta.rows, meta.columns),
       this.#options.link.ask({ op: 'units' }),
     ]);
-    this.#learn(units);
+    this.#adoptUnits(units);
     const again = await this.#read(current, bounds);
     if (again !== undefined) return this.#gather(current, again);
     await this.#joined();
     throw new BatchError('storage', `blocks of "${meta.partition}" are missing`);
   }
 
-  /** The same for a `meta` that may be older than what this client knows to be removed or replaced. */
+  /** Like `getData`, but first locates the cells again if this client knows that they may have changed. */
   async getCurrent(given: BatchMeta, bounds: CallBounds): Promise<Record<string, Column>> {
     const meta = ownMeta(given);
     const isDoubtful = this.changed.touches(given);
@@ -371,7 +376,7 @@ export class StorageManager {
     );
   }
 
-  /** Those of these rows that still have these columns, and where their cells are now. */
+  /** Returns the rows that still have these columns, and where their cells are now. */
   async remaining({ partition, rows, columns }: BatchMeta): Promise<BatchMeta> {
     const current = await this.#locate(partition, rows, columns);
     const all = [...eachOf(rows)];
@@ -410,12 +415,12 @@ export class StorageManager {
     if (deleted.length === 0) return 0;
     const call = { op: 'swept', blocks: runsOf(deleted), units: version, born: this.#born } as const;
     const units = await this.#options.link.ask(call).catch((error: unknown) => {
-      // A client that knows their names since the restore deletes them later.
+      // The catalog was restored. A client that was opened after that deletes the blocks later.
       if (!(error instanceof BatchError && error.code === 'closed')) throw error;
     });
     if (units === undefined) return 0;
     if (units === null) return deleted.length;
-    this.#learn(units);
+    this.#adoptUnits(units);
     return this.remove(garbage, bounds);
   }
 
@@ -439,10 +444,10 @@ export class StorageManager {
       store: this.#options.blocks,
       opened: this.#given instanceof SpreadBlocks ? this.#given.opened : new Map(),
       known: () => this.#units,
-      learn: (units) => this.#learn(units),
+      learn: (units) => this.#adoptUnits(units),
       joined: () => this.#joined(),
       nameOf: (block, notes) => this.#nameOf(block, notes),
-      renewMark: (mark) => this.#prove(mark, true),
+      renewMark: (mark) => this.#verifyStorage(mark, true),
     };
   }
 
@@ -459,12 +464,12 @@ export class StorageManager {
     if (version === undefined) return false;
     const units = await this.#options.link.ask({ op: 'units' }, bounds).catch(() => null);
     if (units === null || units.version <= version) return false;
-    this.#learn(units);
+    this.#adoptUnits(units);
     return true;
   }
 
-  /** Others have changed the units. */
-  #learn(units: UnitList | null): void {
+  /** Adopts the catalog's list of units. */
+  #adoptUnits(units: UnitList | null): void {
     if (units === null || this.#options.blocks.units === undefined) return;
     this.#options.blocks.spreadOver?.(units.names, units.former);
     this.#units = units;
@@ -480,10 +485,10 @@ export class StorageManager {
     const getMany: BlockStore['getMany'] = async (names) => {
       const replies = await read(names);
       if (replies.every((reply) => reply.ok && reply.value !== undefined)) return replies;
-      this.#learn((await this.#joined()).units ?? null); // They may have been moved.
+      this.#adoptUnits((await this.#joined()).units ?? null); // They may have been moved.
       return read(names);
     };
-    if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
+    if (this.#units !== undefined) this.#adoptUnits(await link.ask({ op: 'units' }));
     const nameOf = this.#nameOf.bind(this);
     const target = to === blocks && this.#units !== undefined ? whileUnitsStay(to, link, () => this.#units) : to;
     const writing = writeCheckpoint({ link, from: { getMany }, to: target, name, nameOf });
@@ -494,7 +499,7 @@ export class StorageManager {
   /** Reads a checkpoint into a catalog without rows. @throws BatchError `storage` if it is damaged */
   async restore(from: BlockStore, name: string): Promise<CheckpointFacts> {
     const { link, blocks } = this.#options;
-    if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
+    if (this.#units !== undefined) this.#adoptUnits(await link.ask({ op: 'units' }));
     const before = this.#units;
     const { born, ...facts } = await readCheckpoint({ link, from, to: blocks, name });
     this.#born = born;
@@ -581,7 +586,7 @@ export class StorageManager {
     });
   }
 
-  /** Undefined: some are missing. */
+  /** Reads the blocks of a meta, through the cache. Returns undefined if a block is missing. */
   async #read(meta: BatchMeta, bounds: CallBounds): Promise<Map<number, ReadBlock> | undefined> {
     const wanted = new Set(meta.columns.flatMap(({ blocks }) => blocks.filter((_, at) => at % 2 === 0)));
     if (wanted.has(0)) throw new BatchError('gone', `some rows of "${meta.partition}" lack a column`);

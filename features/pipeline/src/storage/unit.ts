@@ -1,3 +1,4 @@
+// The `unit` actor, which keeps a pipeline's blocks on the disk of its node. `nodeUnits` is its client.
 import { join } from 'node:path';
 import { systemClock } from '@muster/base';
 import { isObjectRef, openConnector, type ObjectRef } from '@muster/store';
@@ -28,7 +29,7 @@ const pieceMs = 60_000;
 /** The pieces that each unit has, by the names of their blocks and then by where they begin. */
 const pieces = new WeakMap<BlockStore, Map<string, Map<number, Uint8Array>>>();
 
-/** @throws Error if pieces are missing */
+/** Prepends the pieces that were sent earlier to the last part of a block. @throws Error if pieces are missing */
 function joined(store: BlockStore, { name, from = 0 }: SentBlock, last: Uint8Array): Uint8Array {
   if (from === 0) return last;
   const own = [...(pieces.get(store)?.get(name) ?? [])].sort(([a], [b]) => a - b).map(([, bytes]) => bytes);

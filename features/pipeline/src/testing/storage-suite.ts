@@ -1,3 +1,4 @@
+// The conformance tests that every storage of a pipeline must pass.
 import { refuseUnknown } from '@muster/base';
 import assert from 'node:assert/strict';
 import type { Reply } from '@muster/store';

@@ -1,3 +1,5 @@
+// Sets up one lifetime of a queue's actor: wires `QueueOwner` to its surroundings, and logs failed jobs and jobs that
+// no node has.
 import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base';
 import { temporaryMark } from '@muster/rexi';
 import { existsSync } from 'node:fs';
@@ -52,7 +54,10 @@ const sweepMs = 1_000;
 const orphansMs = 5_000;
 const warnMs = 60_000;
 const maxReasonLength = 1_000;
-/** More than a queue can start, so the clock stays ahead of its fences. They are safe integers for a thousand years. */
+/**
+ * Exceeds the jobs that a queue can start in 1 ms, so fences derived from the clock always grow. They stay safe
+ * integers for a thousand years.
+ */
 const fencesPerMs = 256;
 
 /**
@@ -125,7 +130,9 @@ export class QueueActivation {
     return this.#inbox.catchUp(id, isKnown).then((refusal) => refusal ?? answer());
   }
 
-  /** A job that would not even fit into the empty queue must not hold up the rows behind it. */
+  /**
+   * Adds inbox rows as jobs. A job that would not fit into an empty queue fails, so that it does not block later rows.
+   */
   #take(jobs: readonly InboxJob[], maxBytes: number): Promise<readonly string[]> {
     const fitted = (job: InboxJob): InboxJob =>
       job.args.length <= maxBytes

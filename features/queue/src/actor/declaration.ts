@@ -1,3 +1,4 @@
+// The options of `queue()`, and `settingsOf`, which validates them and fills in the defaults.
 import { aName, checkWithin, milliseconds, orInfinity, retryingOf, retryingRules } from '../job-options.ts';
 import type { PostgresOptions } from '@muster/backends';
 import { anInteger, anObject, badOptions, checkOptions, isObject, shown } from '@muster/base';
@@ -25,7 +26,7 @@ export interface QueueOptions extends Retrying {
   readonly perKey?: { readonly concurrency?: number | undefined; readonly rate?: Rate | undefined } | undefined;
   /** How many finished jobs stay, and for how many milliseconds. Default: 10,000 of each; completed and cancelled ones for a day, failed ones for 30. Each stays for at least 5 s, and the oldest also go above 256 MiB. */
   readonly keep?: { readonly completed?: Partial<Keeping>; readonly failed?: Partial<Keeping> } | undefined;
-  /** The queue is full when so many jobs have not finished. Default 1,000,000. */
+  /** The queue is full when this many jobs are unfinished. Default 1,000,000. */
   readonly maxJobs?: number | undefined;
   /** The same for the bytes of their arguments, at most 1 GiB. Default 256 MiB. */
   readonly maxBytes?: number | undefined;
@@ -132,7 +133,7 @@ export function settingsOf(options: QueueOptions): Settings {
   };
 }
 
-/** The queue's process has a temporary working directory, so values below that would end with it. */
+/** Rejects relative directories: the queue's working directory is temporary, so values below it would be lost. */
 function checkDirectories(store: unknown): void {
   const { directory, connectors } = (store ?? {}) as { directory?: unknown; connectors?: unknown };
   if (typeof directory === 'string' && !isAbsolute(directory))

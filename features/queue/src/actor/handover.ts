@@ -1,3 +1,4 @@
+// The old queue's side of a rename (`renamedFrom`): hands its jobs over to the new queue.
 import type { Clock } from '@muster/base';
 import { messageBytes, type GiveAnswer, type GiveQuestion, type WorkMessage } from '../protocol.ts';
 import { isTimed, valueOf, type Job } from '../state/job.ts';
@@ -29,7 +30,7 @@ export class Handover {
     this.#workedAt = clock.now();
   }
 
-  /** No job starts here while the new queue may have it too. */
+  /** Filters a runner's message, so that no job starts here while the new queue may have it too. */
   admit(message: WorkMessage): WorkMessage {
     if (message.jobs.length > 0) this.#workedAt = this.#clock.now();
     return this.#delivery === undefined ? message : { ...message, jobs: [] };

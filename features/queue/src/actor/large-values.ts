@@ -1,3 +1,4 @@
+// Moves a queue's large arguments and results out of its log into the configured store, and reads and removes them.
 import { systemEntropy } from '@muster/base';
 import type { Connector, ConnectorConfig } from '@muster/store';
 import { openConnector } from '@muster/store';

@@ -1,3 +1,4 @@
+// Reports the counters and gauges of the queues that run in this process.
 import { shared, type Counter, type Histogram } from '@muster/metrics';
 import type { QueueStats } from '../protocol.ts';
 import type { QueueOwner } from '../state/queue-owner.ts';

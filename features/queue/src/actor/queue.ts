@@ -1,3 +1,5 @@
+// `queue()`, which declares a queue in a jobs module. It builds the durable actor whose state is the queue's `Table`,
+// and whose handlers pass messages to `QueueActivation`.
 import { badOptions, shown } from '@muster/base';
 import { ownActor } from '@muster/actor/builtin';
 import {
@@ -130,7 +132,10 @@ function declare(options: QueueOptions, renamedTo: string | undefined): QueueDec
   });
 }
 
-/** The node has loaded the module. @throws ClusterError `bad_options` */
+/**
+ * Called when the node has loaded the module. Checks that the jobs which the options name exist.
+ * @throws ClusterError `bad_options`
+ */
 function onLoad(declared: Declared, name: string, jobs: readonly string[]): void {
   Object.assign(declared, { name, jobs });
   for (const job of declared.settings.renamedJobs.values())

@@ -1,4 +1,4 @@
-// For coordinators and executors, which make the handles. It is small, since each of them loads it.
+// The entry point for queue handles, which coordinators and executors create. It is small, since each of them loads it.
 export { Queues, queuesAt } from './queues.ts';
 export type { Queue, QueuedJob, QueueHandleOptions } from './queue.ts';
 export { overviewOf } from './overview.ts';

@@ -1,3 +1,5 @@
+// The transport of a queue handle: sends its messages to the queue's actor with retries, and turns failures into
+// `QueueError`.
 import { ClusterError, pause, type Carrier, type Clock, type Entropy, type ErrorCode } from '@muster/base';
 import { callWithRetry, isRetryable, untracedActor } from '@muster/actor/builtin';
 import { QueueError } from '../errors.ts';
@@ -31,7 +33,7 @@ export interface Bounds {
 const interrupted: ReadonlySet<ErrorCode> = new Set(['fenced', 'deadline', 'timeout', 'killed']);
 const isTemporary = (error: unknown): boolean =>
   (error instanceof ClusterError && interrupted.has(error.code)) || isRetryable(error);
-/** A message without an answer is then sent again, perhaps to another node. */
+/** A message without an answer is sent again after this many ms, perhaps to another node. */
 const silentMs = 15_000;
 /** A queue that cannot answer yet says so within about this time. With less left, the caller would get a timeout in place of the reason. */
 const lastAskMs = 3_000;
@@ -64,14 +66,16 @@ export class Link {
     };
     const policy = { clock, entropy, signal, backoff, isTemporary, deadline: until };
     for (;;) {
-      const answer = await callWithRetry(call, policy).catch((error: unknown) => Promise.reject(this.#told(error, id)));
+      const answer = await callWithRetry(call, policy).catch((error: unknown) =>
+        Promise.reject(this.#translateError(error, id)),
+      );
       if (!isRefusal(answer)) return answer as Exclude<ReturnType<Handlers[Name]>, Refusal>;
       if (answer.refused !== 'unavailable' || clock.now() + lastAskMs >= until) throw refused(answer, id);
       await pause(backoff.first, { clock, signal, holdsProcess: true });
     }
   }
 
-  #told(cause: unknown, id: string | undefined): unknown {
+  #translateError(cause: unknown, id: string | undefined): unknown {
     if (!(cause instanceof ClusterError) || cause.code === 'cancelled' || cause.code === 'closed') return cause;
     // The node has no data directory for the queue, so nothing was done, and no retry helps.
     if (cause.code === 'bad_options' && cause.detail === 'dataDir') return cause;

@@ -1,3 +1,4 @@
+// Reads a summary of a queue for the dashboard and other observers.
 import type { Attempt, JobSummary, QueueStats } from '../protocol.ts';
 import type { Queue } from './queue.ts';
 

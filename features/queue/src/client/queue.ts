@@ -1,3 +1,6 @@
+// `Queue`, the handle through which users add, await, inspect and manage background jobs, and the options of its
+// methods. Each method validates its arguments and sends messages through `Link`. `Sender` batches new jobs, and
+// `Waits` shares one poll among many callers that wait for results.
 import {
   activeContext,
   anInteger,
@@ -148,7 +151,10 @@ const filterRules: Rules<Filter> = {
 const listRules: Rules<ListOptions> = { ...filterRules, limit: orInfinity(anInteger(0)), newest: aSwitch };
 const removable = oneOf('waiting', 'delayed', 'completed', 'failed', 'cancelled');
 
-/** So many waits get a poll of their own, which answers one round trip sooner. So does a short one, which must not time out before it has asked. */
+/**
+ * Up to `maxPolls` waits get their own poll, which answers one round trip sooner. So does a short wait, which must not
+ * time out before it has asked.
+ */
 const [maxPolls, shortWaitMs] = [64, 1_000];
 /** By then, a job that a node has claimed has begun, has gone back, or must ask the queue again. */
 const claimedMs = 300;

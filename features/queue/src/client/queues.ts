@@ -1,3 +1,4 @@
+// Implements `cluster.queue(name)`: creates and caches queue handles, and lists the queues that nodes have.
 import { checkOptions, ClusterError, shown } from '@muster/base';
 import { aSchema } from '../inbox/insert.ts';
 import { milliseconds, orInfinity } from '../job-options.ts';

@@ -1,3 +1,4 @@
+// Batches the jobs that a queue handle adds into messages, and gives each job its id.
 import { QueueError } from '../errors.ts';
 import { messageBytes, type NewJob } from '../protocol.ts';
 import { refused, type Link } from './link.ts';
@@ -6,7 +7,7 @@ interface Waiting {
   readonly job: NewJob;
   /** When its caller gives up, if the queue cannot be reached. */
   readonly until: number;
-  /** With the id of the job that stands for it. */
+  /** Called with the job's id, or with that of an existing job of the same unique name. */
   readonly resolve: (id: string) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -24,7 +25,7 @@ export class Sender {
   #name: string | undefined;
   #serial = 0;
   #waiting: Waiting[] = [];
-  /** Where the unsent ones begin. */
+  /** The index of the first unsent job in `#waiting`. */
   #next = 0;
   #isSending = false;
   /** Whether the last message has failed. */
@@ -35,7 +36,7 @@ export class Sender {
     this.#link = link;
   }
 
-  /** Nobody can guess it, so it may stand in an address that only its owner gets. */
+  /** Returns a random job id. It cannot be guessed, so it is safe in a private URL. */
   newId(): string {
     if (this.#random.length === 0) this.#random = Buffer.from(this.#link.host.entropy.bytes(idBytes * idsAtOnce));
     const id = this.#random.toString('hex', 0, idBytes);
@@ -94,13 +95,13 @@ export class Sender {
       const now = this.#link.host.clock.now();
       const patient = this.#waiting.findIndex(({ until }, at) => at >= this.#next && until > now);
       const late = this.#waiting.splice(this.#next, patient < 0 ? Infinity : patient - this.#next);
-      for (const { job, reject } of [...all, ...late]) reject(about(job, error));
+      for (const { job, reject } of [...all, ...late]) reject(withJobId(job, error));
     }
   }
 }
 
-/** With its id, the caller can find out later whether the job was added. */
-function about({ id }: NewJob, error: unknown): unknown {
+/** Adds the job's id to an `unavailable` error, so that the caller can check later whether the job was added. */
+function withJobId({ id }: NewJob, error: unknown): unknown {
   if (!(error instanceof QueueError) || error.code !== 'unavailable') return error;
   const why = error.cause instanceof Error ? error.cause.message : 'it has not answered';
   return new QueueError('unavailable', `the job may have been added or not. ${why}`, { id, cause: error.cause });

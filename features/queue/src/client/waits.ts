@@ -1,3 +1,4 @@
+// Lets many callers of `queue.result` share one long poll.
 import { whenAborted } from '@muster/base';
 import { QueueError } from '../errors.ts';
 import { maxTimerMs } from '../job-options.ts';

@@ -1,3 +1,5 @@
+// Implements the option `transaction` of `add`: inserts a job into the queue's inbox, a PostgreSQL table, within the
+// user's transaction.
 import { serviceEnvironment, type Rule } from '@muster/base';
 import { QueueError } from '../errors.ts';
 import type { NewJob } from '../protocol.ts';
@@ -18,7 +20,7 @@ export function nameInInbox(queue: string): string {
   return scratch ? `chaos:${scratch}:${queue}` : queue;
 }
 
-/** The tables are missing, or the queue is not in them. */
+/** The SQLSTATE codes which mean that the tables are missing, or that the queue is not registered in them. */
 const unknown = /^(42P01|3F000|23502)$/;
 
 /**

@@ -1,3 +1,5 @@
+// Validates and opens a queue's inbox, the PostgreSQL table through which services add jobs in their transactions.
+// `prepareInbox` creates it in advance.
 import { BackendError, postgresRules, type PostgresOptions } from '@muster/backends';
 import { ClusterError, shown } from '@muster/base';
 import { QueueError } from '../errors.ts';

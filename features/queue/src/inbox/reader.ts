@@ -1,3 +1,4 @@
+// Moves jobs from a queue's inbox table in PostgreSQL into the queue, exactly once.
 import { backoffDelay, pause, within, type Clock } from '@muster/base';
 import type { Refusal } from '../protocol.ts';
 import type { QueueOwner, InboxJob } from '../state/queue-owner.ts';
@@ -83,7 +84,9 @@ export class InboxReader {
     return undefined;
   }
 
-  /** If the job still has a row, that goes at once: the next run of the program would repeat it. */
+  /**
+   * Called when a job has ended. Its row, if kept, is deleted at once, or the program's next run would repeat the job.
+   */
   ended(id: string): void {
     if (this.#kept.has(id)) this.#hurry.abort();
   }
@@ -117,7 +120,7 @@ export class InboxReader {
       const { signal } = (this.#hurry = new AbortController());
       let ms = pauseMs;
       try {
-        quiet = (await this.#pass()) ? 0 : quiet + 1;
+        quiet = (await this.#poll()) ? 0 : quiet + 1;
         this.trouble = undefined;
         ms = quiet === 0 ? 0 : this.#isFull ? pauseMs : backoffDelay(pollDelays, quiet - 1);
       } catch (error) {
@@ -131,7 +134,7 @@ export class InboxReader {
   }
 
   /** Returns whether to poll again at once. */
-  async #pass(): Promise<boolean> {
+  async #poll(): Promise<boolean> {
     const rows = await this.#open();
     await this.#clear(rows);
     await this.#clearFinished(rows);
@@ -146,7 +149,10 @@ export class InboxReader {
     return taken.length > 0;
   }
 
-  /** Copies of a service whose logs differ would each run the job of a row. While the inbox is empty, nothing is written. */
+  /**
+   * Takes or renews the lease on the inbox. Without it, copies of a service with separate logs would each run a row's
+   * job. Writes nothing while the inbox is empty.
+   */
   async #lease(rows: Rows): Promise<boolean> {
     const { clock, isUnfinished } = this.#options;
     const now = clock.now();
@@ -177,7 +183,10 @@ export class InboxReader {
     for (const id of ids) this.#kept.delete(id);
   }
 
-  /** After a failure, `saved` would say nothing about the ids in the table. */
+  /**
+   * Runs a change, and crashes the activation if it fails: `saved` would no longer prove that the table's ids are in
+   * the log.
+   */
   async #recording<T>(record: () => Promise<T> | T): Promise<T> {
     try {
       return await record();

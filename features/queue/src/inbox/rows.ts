@@ -1,3 +1,4 @@
+// The schema of a queue's inbox in PostgreSQL, and the SQL with which the queue reads it.
 import { BackendError } from '@muster/backends';
 import { bytesOf, PostgresConnection, reading, sqlOf, writing } from '@muster/backends/postgres';
 import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
@@ -115,8 +116,9 @@ export class InboxRows {
   }
 
   /**
-   * The condition for the rows of this queue. The load of a sweep may add jobs through a program outside of it. So it also takes new rows
-   * with the real name, if no real reader has taken or leased them for `waitMs`.
+   * The SQL condition for the rows of this queue. During `muster chaos`, a load generator outside the sweep may add
+   * jobs under the real name. So it also matches new rows with that name, if no real reader has taken or leased them
+   * for `waitMs`.
    */
   #isOwn(waitMs: number): string {
     const began = Number(serviceEnvironment()['MUSTER_CHAOS_BEGAN']);

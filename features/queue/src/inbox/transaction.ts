@@ -16,7 +16,7 @@ type Handle = Readonly<Record<string, unknown>>;
 type Values = readonly (string | Buffer)[];
 
 interface Library {
-  /** Runs a statement, and tells the library from those further down. */
+  /** The method that runs a statement. It also identifies the library: the first match in `libraries` wins. */
   readonly method: string;
   /** A pool would commit the job at once, on whichever connection is free. */
   readonly isPool: (handle: Handle) => boolean;

@@ -1,3 +1,4 @@
+// Detects a misconfiguration for a node's runner: two nodes that each hold a log for the same queue.
 import type { Clock } from '@muster/base';
 import type { QueueTrouble } from '@muster/rexi';
 

@@ -1,3 +1,9 @@
+// `NodeRunner`, the process on each node that takes jobs from queues and runs them there.
+//
+// It connects to the node's peers as a coordinator (`meet`), and keeps one `Runner` for each queue (`serve`). It takes
+// no job until it has heard from all peers, since it could otherwise create a second queue of the same name. It also
+// reports the death of its predecessors, moves the jobs of renamed queues, and winds down in a drain (`finish`) or when
+// its agent dies (`outlive`). `serve.ts` maps the agent's commands to these methods.
 import { systemClock as clock, systemEntropy, untraced, within } from '@muster/base';
 import type { ConnectOptions, DirectCastEnd, DiscoveryInfo, NodeInfo, ShardMap } from '@muster/coordinator';
 import type { PlainActor } from '@muster/actor';
@@ -75,18 +81,21 @@ export class NodeRunner {
   #jobs: readonly string[] = [];
   #dead: readonly string[] | undefined;
   /** Why the runner has not begun. */
-  #doubt: string | undefined = 'The peers are not known yet.';
+  #whyNotStarted: string | undefined = 'The peers are not known yet.';
   #isUp = false;
   #isClosed = false;
   /** Since when it cannot start jobs, if it cannot. */
   #downSince: number = clock.now();
   #isOrphan = false;
-  /** After a fence, until each peer has answered or failed. With only some, the coordinator would take a queue for one that must move. */
+  /**
+   * True after a fence, until each peer has answered or failed. With only some peers, the coordinator would wrongly
+   * move a queue.
+   */
   #isRedialling = false;
   readonly #served: Set<string> = new Set();
   /** The longest time in which a node kills the jobs of a session that nobody renews. */
-  #bound = 0;
-  /** Called when all queues were left. */
+  #killBoundMs = 0;
+  /** Called when the runner has left all queues. */
   #finished: (() => void) | undefined;
 
   constructor(setup: RunnerSetup, { connect, say, inside }: RunnerHost) {
@@ -98,7 +107,7 @@ export class NodeRunner {
     this.#name = `${setup.node}/${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
     this.#renames = new Renames(this.#name);
     this.#predecessors = new Predecessors(setup.dataDir, setup.node);
-    this.#allowFor(surelyDeadAfter(setup.constants));
+    this.#raiseKillBound(surelyDeadAfter(setup.constants));
     const { all } = this.#predecessors;
     // They have ended, or lost their agent, before this process began.
     // Inside a service, their jobs had no other node, and have ended with that service.
@@ -113,13 +122,13 @@ export class NodeRunner {
     this.#predecessors.note({ runner: this.#name, node: this.#setup.node, dying: this.dying, hasExited: code !== 1 });
 
   /**
-   * The worst case after the end of a lease, step by step: this process waits for a kill to be confirmed, and is stopped just before it gives
-   * up. Its guardian renews the sessions for `vouch`, and is cut off. Just before a node's lease ends, its agent is stopped, and the reaper needs
-   * another lease and a kill.
+   * The most ms for which jobs can outlive their lease. The worst case, step by step: this process waits for a kill to
+   * be confirmed, and is stopped just before it gives up. Its guardian renews the sessions for `vouch`, and is cut off.
+   * Just before a node's lease ends, its agent is stopped, and the reaper needs another lease and a kill.
    */
   get dying(): number {
-    const lease = Math.max(0, this.#bound - this.#setup.constants.kill) / 1.1;
-    return Math.ceil(this.#confirmMs + this.#vouch + lease + this.#bound + (this.#inside?.extraMs ?? 0));
+    const lease = Math.max(0, this.#killBoundMs - this.#setup.constants.kill) / 1.1;
+    return Math.ceil(this.#confirmMs + this.#vouch + lease + this.#killBoundMs + (this.#inside?.extraMs ?? 0));
   }
 
   get #confirmMs(): number {
@@ -136,7 +145,7 @@ export class NodeRunner {
     const now = clock.now();
     const why =
       this.#link?.cluster.discovery?.trouble?.message ??
-      this.#doubt ??
+      this.#whyNotStarted ??
       'This node has left its peers, or does not answer.';
     const own = this.#isUp || this.#finished !== undefined ? undefined : { since: this.#downSince, why };
     return this.#queues.flatMap((queue) => {
@@ -153,17 +162,17 @@ export class NodeRunner {
     return { known: nodes && queuesAt(nodes), renamed: [...this.#renames.isEmpty] };
   }
 
-  /** Without all peers, a message could begin a second queue. */
+  /** The cluster, once all peers are known. Before that, a message could create a second queue. */
   get #cluster(): RunnerCluster | undefined {
     return this.#isUp && !this.#isRedialling ? this.#link?.cluster : undefined;
   }
 
   async glance(request: QueueRequest): Promise<unknown> {
-    if (this.#cluster === undefined) throw new Error(this.#doubt ?? 'The peers have not answered yet.');
+    if (this.#cluster === undefined) throw new Error(this.#whyNotStarted ?? 'The peers have not answered yet.');
     return overviewOf(this.#cluster.queue(request.queue, { timeout: 3_000 }), request);
   }
 
-  /** @throws ClusterError */
+  /** Connects to the peers. @throws ClusterError */
   async meet(peers: string | readonly string[]): Promise<void> {
     const { node, constants, tls } = this.#setup;
     const { id = `queues-${node}`.slice(0, 64), ...certificates } = tls ?? {};
@@ -244,7 +253,7 @@ export class NodeRunner {
     );
   }
 
-  /** Forgets queues that the module no longer has. Their ends may have nobody to go to. */
+  /** Drops the runners of queues that the module no longer has, if they are idle and cannot reach their queue. */
   tidy(): void {
     for (const [queue, runner] of this.#runners) {
       const isHopeless = runner.isIdle && clock.now() - (runner.trouble?.since ?? Infinity) > this.dying;
@@ -270,25 +279,26 @@ export class NodeRunner {
     const nodes = cluster.nodes();
     this.refusal = nodes.find(({ trouble }) => trouble?.code === 'unauthorized')?.trouble?.message;
     const wasUp = this.#isUp;
-    this.#allowFor(directCasts.bound);
+    this.#raiseKillBound(directCasts.bound);
     this.#isRedialling &&= nodes.some(isUnheard);
-    if (this.#doubt !== undefined) this.#doubt = doubtOf(this.#setup.node, nodes);
-    this.#isUp = this.#doubt === undefined && nodes.some(({ id, state }) => id === this.#setup.node && state === 'up');
+    if (this.#whyNotStarted !== undefined) this.#whyNotStarted = doubtOf(this.#setup.node, nodes);
+    this.#isUp =
+      this.#whyNotStarted === undefined && nodes.some(({ id, state }) => id === this.#setup.node && state === 'up');
     if (this.#isUp === wasUp) return;
     this.#downSince = clock.now();
-    // Before it asks for jobs. Without a map they would ask each node, and so count each replica.
+    // Get the shard map before asking for jobs. Without it, jobs would ask every node, and count each replica.
     if (this.#isUp) directCasts.followShards();
     this.#apply();
   }
 
-  #allowFor(bound: number): void {
-    if (bound <= this.#bound) return;
-    this.#bound = bound;
+  #raiseKillBound(bound: number): void {
+    if (bound <= this.#killBoundMs) return;
+    this.#killBoundMs = bound;
     this.#predecessors.note({ runner: this.#name, node: this.#setup.node, dying: this.dying });
   }
 
   #apply(): void {
-    if (this.#link === undefined || this.#doubt !== undefined || this.#finished !== undefined) return;
+    if (this.#link === undefined || this.#whyNotStarted !== undefined || this.#finished !== undefined) return;
     for (const [queue, runner] of this.#runners) if (!this.#queues.includes(queue)) runner.leave(Infinity);
     for (const queue of this.#queues) {
       const runner = this.#runners.get(queue) ?? this.#add(queue, this.#link.cluster, this.#link.directCasts);

@@ -1,3 +1,4 @@
+// Decides which nodes a queue runner connects to, and whether it has heard from enough of them to start.
 import type { ConnectOptions, NodeInfo } from '@muster/coordinator';
 import { nodesFrom } from '@muster/coordinator';
 import type { RunnerSetup } from '@muster/rexi';
@@ -5,7 +6,7 @@ import type { RunnerSetup } from '@muster/rexi';
 const loopback: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
 
 /** Normalizes an address, so that all its spellings are equal. */
-function placeOf(address: string): string {
+function normalizeAddress(address: string): string {
   const { hostname, port } = new URL(address.replace(/^(?:wss?:\/\/)?/i, 'muster://'));
   return `${loopback.has(hostname.toLowerCase()) ? 'localhost' : hostname.toLowerCase()}:${port}`;
 }
@@ -21,11 +22,13 @@ export function nodesOf(
 ): ConnectOptions['nodes'] {
   const listed = typeof peers === 'string' ? nodesFrom(peers, { secure: tls !== undefined }) : peers;
   if (Symbol.asyncIterator in listed) return listed;
-  const own = new Set([address, ...advertise].map(placeOf));
-  const others = new Map(listed.map((peer) => [placeOf(peer), peer] as const).filter(([place]) => !own.has(place)));
+  const own = new Set([address, ...advertise].map(normalizeAddress));
+  const others = new Map(
+    listed.map((peer) => [normalizeAddress(peer), peer] as const).filter(([place]) => !own.has(place)),
+  );
   // Other nodes reach it by its name in the list. Another name may be that of a gateway.
-  const asListed = certified.find((name) => listed.some((peer) => placeOf(peer) === placeOf(name)));
-  const names = new Map(certified.map((name) => [placeOf(name), name]));
+  const asListed = certified.find((name) => listed.some((peer) => normalizeAddress(peer) === normalizeAddress(name)));
+  const names = new Map(certified.map((name) => [normalizeAddress(name), name]));
   return [asListed ?? (names.size > 0 ? [...names.values()] : address), ...others.values()];
 }
 

@@ -1,3 +1,4 @@
+// Remembers a node's earlier queue runners across restarts.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { replaceUnflushed } from '@muster/base/files';
@@ -37,12 +38,12 @@ export class Predecessors {
     return this.all.flatMap(({ runner, hasExited }) => (hasExited === true ? runner : []));
   }
 
-  /** May be called again with another time. */
+  /** Records the current runner. May be called again with another `dying`. */
   note(own: Predecessor): void {
     try {
       replaceUnflushed(this.#file, JSON.stringify([...this.all, own].slice(-maxKept)));
     } catch {
-      // Its jobs wait for their lease then.
+      // Without the file, its jobs wait until their lease expires.
     }
   }
 }

@@ -1,3 +1,4 @@
+// The runner's side of the channel to its agent: maps commands to `NodeRunner`, and sends heartbeats.
 import { messageOf, systemClock as clock, within } from '@muster/base';
 import type { RunnerSetup, ToRunner } from '@muster/rexi';
 import type { RunnerHost } from './node-runner.ts';

@@ -1,3 +1,4 @@
+// Extends the context of jobs with `ctx.cluster.queue`.
 import type { Queue, QueueHandleOptions } from '../client/queue.ts';
 import { Queues } from '../client/queues.ts';
 import { systemClock, systemEntropy } from '@muster/rexi';

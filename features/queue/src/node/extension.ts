@@ -1,3 +1,4 @@
+// Plugs queues into a node's agent: loads the runner when the jobs module needs it, and stops it in a drain.
 import { ClusterError, isQueuedPart } from '@muster/rexi';
 import type { ActorExtension } from '@muster/actor/node';
 import type { Extension, Job, NodeParts } from '@muster/worker/extension';
@@ -64,7 +65,7 @@ export class QueueExtension implements Extension {
     await this.#runner?.reloaded(this.#node.jobs.executors.jobs, sinceMs);
   }
 
-  /** Otherwise a runner would only be refused. */
+  /** Whether the node can keep logs. Without them, a runner would be refused. */
   get #hasLogs(): boolean {
     return !refusesLogs(this.#options) || this.#options.temporary?.acceptsJobs === true;
   }

@@ -1,3 +1,4 @@
+// Detects queues that were removed from the jobs module but still have a log, so that the node can warn of their jobs.
 import { aboutFormerQueue } from '@muster/rexi';
 import type { ActorLogs } from '@muster/actor/node';
 import { newestOf, withLog } from '@muster/actor/node';
@@ -63,7 +64,7 @@ export class FormerQueues {
     if (found === this.#found) this.names = names;
   }
 
-  /** Warns of each once. `known`: the queues of other nodes. */
+  /** Warns once of each former queue. `known`: the queues of other nodes, which are skipped. */
   tell(known: readonly string[]): void {
     for (const queue of this.names) {
       if (known.includes(queue) || this.#told.has(queue)) continue;

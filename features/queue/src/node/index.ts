@@ -1,4 +1,4 @@
-// What a node needs to run queued jobs.
+// Exports the parts that a node needs to run queued jobs.
 export type { Inside } from '../node-runner/node-runner.ts';
 export { serveRunner } from '../node-runner/serve.ts';
 export type { ServedRunner } from '../node-runner/serve.ts';

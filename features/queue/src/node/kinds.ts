@@ -1,3 +1,4 @@
+// Tells a node's agent how to run queued jobs and their child jobs: in which isolation, and when to reply.
 import type { FailureFacts, QueuedPart } from '@muster/rexi';
 import { isQueuedPart, queuedOf, runsAlone } from '@muster/rexi';
 import type { Extension, Gate, Job, JobKind } from '@muster/worker/extension';

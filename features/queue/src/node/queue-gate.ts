@@ -1,3 +1,4 @@
+// The node's gate for queued jobs: holds an attempt back until its queue permits it to begin.
 import type { Clock, QueuedPart, ToRunner } from '@muster/rexi';
 import { queuedOf, ValueCodec, whenToAsk } from '@muster/rexi';
 import { isHandedOver, type Gate, type Job } from '@muster/worker/extension';
@@ -67,7 +68,7 @@ export class QueueGate implements Gate {
   }
 }
 
-/** Any coordinator may have sent the part. */
+/** Reads the queue and fence from a job's part. Validates them, since any coordinator may have sent it. */
 function attemptOf({ task }: Job): Attempt | undefined {
   try {
     const { queue, fence } = queuedOf(codec.unpack(task.shard) as QueuedPart);

@@ -1,3 +1,7 @@
+// The agent's side of a node's queue runner. `check` validates the node's options and certificate, `serve` starts the
+// runner's process and tells it the queues, and `finish` and `close` end it. The runner's heartbeats become the node's
+// warnings, metrics and log lines. A runner that dies or hangs is restarted.
+
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 import { hostAndPort, isLoopback, messageOf, orUndefined, within } from '@muster/base';
 import { readGiven, withPipeTexts } from '@muster/base/os';
@@ -25,6 +29,7 @@ import { Respawner } from '@muster/worker/extension';
 import { FormerQueues } from './former-queues.ts';
 import type { QueueGate } from './queue-gate.ts';
 
+/** The options of a node that `QueueRunner` needs. */
 export interface RunnerOptions extends CoreOptions, StorageOptions {
   /** Starts the runner: a child process, or its stand-in in a service. */
   readonly startRunner: () => RunnerChild;
@@ -55,7 +60,7 @@ const soundMs = 60_000;
 const reportMs = 1_500;
 /** Shorter trouble is usual while nodes start. */
 const quietMs = 5_000;
-/** Other things are more urgent than former queues when a node starts. */
+/** The delay before the search for former queues, which is not urgent when a node starts. */
 const searchMs = 2_000;
 /** Longer than a queue of another service is without an owner in a failover. */
 const reviewMs = 15_000;
@@ -126,7 +131,7 @@ export class QueueRunner {
     });
   }
 
-  /** Seconds, for each queue. */
+  /** For each queue, the seconds for which it has been unreachable. */
   get unreachable(): [queue: string, seconds: number][] {
     const troubles = this.#currentTroubles();
     return this.#queues.map((name) => [name, (troubles.find(({ queue }) => queue === name)?.ms ?? 0) / 1_000]);
@@ -181,7 +186,10 @@ export class QueueRunner {
     else await rm(mark, { force: true });
   }
 
-  /** Unlike a queue, such actors work without a runner, as long as a service is connected. */
+  /**
+   * Decides whether the runner must run to wake actors. Unlike a queue, they work without it while a service is
+   * connected.
+   */
   async #checkWaking(table: Table): Promise<void> {
     const { peers, rules, snapshots } = this.#options;
     const kinds = [...table.values()].flatMap(({ actor }) => actor?.rules ?? []);
@@ -390,7 +398,10 @@ function certifiedAddresses(cert: string, address: string, advertise: readonly s
   return [...local, ...advertise].filter(isCertified).map((name) => `wss://${name}`);
 }
 
-/** The runner takes the name that its certificate has. That of the node will do if it has both roles. @throws ClusterError `bad_options` */
+/**
+ * Checks the runner's certificate, whose name becomes its id. The node's certificate works if it has both roles.
+ * @throws ClusterError `bad_options`
+ */
 async function certificateOf({ tls, runnerTls }: RunnerOptions, queue: string): Promise<RunnerSetup['tls']> {
   if (tls === undefined) return undefined;
   const own = withPipeTexts({ ...tls, ...runnerTls });

@@ -1,3 +1,4 @@
+// Exports the runner of one queue, which takes its jobs and reports their outcomes.
 export { outcomeOfError, outcomeOfValue, refusedMs } from './outcomes.ts';
 export { Runner } from './runner.ts';
 export type { AttemptEvents, RunnerPort, RunningAttempt } from './runner.ts';

@@ -40,7 +40,7 @@ export function outcomeOfValue(value: unknown): Outcome {
   }
 }
 
-/** The work is done. As a failed job, it would be done again. */
+/** Reports a job whose result cannot be stored as completed, since a failed job would repeat its work. */
 function withoutResult(why: unknown): Outcome {
   const message = cut(`The job has completed, but its result was not stored. ${messageOf(why)}`, maxMessage);
   const error = { name: 'ClusterError', code: 'not_serializable', message };

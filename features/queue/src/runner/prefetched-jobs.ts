@@ -1,6 +1,7 @@
+// Holds the jobs that a runner has prefetched, and computes how many to prefetch from its recent throughput.
 import type { Start } from '../protocol.ts';
 
-/** A runner prefetches as many jobs as it has completed in about so many milliseconds. */
+/** A runner prefetches as many jobs as it has completed in about this many milliseconds. */
 const paceMs = 25;
 /** Fewer would save nothing, and might wait here while another node is idle. */
 const [minPrefetch, maxPrefetch] = [4, 512];

@@ -1,3 +1,4 @@
+// The runner's side of a rename (`renamedFrom`): carries jobs and schedules from the old queue to the new one.
 import { giveHandler, takeHandler, type GiveAnswer } from '../protocol.ts';
 
 /** Sends a message to a queue. It settles within ten seconds. */

@@ -1,3 +1,6 @@
+// The pure state machine of a queue's runner. Methods such as `answered`, `failed` and `ended` take events. `step` then
+// expires the lease, starts prefetched jobs in free slots, builds the next `WorkMessage`, and returns the effects.
+// Attempts are identified by their fence.
 import { backoffDelay } from '@muster/base';
 import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
@@ -79,10 +82,13 @@ export class RunnerCore {
   /** The end of the last lease that has run out. */
   #expiredAt = -Infinity;
   #running = 0;
-  /** Those that run or are being killed, and how many may. */
+  /** The attempts that run or are being killed. `#slots` is their limit. */
   #alive = 0;
   #slots = Infinity;
-  /** The last message before jobs were given back. Those in answers up to it go back too, or they would pass them. */
+  /**
+   * The serial of the last message before jobs were given back. Jobs in answers up to it go back too, or they would
+   * overtake those.
+   */
   #gaveBackAfter = 0;
   /** The queue must be told something other than the end of an attempt. */
   #hasNews = true;
@@ -127,7 +133,7 @@ export class RunnerCore {
     this.#leaveAt = Math.min(at, this.#leaveAt ?? Infinity);
   }
 
-  /** The jobs of these runners are surely dead. */
+  /** Tells the queue that the jobs of these earlier runners are surely dead. */
   bury(runners: readonly string[], exited?: readonly string[]): void {
     this.#exited = exited;
     this.#dead = runners;
@@ -197,7 +203,7 @@ export class RunnerCore {
     const sent = this.#sent.get(serial);
     if (sent === undefined) return;
     this.#sent.delete(serial);
-    // They must not occupy executors while the queue is unavailable.
+    // Attempts that wait for a permit must not occupy executors while the queue is unavailable.
     for (const [fence, { gate }] of this.#held) if (gate === 'ready') this.#kill(fence, Infinity);
     this.#ended = [...sent.ended, ...this.#ended];
     for (const [, fence, value] of sent.progress) if (!this.#progress.has(fence)) this.progressed(fence, value);
@@ -382,7 +388,7 @@ function timeoutOf(lease: number): number {
   return Math.min(Math.max(lease / 4, 1_000), 15_000);
 }
 
-/** At most, in bytes. */
+/** An upper bound for the bytes of an outcome. */
 function sizeOf(outcome: Outcome): number {
   const { message = '', stack = '' } = ('error' in outcome && outcome.error) || {};
   return (outcome.is === 'completed' ? outcome.result.length : 0) + 3 * (message.length + stack.length);

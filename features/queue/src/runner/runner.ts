@@ -1,3 +1,4 @@
+// The shell around `RunnerCore`: sends its messages to the queue, starts and kills attempts, and keeps its timer.
 import type { Clock, Timer } from '@muster/base';
 import { messageOf } from '@muster/base';
 import { QueueError } from '../errors.ts';

@@ -1,3 +1,6 @@
+// The rules of a queue, without I/O. `add` applies uniqueness and capacity, `hand` gives due jobs to runners within the
+// limits, `end` decides about retries, and `tidy` removes finished jobs. Each decision is recorded as a fact in
+// `Table`, and `ReadyQueue` keeps the order of the waiting jobs.
 import { backoffDelay, type Entropy } from '@muster/base';
 import { inlineBytes, messageBytes } from '../protocol.ts';
 import type { AddAnswer, AddMessage, AttemptError, Ended, JobState, NewJob, Outcome, Refusal } from '../protocol.ts';
@@ -20,12 +23,12 @@ export interface Taker {
 }
 
 const defaultPriority = 128;
-/** For so long, a claim that has not begun keeps other nodes from its share of the rate. */
+/** For this many ms, a claimed job that has not begun reserves its share of the rate against other nodes. */
 const reservedMs = 1_000;
 /** Between two searches for jobs that no node has, and that others wait behind. */
 const orphansMs = 10_000;
 const hourMs = 3_600_000;
-/** Whatever `keep` says, a finished job stays for so long, so that its caller can still get the result. */
+/** Whatever `keep` says, a finished job stays for this many ms, so that its caller can still get the result. */
 const minKeptMs = 5_000;
 /** The maximum bytes of values in the completed jobs, and again in the failed ones. */
 const maxKeptBytes = 256 * 2 ** 20;
@@ -43,7 +46,7 @@ export class Core {
   readonly settings: Settings;
   /** Not yet handed to the log. */
   facts: Fact[] = [];
-  /** Told the id of each job that has changed. */
+  /** Called with the id of each job that has changed. */
   onChange: (id: string, isProgress?: boolean) => void = () => undefined;
   /** Whether a runner has a job of this name. */
   isOffered: (name: string) => boolean = () => false;
@@ -70,7 +73,10 @@ export class Core {
     this.scheduler = new Scheduler(this, own.now);
   }
 
-  /** The table has jobs in the order of their adding. Timed ones begin as delayed, and join the others where they came due. */
+  /**
+   * Rebuilds the ready queue from the table, which has jobs in the order of their adding. Timed jobs start as delayed,
+   * and are merged in where they came due.
+   */
   #enqueueAll(now: number): void {
     const { table, readyQueue } = this;
     for (const job of table.open.values()) {
@@ -115,7 +121,7 @@ export class Core {
     const { table } = this;
     if (table.find(job.id) !== undefined) return undefined;
     const { name, second = 'drop', ms = 0 } = job.unique ?? {};
-    const other = this.#rivalOf(job);
+    const other = this.#duplicateOf(job);
     const reserved = name === undefined || second !== 'drop' ? undefined : table.reserved.get(name);
     if (reserved !== undefined && reserved.until > now) return reserved.id;
     const isBehind = other === undefined || (second !== 'drop' && other.history?.run !== undefined);
@@ -138,7 +144,7 @@ export class Core {
   }
 
   /** The open job that may stand for this one. */
-  #rivalOf({ job, unique }: NewJob): Job | undefined {
+  #duplicateOf({ job, unique }: NewJob): Job | undefined {
     const others = unique && this.table.uniques.get(unique.name);
     return others?.findLast(({ name, history }) => name === job || history?.run !== undefined || !this.isOrphan(name));
   }
@@ -148,7 +154,7 @@ export class Core {
     return !this.#ownNames.has(name) && !this.isOffered(name);
   }
 
-  /** Jobs that no node has go behind the others of their unique name, which they would block for ever. */
+  /** Moves jobs that no node has behind the others of their unique name, which they would block for ever. */
   #passOrphans(unique: string | undefined, now: number): void {
     const jobs = unique === undefined ? undefined : this.table.uniques.get(unique);
     const next = jobs?.find(({ name, history }) => history?.run !== undefined || !this.isOrphan(name));
@@ -259,7 +265,7 @@ export class Core {
   end({ id, fence, outcome }: Ended, now: number): void {
     const job = this.table.open.get(id);
     if (job?.history?.run?.fence !== fence) return;
-    const next = this.#after(job, outcome, now);
+    const next = this.#nextState(job, outcome, now);
     const [result, error] = [
       'result' in outcome ? outcome.result : undefined,
       'error' in outcome ? outcome.error : undefined,
@@ -273,7 +279,7 @@ export class Core {
   }
 
   /** How the job has finished, or when it is tried again. */
-  #after(job: Job, outcome: Outcome, now: number): Finished | number {
+  #nextState(job: Job, outcome: Outcome, now: number): Finished | number {
     if (outcome.is === 'completed') return 'completed';
     const { run, failures, crashes } = historyOf(job);
     if (run?.isCancelled === true) return 'cancelled';
@@ -291,13 +297,13 @@ export class Core {
     return now + Math.ceil(backoffDelay({ first, max }, failures, this.#entropy));
   }
 
-  /** The first job of its unique name has finished. */
+  /** Called when a job has finished: enqueues the next job of its unique name. */
   #enqueueSuccessor({ unique }: Job, now: number): void {
     const next = unique === undefined ? undefined : this.table.uniques.get(unique)?.[0];
     if (next !== undefined) this.#enqueue(next, now, true);
   }
 
-  /** A running job stays so until its runner says that it is dead. */
+  /** Cancels a job. A running job stays running until its runner reports that it is dead. */
   cancel(id: string, now: number): void {
     const job = this.table.open.get(id);
     if (job === undefined || job.history?.run?.isCancelled === true) return;

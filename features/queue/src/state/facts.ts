@@ -1,6 +1,6 @@
-// The entries of a queue's log. They say what has happened, never why, so a later activation gets the same state whatever its declaration
-// says.
-// Stored for good: a kind keeps its fields, and is never reused. Earlier builds ignore the optional fields.
+// The facts: the entries of a queue's log. They say what has happened, never why, so a later activation gets the same
+// state whatever its declaration says. This is a stored format: a kind keeps its fields, and is never reused. Earlier
+// builds ignore the optional fields.
 import type { Carrier } from '@muster/base';
 import type { AddAnswer, AttemptError, Outcome, Retrying, ScheduleSpec } from '../protocol.ts';
 

@@ -1,3 +1,4 @@
+// The feed behind `queue.events()`.
 import type { Cursor, EventsPage, EventsQuestion, JobSummary } from '../protocol.ts';
 import type { Table } from './table.ts';
 import { maxPage, pageOf, summaryOf } from './views.ts';
@@ -14,7 +15,7 @@ export class Feed {
   readonly #events: { readonly job: JobSummary; readonly serial: number }[] = [];
   #dropped = 0;
 
-  /** No other feed of the queue has had this name. */
+  /** `name` must differ from that of every earlier feed of the queue. */
   constructor(name: string, table: Table) {
     this.#name = name;
     this.#table = table;

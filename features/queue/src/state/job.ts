@@ -52,7 +52,7 @@ export interface Job {
   readonly retrying: Retrying | undefined;
   readonly unique: string | undefined;
   readonly carrier?: Carrier | undefined;
-  /** Rises along each map of the table. */
+  /** Increases along each job list of the table. */
   serial: number;
   history: JobHistory | undefined;
   /** The rest belongs to `ReadyQueue`: the neighbours in its bucket, and its index among the delayed jobs or -1. */

@@ -1,3 +1,6 @@
+// Dispatches the messages of a queue's actor. Each change runs through `#change`: `Core` or `Runners` decides, then
+// `#settle` starts jobs, records the facts, and answers parked calls. Three kinds of calls are parked: polls of
+// runners, watchers of one job, and readers of events. A timer expires leases and parked calls.
 import { onAbort, type Entropy, type Timer } from '@muster/base';
 import type {
   AddAnswer,
@@ -55,9 +58,9 @@ type Watcher = Parked<PackedInfo | undefined> & WatchMessage;
 
 /** How often the queue checks leases, old jobs and parked messages. */
 const tickMs = 100;
-/** A watcher then asks again, so that a node that drains need not wait for longer. */
+/** A watcher polls again after this many ms, so that it delays a draining node no longer. */
 const watchMs = 5_000;
-/** Events are kept for so long after somebody has asked for them. */
+/** Events are kept for this many ms after the last request for them. */
 const feedMs = 60_000;
 const nothing: WorkAnswer = { lease: undefined, start: [], begin: [], kill: [] };
 
@@ -78,7 +81,7 @@ export class QueueOwner {
   #planned: { readonly at: number; readonly timer: Timer } | undefined;
   #tickedAt = -Infinity;
 
-  /** The table has all that the log has. */
+  /** `table` must already have applied the whole log. */
   constructor(table: Table, settings: Settings, port: QueueOwnerPort) {
     const now = port.now();
     this.#port = port;
@@ -265,16 +268,16 @@ export class QueueOwner {
     if (request === undefined) return Promise.resolve(this.#change(() => nothing));
     const { runner } = message;
     const wait = message.wait && message.ended.length === 0;
-    this.#leave(runner);
+    this.#endPoll(runner);
     return parked(signal, (resolve) => {
       const poll: Poll = { request, resolve, until: wait ? now.monotonic + this.#runners.parkMs : -Infinity };
       this.#polls.set(runner, poll);
       this.#settle(now);
-      return () => this.#polls.get(runner) === poll && this.#leave(runner);
+      return () => this.#polls.get(runner) === poll && this.#endPoll(runner);
     });
   }
 
-  #leave(runner: string): void {
+  #endPoll(runner: string): void {
     const poll = this.#polls.get(runner);
     this.#polls.delete(runner);
     poll?.resolve({ ...this.#runners.answerOf(poll.request), kill: [] });
@@ -369,7 +372,7 @@ export class QueueOwner {
   }
 }
 
-/** `park` returns how to answer early, when the caller has left. */
+/** Parks a call until it is resolved. `park` returns a function that answers early if the caller leaves. */
 function parked<T>(signal: AbortSignal | undefined, park: (resolve: (answer: T) => void) => () => unknown): Promise<T> {
   let [isAnswered, forget]: [boolean, (() => void) | undefined] = [false, undefined];
   let resolve!: (answer: T) => void;

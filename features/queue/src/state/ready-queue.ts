@@ -1,3 +1,5 @@
+// Orders a queue's waiting jobs. Delayed jobs wait in a heap by time. Due jobs are in buckets, one for each key, name
+// and priority, and the buckets of keys that no limit holds back are in a heap for each job name.
 import { Heap } from '@muster/base';
 import { isDelayed, isTimed, waitsSince, type Job } from './job.ts';
 import type { RateWindow } from './rate-window.ts';
@@ -75,7 +77,7 @@ export class ReadyQueue {
     return [...this.#heaps.keys()];
   }
 
-  /** Since when the job that has waited longest does so. It looks at every key. */
+  /** The time since which the longest-waiting job has waited. Visits every key. */
   get oldest(): number {
     let oldest = Infinity;
     for (const { buckets } of this.#keys.values())
@@ -149,7 +151,7 @@ export class ReadyQueue {
     }
   }
 
-  /** The starts of its key have changed. */
+  /** Checks the limits of the job's key again, after its starts have changed. */
   review(job: Job, now: number): void {
     this.#review(this.#keyOf(job, now), now);
   }

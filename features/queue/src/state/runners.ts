@@ -1,3 +1,6 @@
+// The queue's side of the protocol with its runners. `hear` applies a runner's message, `serve` gives it jobs,
+// `answerOf` builds the reply, and `expire` takes back the jobs of silent runners. A gated attempt waits at its node
+// until the queue lets it begin.
 import type { AttemptError, Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { parkMsOf } from '../protocol.ts';
 import type { Core, Taker } from './core.ts';
@@ -36,7 +39,7 @@ export interface WorkRequest extends Taker {
   isRenewed: boolean;
 }
 
-/** Clocks of different machines may differ in speed by so much. */
+/** The factor by which the clocks of different machines may differ in speed. */
 const drift = 1.05;
 /** A runner's request to prefetch expires after this time, since later jobs may not be short. */
 const prefetchMs = 50;

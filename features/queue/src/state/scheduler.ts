@@ -1,3 +1,4 @@
+// Keeps a queue's schedules, and adds their jobs when they are due.
 import { ClusterError } from '@muster/base';
 import type { NewJob, Refusal, ScheduleSpec } from '../protocol.ts';
 import { scheduleOf } from './cron.ts';
@@ -14,7 +15,9 @@ interface Decisions {
   addOne(job: NewJob, now: number, addedAt: number): string | Refusal | undefined;
 }
 
-/** A schedule that is no longer declared is remembered for so long, since old and new code alternate in a rollout. */
+/**
+ * A schedule that is no longer declared is remembered for this many ms, since old and new code alternate in a rollout.
+ */
 const forgetScheduleMs = 7 * 86_400_000;
 /** Limits for schedules that clients set. `stats` lists them all, and each activation computes their times. */
 const [maxSpecs, maxArgsBytes] = [20_000, 16_384];

@@ -1,6 +1,7 @@
+// Computes which occurrences of a schedule are due, and applies its rule for missed ones.
 import type { Schedule } from './settings.ts';
 
-/** An occurrence is missed if it could not be added within so many milliseconds. */
+/** An occurrence is missed if it could not be added within this many milliseconds. */
 const lateMs = 60_000;
 /** The maximum number of occurrences in one call. The rest follows in the next. */
 const maxAtOnce = 1_000;

@@ -1,3 +1,4 @@
+// The types of a queue's validated declaration, as its state machine reads it.
 import type { ScheduleSpec } from '../protocol.ts';
 
 /** At most `max` jobs start within any `ms` milliseconds. */
@@ -17,7 +18,7 @@ export interface Keeping {
 }
 
 export interface Schedule extends ScheduleSpec {
-  /** Differs if the times do. */
+  /** Identifies the schedule's times, so that a change of them is noticed. */
   readonly form: string;
   /** The first occurrence after a time. Undefined: there is none. */
   readonly next: (after: number) => number | undefined;

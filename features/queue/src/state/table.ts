@@ -1,3 +1,5 @@
+// The in-memory state of a queue, and how each kind of fact changes it (`Table.apply`). It makes no decisions: `Core`
+// does.
 import { ClusterError } from '@muster/base';
 import type { AddAnswer, Attempt, ScheduleSpec } from '../protocol.ts';
 import type { Fact, Finished, Gates } from './facts.ts';
@@ -22,18 +24,18 @@ export interface Lease {
 const keptAttempts = 20;
 /** Senders whose last answer is kept. One that is forgotten is recognised by the ids of its jobs, while those are kept. */
 const keptSenders = 10_000;
-/** So many bytes of values cost a replay as much as a job does. */
+/** Replaying this many bytes of values costs as much as replaying one job. */
 const bytesPerJob = 256;
 
 /** The durable state of a queue: its jobs, leases and schedules. Only facts change it, so a replay of the log restores it. */
 export class Table {
   /** Waiting and running. */
   readonly open: JobList = new JobList();
-  /** With the cancelled ones. */
+  /** Includes the cancelled jobs. */
   readonly completed: JobList = new JobList();
   readonly failed: JobList = new JobList();
   cancelled = 0;
-  /** With the `gated` ones. */
+  /** Includes the `gated` jobs. */
   running = 0;
   /** Jobs that a node has claimed, and that have not begun. */
   readonly gated: Set<Job> = new Set();
@@ -48,7 +50,7 @@ export class Table {
   readonly schedules: Map<string, { readonly form: string; readonly last: number }> = new Map();
   /** The schedules that clients have set. */
   readonly specs: Map<string, ScheduleSpec> = new Map();
-  /** Of all jobs that a runner has ever had. */
+  /** The names of all jobs that a runner has ever offered. */
   readonly names: Set<string> = new Set();
   inbox: readonly string[] = [];
   /** Keys in the store that no job has. */
@@ -131,7 +133,7 @@ export class Table {
   made([, id, name, key, priority, addedAt, runAt, value, retrying, unique, carrier]: Of<'add'>): Job {
     const job: Job = {
       id,
-      name: this.#shared(name),
+      name: this.#intern(name),
       key,
       priority,
       addedAt,
@@ -181,8 +183,8 @@ export class Table {
     return job;
   }
 
-  /** A million jobs of one name then have one string. */
-  #shared(text: string): string {
+  /** Interns a string, so that a million jobs of one name share it. */
+  #intern(text: string): string {
     if (!this.#texts.has(text)) this.#texts.set(text, text);
     return this.#texts.get(text) ?? text;
   }

@@ -4,7 +4,7 @@ import type { Typed } from './messages.ts';
 import { isInteger } from './schema.ts';
 import { type Expression, folded } from './tree.ts';
 
-/** The SQL of the whole, from the columns that have the parts. */
+/** Builds the SQL of the whole aggregate from the columns that hold its parts. */
 type Combine = (...columns: Typed[]) => string;
 
 interface Parts {
@@ -12,17 +12,20 @@ interface Parts {
   readonly combine: Combine;
 }
 
-/** Version 0.5 has split these too. */
+/** The aggregates that version 0.5 could already split. */
 export const basicAggregates = /^(count(_star|_if)?|sum|avg|min|max|(bool|bit)_(and|or))$/;
 
-/** The result of its own results is the same. */
+/** Aggregates that can be applied again to their own partial results. */
 const repeatable = /^(sum|min|max|(bool|bit)_(and|or)|bit_xor|any_value)$/;
 
-/** DuckDB combines their states as it does those of its threads. Each takes doubles, or has a state that fits any type. */
+/**
+ * Aggregates whose states DuckDB combines, as it does for its threads. Each takes doubles, or has a state that fits any
+ * type.
+ */
 const withState =
   /^(var(iance|_pop|_samp)|stddev(_pop|_samp)?|sem|skewness|kurtosis(_pop)?|covar_(pop|samp)|corr|regr_(avg[xy]|intercept|slope|r2|sxx|sxy|syy)|approx_count_distinct)$/;
 
-/** Their state is the winning pair. */
+/** Aggregates whose state is the winning pair. */
 const withPair = /^(arg_?(min|max)|arg_(min|max)_null|(min|max)_by)$/;
 
 const calling = (node: Expression, name: string): Expression => ({

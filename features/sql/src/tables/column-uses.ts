@@ -1,5 +1,10 @@
 // Follows the restricted columns of databases and files through a statement, and checks each use of them.
 // If it cannot tell which column a name or a position means, it checks all candidates.
+//
+// A column is restricted if DuckDB might sort, compare or cast it differently from its source. The origins of a value
+// are the restrictions that it inherits from columns. `Uses` walks the tree: each `of…` method returns the fields or
+// origins of a node, and calls `checkUse` where a value is used. The patterns at the top classify functions by how they
+// use their arguments.
 import { mayMiss } from './file-cells.ts';
 import { commonLanguage, type Sorted, type Sortings } from './language-order.ts';
 import { checkUse, type Origins, type Use } from './restrictions.ts';
@@ -34,7 +39,7 @@ interface Parts {
 
 const names = (list: string): RegExp => new RegExp(`^(?:${list.trim().split(/\s+/).join('|')})$`);
 
-/** They return their arguments without looking at them. */
+/** Functions that return their arguments without looking at them. */
 const carries =
   names(`any_value arbitrary first last (first|last|nth)_value lag lead list array_agg list_value unnest unlist if ifnull
   struct_pack row (array|list|struct)_extract`);
@@ -42,7 +47,7 @@ const sorts =
   names(`min max greatest least median mode mad \\w*quantile\\w* percentile\\w* histogram\\w* \\w*sort \\w*grade_up
   (list|array)_(min|max|median|mode|aggr\\w*|transform|apply|filter|reduce) apply filter reduce aggregate`);
 const computes = names(String.raw`[-+*/%^] // \*\* sum avg mean product round abs floor ceil(ing)? stddev\w* var_\w+`);
-/** They cut a text or take a part of it, which is then no longer the number or time of a cell. */
+/** Functions that cut or transform a text, so that it is no longer the number or time of a cell. */
 const cuts = names(
   'substr substring\\w* left right \\w*split\\w* string_to_array regexp_extract\\w* array_slice md5 sha\\d+ typeof',
 );
@@ -53,13 +58,16 @@ const copiesText =
   names(`lower upper lcase ucase len length char_length \\|\\| concat concat_ws string_agg substr substring left right
   [lr]?trim md5 !?~~\\*`);
 const matches = names('!?~~ !?~~~ \\w*like_escape regexp_\\w+ suffix ends_with');
-/** Their results are no texts, and so have no collation. */
+/** Functions whose results are not text, and so have no collation. */
 const measures =
   names(`len length char_length strlen strpos instr position ascii unicode contains starts_with ends_with prefix suffix
   !?~~[~*]? \\w*like_escape regexp_(matches|full_match) approx_count_distinct entropy hash (try_)?strptime levenshtein \\w+_similarity
   (json_)?array_length json_(valid|exists|contains) (list|array)_(contains|has\\w*|position|indexof|unique)`);
 
-/** Of a value that may also be of another column, which must not be sorted by their language. */
+/**
+ * Drops the language from the origins of a value that may come from another column, so that it is not sorted by that
+ * language.
+ */
 const unsure = (origins: Origins): Origins => origins.map((each) => ({ ...each, language: undefined }));
 
 const originsIn = (fields: readonly Field[]): Origins =>
@@ -119,7 +127,7 @@ function fieldsAt(scope: Scope | undefined, path: readonly string[]): readonly F
 const operandsOf = ({ left, right, input, lower, upper, child, children = [] }: Expression): Expression[] =>
   [left, right, input, lower, upper, child, ...children].flatMap((each) => each ?? []);
 
-/** The values of which its result is one, or a list. */
+/** Returns the operands from which an expression picks its result, or builds a list. */
 function choicesOf(node: Expression & Parts): readonly Expression[] {
   if (node.case_checks) return [...node.case_checks.map((each) => each.then_expr), node.else_expr ?? []].flat();
   if (node.type === 'OPERATOR_COALESCE' || node.type === 'ARRAY_CONSTRUCTOR') return operandsOf(node);
@@ -180,7 +188,7 @@ class Uses implements Sortings {
   /** Of tables, and of the entries of WITH, whose names are unique. */
   readonly #fields: Map<string, readonly Field[]>;
   readonly #values: readonly unknown[];
-  /** Those whose result is known to be no text. */
+  /** The subqueries whose result is known not to be text. */
   readonly #typedSubqueries = new Set<Expression>();
 
   constructor(fields: Map<string, readonly Field[]>, values: readonly unknown[]) {
@@ -320,7 +328,7 @@ class Uses implements Sortings {
     return [...left, ...right.map((field) => (used.includes(field.name ?? '') ? { ...field, isMerged: true } : field))];
   }
 
-  /** Of the outermost expressions in any part of the tree. */
+  /** Returns the origins of the outermost expressions in any part of the tree. */
   #ofAll(tree: unknown, scope: Scope | undefined): Origins {
     const isExpression = (node: Node): boolean => node.class !== undefined;
     return nodesIn(tree, (node) => !isExpression(node))

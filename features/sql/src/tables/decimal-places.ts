@@ -17,7 +17,7 @@ export interface Places {
 
 const detail = 'decimal-places';
 
-/** A last stage of version 0.6 passes it on to the caller. */
+/** The error with which a shard asks for more places. A last stage of version 0.6 passes it on to the caller. */
 export function needsPlaces(needed: Places): ClusterError {
   const text = `The column "${needed.column}" of "${needed.table}" has a value with ${needed.places} decimal places; round it in a view.`;
   return new ClusterError('bad_options', text, { detail, cause: needed });

@@ -1,3 +1,4 @@
+// The types of a validated `declareTables` call, which all stages of a statement read.
 import type { Connections } from '../connections.ts';
 import type { Replica } from '../driver.ts';
 

@@ -1,3 +1,5 @@
+// `declareTables`: validates the user's list of tables, and returns the job that runs every stage of a `query` over
+// them.
 import { anInteger, anObject, aText, badOptions, checkOptions, finiteMark, isObject, type Rules } from '@muster/base';
 import { job, type Job, type JobContext } from '@muster/worker/jobs';
 import { Database } from '../database.ts';

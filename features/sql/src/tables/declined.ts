@@ -1,7 +1,9 @@
+// Lets a rewrite of the SQL planner give up with a reason: `need` throws `Declined`, and `reasonOf` catches it.
+
 /** A rewrite does not apply. The message says why, for `explain`. */
 export class Declined extends Error {}
 
-/** `reason`: what is the case if the condition does not hold. */
+/** Throws `Declined` with `reason` unless the condition holds. */
 export function need(condition: unknown, reason: string): asserts condition {
   if (!condition) throw new Declined(reason);
 }

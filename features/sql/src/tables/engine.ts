@@ -18,7 +18,7 @@ export const warmMs = 60_000;
 /** With its default for rows, DuckDB holds a whole part in memory while it divides that into buckets. */
 const frugal: Settings = { partitioned_write_flush_threshold: '8192' };
 
-/** They do not change within a process. */
+/** DuckDB's functions, which do not change within a process. */
 let functions: Functions | undefined;
 
 /** Trees by their texts, and texts by their trees. */

@@ -41,14 +41,17 @@ export interface Key {
   readonly spreadsNulls: boolean;
 }
 
-/** Each costs as much as planning a statement. */
+/** The most proposals that are tried. Each costs as much as planning a statement. */
 const maxProposals = 4;
 
 export async function mayExchange(plan: Plan, session: Session): Promise<boolean> {
   return !plan.isPlain && (await proposalsIn(plan.last.text, plan.fetches, session)).length > 0;
 }
 
-/** The exchanges after which buckets can do a part of the last stage. Those that spread the most of `sizes` come first. */
+/**
+ * Yields the exchanges after which buckets can do a part of the last stage. Those that spread the most bytes come
+ * first.
+ */
 export async function* stepsFor(
   plan: Plan,
   sizes: readonly number[],
@@ -88,7 +91,10 @@ function choicesOf(proposals: readonly Keys[], bytes: ReadonlyMap<string, number
   return [...(together.length > 1 ? [together] : []), ...alone.map((keys) => [keys])];
 }
 
-/** The planner makes up the same names each time. Undefined: the statement has one of the new names itself. */
+/**
+ * Gives a plan's generated names a prefix for this round, since the planner generates the same ones each time.
+ * Undefined: the statement already uses that prefix.
+ */
 function renamed({ fetches, last }: Plan, round: number): { inputs: Fetch[]; last: Bound } | undefined {
   const prefix = `muster${round}_`;
   const names = fetches.flatMap(({ columns }) => columns.map(({ name }) => name));

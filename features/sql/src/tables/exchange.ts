@@ -24,7 +24,7 @@ const paysFrom = 2 ** 24;
 const bucketBytes = 2 ** 23;
 /** DuckDB writes to no more files at once. */
 const maxBuckets = 100;
-/** A node with so few bytes is not overworked, however few the others have. */
+/** A node with at most this many bytes does not count as overloaded, however few the others have. */
 const smallShare = 2 ** 20;
 const maxRounds = 3;
 
@@ -83,7 +83,7 @@ export async function exchange(first: Stage, situation: Omit<Situation, 'session
   return await new Exchange(first, { ...situation, session }).run();
 }
 
-/** Each job fetches the tables that are whole once. */
+/** Returns the bytes that each node would receive. Each job fetches an undivided table only once. */
 function receivedBy(shares: ReadonlyMap<string, number[][]>, inputs: readonly Kept[][][]): Exchanged['received'] {
   const partsOf = (buckets: readonly number[]): Kept[] => [
     ...new Set(buckets.flatMap((bucket) => inputs[bucket]?.flat() ?? [])),
@@ -235,7 +235,7 @@ class Exchange {
     });
   }
 
-  /** A process costs more than a small share saves. */
+  /** Divides a node's items among jobs. Few bytes get few jobs, since a process costs more than a small share saves. */
   #jobsOf<Item>(node: string, items: readonly Item[], weigh: (item: Item) => number): Item[][] {
     const bytes = items.reduce((sum, item) => sum + weigh(item), 0);
     const count = Math.min(this.#situation.shards.processorsOf(node), Math.ceil(bytes / paysFrom) || 1);
@@ -259,7 +259,10 @@ class Exchange {
     return made;
   }
 
-  /** The node gets a copy of what came as bytes, since the last stage may still need the file. */
+  /**
+   * Returns the part with a key by which other nodes can fetch it. A local file is copied first, since the last stage
+   * may still need it.
+   */
   async #withKey(part: Part): Promise<Kept> {
     const { ctx, declaration } = this.#situation;
     if ('key' in part) return part;

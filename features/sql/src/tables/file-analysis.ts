@@ -53,16 +53,19 @@ const sniffedBytes = 2 ** 16;
 
 const smallBytes = 2 ** 20;
 
-/** With them, the types that the sniffer finds in each file count. */
+/** With these options, the types that the sniffer finds in each file count. */
 const sniffedOptions = ['dateformat', 'timestampformat', 'auto_type_candidates'];
 
-/** So many lines after an opening quote show that no writer will close it. */
+/** This many lines after an opening quote show that no writer will close it. */
 const maxOpenLines = 20;
 
 const stampOf = ({ ino, size, ctimeMs }: Pick<LocalFile, 'ino' | 'size' | 'ctimeMs'>): string =>
   `${ino} ${size} ${ctimeMs}`;
 
-/** Of the first `length` bytes of a file. It has all of them, since an editor may change one cell and add a row. */
+/**
+ * A hash of the first `length` bytes of a file. It covers all of them, since an editor may change one cell and add a
+ * row.
+ */
 interface Digest {
   readonly hash: Hash;
   readonly length: number;

@@ -6,17 +6,17 @@ import { dirname, join } from 'node:path';
 import { LruCache } from '@muster/base';
 import type { Analysis } from './file-analysis.ts';
 
-/** By path. */
+/** The analyses of a table's files, by path. */
 type Known = ReadonlyMap<string, Analysis>;
 
 /** Raise it if the spellings or the form of `Analysis` change. */
 const version = 3;
 
-/** Less than this is learned again faster than it is saved. A file costs as much as `bytesPerFile` of rows. */
+/** An analysis of fewer bytes is repeated faster than it is saved. Each file counts as `bytesPerFile` more. */
 const worthSaving = 2 ** 20;
 const bytesPerFile = 2 ** 17;
 
-/** The cache of a table that has not changed for so long is removed. */
+/** The cache of a table that has not changed for this many ms is removed. */
 const keptMs = 90 * 86_400_000;
 
 const tables = new LruCache<string, { known: Known; unsaved: number }>(2 ** 18);

@@ -17,7 +17,10 @@ const named = (names: readonly string[]): Spelling[] => spellings.filter(({ name
 const fitsAll = (spelling: Spelling, fits: readonly string[]): boolean =>
   [spelling, ...spelling.includes].some(({ name }) => fits.includes(name));
 
-/** The others give the same values as one of these. So more than one means that the cells are ambiguous. */
+/**
+ * Drops the spellings that include another one of `all`, and so give the same values. If several remain, the cells are
+ * ambiguous.
+ */
 const narrowest = (all: readonly Spelling[]): string[] =>
   all.filter(({ includes }) => !includes.some((other) => all.includes(other))).map(({ name }) => name);
 
@@ -51,7 +54,7 @@ function widthOf(value: string): number | undefined {
 const commonWidth = (a: number | undefined, b: number | undefined): number | undefined =>
   a === undefined || b === undefined || a === b ? (a ?? b) : 0;
 
-/** Amounts differ in length. Postcodes and telephone numbers do not. */
+/** Whether all cells have the same length, as postcodes and telephone numbers do, unlike amounts. */
 export const isEven = (column: readonly Cells[]): boolean =>
   Boolean(column.map(({ width }) => width).reduce(commonWidth, undefined));
 

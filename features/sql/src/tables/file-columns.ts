@@ -9,7 +9,10 @@ import { folded } from './tree.ts';
 
 type Facts = readonly (readonly [ShardId, TableFacts])[];
 
-/** Of files that all nodes see, each shard tells the same. */
+/**
+ * Collects the cell statistics of all shards by column. For shared files one shard is enough, since all report the
+ * same.
+ */
 const cellsOf = (shards: Facts): Map<string, Cells[]> =>
   byColumn(
     (shards[0]?.[1].sharedFiles ? shards.slice(0, 1) : shards).flatMap(([, { reading }]) => reading?.cells ?? []),
@@ -35,7 +38,7 @@ export function withCommonTypes(table: string, shards: Facts, given: ReaderOptio
   ]);
 }
 
-/** For the columns that are text although they hold numbers or times. */
+/** Returns restrictions for the columns that are text although they hold numbers or times. */
 export function restrictionsOfFiles({ name: table, columns }: Table, shards: Facts): Restriction[] {
   const cells = cellsOf(shards);
   const kind = shards.find(([, { reading }]) => reading?.cells)?.[1].reading?.kind ?? 'csv';

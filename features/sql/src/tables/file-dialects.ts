@@ -3,7 +3,7 @@
 import type { ReaderOptions, Shape } from './file-options.ts';
 import { folded } from './tree.ts';
 
-/** Whether it needs no second opinion. */
+/** Whether a sniffed shape can be trusted without sniffing again. */
 export const isPlain = ({ dialect, columns }: Shape, given: ReaderOptions): boolean =>
   columns.length > 1 && (dialect['skip'] === 0 || 'skip' in given);
 
@@ -48,7 +48,10 @@ export function beginsWithLabels([first = [], ...below]: readonly (readonly unkn
   return isSeries || (places.length > 0 && areAll(isYear)) || (places.length > 1 && areAll(isMonth));
 }
 
-/** Amounts do not count up or down like that. Any two of them have one step, though. */
+/**
+ * Whether the names are years at equal steps, as amounts would not be. Two names must be neighbours, since any two have
+ * equal steps.
+ */
 export function areSuccessiveYears(names: readonly string[]): boolean {
   const steps = stepsOf(names);
   const widest = names.length > 2 ? 10 : 1;
@@ -105,7 +108,10 @@ export function overlap(some: readonly string[], others: readonly string[]): boo
   return some.some((name) => names.has(folded(name)));
 }
 
-/** The one that shares no column with any other: its header is missing, or it is another table. Undefined: there is none. */
+/**
+ * Returns the file that shares no column with any other: its header is missing, or it is another table. Undefined:
+ * there is none.
+ */
 export function unrelatedAmong<File extends { readonly names: readonly string[] }>(
   files: readonly File[],
 ): File | undefined {

@@ -9,7 +9,7 @@ export interface LocalFile {
   /** The same on all nodes, wherever they have mounted the files. */
   readonly name: string;
   readonly path: string;
-  /** That of its table. */
+  /** The kind of its table. */
   readonly kind: FileKind;
   /** Its name does not tell whether it belongs to the table. */
   readonly isCandidate: boolean;
@@ -27,7 +27,7 @@ const longestLine = 2 ** 21;
 
 export const isBeingWritten = ({ mtimeMs }: LocalFile): boolean => Math.abs(Date.now() - mtimeMs) < writingTime;
 
-/** The newest files that together have at most so many bytes. */
+/** The newest files that together have at most `bytes` bytes. */
 export function newestOf(files: readonly LocalFile[], bytes: number): Set<LocalFile> {
   const newest = new Set<LocalFile>();
   let left = bytes;
@@ -60,7 +60,7 @@ function isJsonLine(head: string): boolean {
   }
 }
 
-/** One character for each byte. */
+/** Reads a range of a file as text, with one character for each byte. */
 export function textAt(path: string, start: number, end: number): string {
   const bytes = Buffer.allocUnsafe(end - Math.max(0, start));
   const file = openSync(path, 'r');

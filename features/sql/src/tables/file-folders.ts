@@ -6,7 +6,7 @@ import { type FileKind, kindOf } from './file-options.ts';
 const noTable =
   /^~\$|^(readme|licen[cs]e|notice|changelog)(\.(txt|rst))?$|\.(md|pdf|docx?|html?|png|jpe?g|gif|svg|[cm]?[jt]s|py|sh|sql|ya?ml|toml|ini|crc|md5|sha\d*|lock|tmp|temp|part|partial|crdownload|inprogress)$/i;
 
-/** They may hold rows, but DuckDB's readers cannot open them. */
+/** Files that may hold rows, but that DuckDB's readers cannot open. */
 const unreadable = /\.(xlsx?|ods|orc|avro|arrow|feather|zip|bz2|xz|lz4|7z|tar|tgz|tar\.gz)$/i;
 
 const backupEnding = /(~|\.(bak|backup|old|orig|save)\d*)(\.gz|\.zst)?$/i;
@@ -15,7 +15,7 @@ const copyMark = /( \(\d+\)|[ ._-]+(copy|bak|backup|old|orig)( ?\(?\d+\)?)?)(?=\
 export interface Folder {
   readonly kind: FileKind | undefined;
   readonly members: readonly string[];
-  /** Their names do not tell. They count if they have the columns of the table. */
+  /** Files whose names do not show their format. They count if they have the columns of the table. */
   readonly candidates: readonly string[];
   /** Why the folder cannot be read. */
   readonly refusal: string | undefined;

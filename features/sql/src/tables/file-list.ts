@@ -195,7 +195,7 @@ export function markedLayouts(list: FileList, given: ReaderOptions): Layout[] {
   );
 }
 
-/** Any caller can send a list, and its types become part of a query. */
+/** Rejects text that is not a type. Any caller can send a list, and its types become part of a query. */
 export function checkType(type: string): void {
   let rest = type.replace(/"[^"]*"|(?<!\w)'[^']*'/g, '');
   for (const innermost = /\([\w ,[\]]*\)/g; innermost.test(rest);) rest = rest.replace(innermost, '');

@@ -12,7 +12,7 @@ export interface Shape {
   readonly columns: readonly { readonly name: string; readonly type: string }[];
 }
 
-/** The others name files, tables or keys, or are DuckDB's internals. */
+/** The options that users may give. All others name files, tables or keys, or are DuckDB's internals. */
 const allowed =
   `all_varchar allow_quoted_nulls auto_detect auto_type_candidates binary_as_string buffer_size can_have_nan columns
   comment compression convert_strings_to_integers dateformat decimal_separator delim encoding escape field_appearance_threshold
@@ -56,7 +56,7 @@ export function kindOf(path: string): FileKind | undefined {
 export const without = (options: ReaderOptions, names: RegExp): ReaderOptions =>
   Object.fromEntries(Object.entries(options).filter(([name]) => !names.test(name)));
 
-/** They have decided the columns. */
+/** Options that only serve to find the columns, and are dropped once those are known. */
 const ofColumns = /^(names|normalize_names|all_varchar|auto_type_candidates|union_by_name|types)$/;
 
 /** The options with which DuckDB reads a file of this shape without sniffing it again. With no columns, it finds them itself. */

@@ -130,7 +130,10 @@ function plainNamesIn(folder: string): string | undefined {
   }
 }
 
-/** Writers keep unfinished files and their own records under such names. It counts only if the pattern does not ask for it. */
+/**
+ * Whether a part of the path begins with `.` or `_`, and the pattern does not ask for it. Writers keep unfinished files
+ * and their own records under such names.
+ */
 function isHidden(file: string, pattern: string): boolean {
   const isAsked = (name: string): boolean =>
     pattern.split(sep).some((part) => part === name || (part[0] === name[0] && /[*?[]/.test(part)));

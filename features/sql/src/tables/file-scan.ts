@@ -41,10 +41,10 @@ export interface Scanned {
   readonly isOpaque?: boolean;
 }
 
-/** They concern all files together, or are applied here. */
+/** Options that a scan does not pass to DuckDB: they concern all files together, or are applied here. */
 const ofTable = /^(hive_.*|file.*|union_by_name|auto_detect|types)$/;
 
-/** So many values are looked at here. DuckDB then searches all rows for one that is unlike them. */
+/** This many rows are examined in JavaScript. DuckDB then searches all rows for values that are unlike them. */
 const sampleRows = 512;
 
 /** The shapes that a file may have, to be tried in order. */
@@ -145,7 +145,7 @@ const keyOf = (name: string): string => folded(name).replace(/_\d+$/, '');
 const isRenamed = (name: string, columns: readonly Typed[]): boolean =>
   /_\d+$/.test(name) && columns.some((other) => keyOf(name) === folded(other.name) && !name.startsWith(other.name));
 
-/** With them, DuckDB looks at all rows, and guesses no order of day and month. */
+/** Options with which DuckDB looks at all rows, and guesses no order of day and month. */
 export const thoroughly: ReaderOptions = { sample_size: -1, dateformat: 'iso' };
 
 async function scanJson(scanner: Scanner, path: string, options: ReaderOptions): Promise<Scanned> {

@@ -27,14 +27,14 @@ import { type Description, type FileList, type KnownFiles, type ListedFile, type
 import { type Found, inspect, type Tables } from './storage.ts';
 import { folded } from './tree.ts';
 
-// By the names, sizes and times of the files.
+// Caches of lists and samples, by the names, sizes and times of the files.
 const lists = new LruCache<string, FileList>(2 ** 25);
 const samples = new LruCache<string, Found>(2 ** 24);
 
 /** How much of a table is copied to keep it from changing. That costs far less than to send its rows. */
 const snapshotBytes = 2 ** 28;
 
-/** So many of the files that were just written are expected to grow. Each needs a reader of its own. */
+/** At most this many recently written files are expected to grow. Each needs a reader of its own. */
 const maxGrowing = 16;
 
 interface Seen {
@@ -77,7 +77,7 @@ export class FileTables implements Tables {
   /** By table and name. */
   readonly #local = new Map<string, ReadonlyMap<string, LocalFile>>();
   readonly #inPlace = new Set<LocalFile>();
-  /** They are read in place up to their listed rows, so they may grow. */
+  /** Files that are read in place up to their listed rows, so they may grow. */
   readonly #bounded = new Set<LocalFile>();
   /** DuckDB opens the only Parquet file of a table before the first row. */
   readonly #opened: Set<LocalFile> = new Set();

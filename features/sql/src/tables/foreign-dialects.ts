@@ -1,4 +1,8 @@
 // Maps the types of SQLite and PostgreSQL to those of DuckDB, and says which comparisons mean the same in both.
+//
+// `sqliteDialect` and `postgresDialect` each read a table's schema, and return a `ForeignColumn` for each column: its
+// DuckDB type, how to select and decode its cells, which filters and aggregates the database may run (`operandOf`,
+// `aggregates`), and which uses are refused (`restrictions`).
 import { badOptions, shown } from '@muster/base';
 import { likenessOf } from '../columns.ts';
 import type { Connection } from '../driver.ts';
@@ -190,7 +194,7 @@ interface PostgresColumn {
   readonly labels: string | null;
   /** Whether the bytes of texts sort as their code points do. */
   readonly utf8: boolean;
-  /** That of its texts, or of those that are made from it. Null: it sorts by code point. */
+  /** The collation of its texts, or of those that are made from it. Null: it sorts by code point. */
   readonly collation: string | null;
   readonly deterministic: boolean;
   /** Whether the column or its type names a collation. */
@@ -210,7 +214,7 @@ const mayHaveNull = sql`NOT a.attnotnull OR EXISTS (
 const sortsByCodePoint = sql`CASE c.collprovider WHEN 'd' THEN 'B' < 'a' AND 'a-c' < 'ab' AND '10' < '2' AND 'Z' < '_'
   ELSE c.collprovider = 'b' OR (c.collprovider = 'c' AND c.collcollate ~* '^(C|POSIX|C[.]UTF-?8)$') END`;
 
-/** The columns that tell it have other names in each version. */
+/** The ICU locale of a collation. The catalog's columns for it have other names in each version of PostgreSQL. */
 const icuLocale = sql`CASE c.collprovider
   WHEN 'i' THEN (SELECT coalesce(j->>'colllocale', j->>'colliculocale', j->>'collcollate') FROM to_jsonb(c) j WHERE j->>'collicurules' IS NULL)
   WHEN 'd' THEN (SELECT coalesce(j->>'datlocale', j->>'daticulocale') FROM pg_database d, to_jsonb(d) j

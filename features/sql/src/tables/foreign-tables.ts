@@ -1,4 +1,5 @@
-// Tables of SQLite and PostgreSQL. The shard copies what a fragment needs into DuckDB, which runs it, so the dialect is always the same.
+// Lets a shard read tables of SQLite and PostgreSQL. It copies what a fragment needs into DuckDB, which runs the
+// fragment, so the dialect is always the same.
 import { badOptions, messageOf } from '@muster/base';
 import type { Transaction } from '../connections.ts';
 import type { Connection } from '../driver.ts';
@@ -27,15 +28,15 @@ export interface ForeignColumn extends Typed, Cell {
   /** False only if the database has checked that for all rows. */
   readonly isNullable: boolean;
   readonly restrictions: readonly Omit<Restriction, 'column'>[];
-  /** If it is a decimal without a fixed scale: the same column as a type that the plan has chosen. */
+  /** For a decimal without a fixed scale: returns the same column with the type that the plan has chosen. */
   readonly as?: (type: string) => ForeignColumn;
   /** An operand for which the database finds at least the rows that DuckDB would. Undefined: there is none. */
   operandOf(operand: Condition['operands'][number], operator: Condition['operator']): Sql | undefined;
-  /** Finds the values for which that does not hold. They pass every filter. */
+  /** A condition that finds the values for which `operandOf` is not safe. They pass every filter. */
   readonly unusual?: Sql;
   /** The column as it compares and sorts in DuckDB. */
   readonly compared?: Sql | undefined;
-  /** Those that give what DuckDB's would, in the form of `selected`. */
+  /** The aggregates for which the database gives DuckDB's result, in the form of `selected`. */
   readonly aggregates?: Readonly<Record<string, Sql | undefined>> | undefined;
   /** An aggregate that finds a value which `textOf` refuses, and which a sum or a count would hide. */
   readonly misfit?: Sql | undefined;
@@ -192,7 +193,9 @@ function comparedOf({ name, compared }: ForeignColumn): Sql {
   return compared;
 }
 
-/** It passes no more rows than DuckDB would. An operand of IN has no margin. */
+/**
+ * A filter that passes exactly the rows that DuckDB would. It asks for the operands of IN, since those have no margin.
+ */
 function exactFilterOf(column: ForeignColumn, { operator, operands }: Condition): Sql {
   if (operator.startsWith('IS')) return sql`(${column.selected}) ${sql.raw(operator)}`;
   need(operator === 'IN' || !column.type.startsWith('ENUM'), `DuckDB may compare "${column.name}" as text`);

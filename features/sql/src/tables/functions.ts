@@ -22,7 +22,10 @@ const keywords = /^(current_(catalog|date|role|schema|time|timestamp|user)|local
 const positional =
   /^(first|last|list|(array_|string_|list)agg|group_concat|json_group_\w+|row_number|ntile|lag|lead|(first|last|nth)_value)$/;
 
-/** Those of them that it calls without an `ORDER BY`. With several threads, their values would differ from run to run. */
+/**
+ * Returns the order-dependent functions that a query calls without `ORDER BY`. With several threads, their values would
+ * differ from run to run.
+ */
 export function unorderedCalls(tree: Query): string[] {
   return nodesIn(tree)
     .filter(({ order_bys: own, orders: ofWindow }) => !own?.orders?.length && !ofWindow?.length)

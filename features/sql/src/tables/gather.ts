@@ -1,4 +1,8 @@
-// The requests of the last stage to the shards. They are child jobs, so they end with it, and replicas take over.
+// Sends the requests of a statement's last stage to the shards, and collects the replies. The requests are child jobs,
+// so they end with the last stage, and replicas take over.
+//
+// `describe` gets the shards' tables, `gather` has them run the fragments, and `fetch` brings the files that stayed on
+// their nodes. `runTasks` serves an exchange.
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
@@ -201,7 +205,9 @@ export class ShardGatherer {
     return { from: this.#request.alwaysExchanges ? 1 : byKeyFrom, except, maxBytes: receivers * this.maxBytes };
   }
 
-  /** Any shard can run what reads only whole tables, and one of this node needs no job. */
+  /**
+   * Moves fragments that read only whole tables to a shard of this node, which needs no job. Any shard could run them.
+   */
   #nearby(fragments: readonly Fragment[], shards: readonly Description[]): readonly Fragment[] {
     const own = this.#map.find(
       ({ id, nodes }) => nodes.includes(this.#ctx.node) && shards.some(({ shard }) => shard === id),
@@ -243,7 +249,10 @@ export class ShardGatherer {
     }
   }
 
-  /** The coordinator would avoid nodes that have answered slowly, but the times of statements say little about their nodes. */
+  /**
+   * Sends each share of the files to the least loaded node. The coordinator would avoid nodes that have answered
+   * slowly, but the times of statements say little about their nodes.
+   */
   async *#sendShares(request: FragmentsRequest, shares: readonly ShardId[]): AsyncGenerator<ShardReply, void> {
     const nodes = nodesFor(shares.length, this.#request.placement?.loads ?? []);
     // Its reader never waits, so little piles up.
@@ -313,7 +322,10 @@ export class ShardGatherer {
     }
   }
 
-  /** A job costs more than a small query. Returns false if the shard needs one after all, since another replica may have what this one lacks. */
+  /**
+   * Runs a shard's fragments in this process, since a job costs more than a small query. Returns false if a job is
+   * needed after all, since another replica may have what this one lacks.
+   */
   async *#runHere(request: FragmentsRequest, shard: Shard | undefined): AsyncGenerator<ShardReply, boolean> {
     const ctx = this.#ctx;
     if (!shard?.nodes.includes(ctx.node) || this.#request.alwaysExchanges) return false;
@@ -335,7 +347,7 @@ export class ShardGatherer {
     try {
       yield* (this.#ctx.cluster as Asker).unordered(this.#request.job, request, options);
     } catch (error) {
-      // The map no longer has one of them.
+      // The map no longer has one of these shards.
       throw some && error instanceof ClusterError && error.code === 'bad_options' && error.shard !== undefined
         ? new Stale()
         : error;

@@ -3,10 +3,10 @@ import { badOptions } from '@muster/base';
 import type { Cte, Expression, From, Node, Query } from './tree.ts';
 import { folded, isQuery, isTable, reads, replaced, table, withParts } from './tree.ts';
 
-/** They only compute rows from their arguments. */
+/** The allowed table functions. They only compute rows from their arguments. */
 const tableFunctions = /^(range|generate_series|unnest|repeat|repeat_row|json_each|json_tree)$/;
 
-/** They read or change settings, the catalog or the environment. */
+/** Functions that read or change settings, the catalog or the environment. */
 const forbidden =
   /^(current_setting|getenv|getvariable|(next|curr|set)val|write_log|json_serialize_plan|index_key|pg_get_(view|constraint)def|get_block_size)$/;
 

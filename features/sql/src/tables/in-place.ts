@@ -14,7 +14,7 @@ import { asUnified, projection, type Table } from './schema.ts';
 import { ShardData, type Stored } from './shard-data.ts';
 import { isSelect, quoted } from './tree.ts';
 
-/** Up to so many bytes of files, other nodes would not save the time that it takes to ask them. */
+/** Up to this many bytes of files, other nodes would not save the time that it takes to ask them. */
 const smallBytes = 2 ** 23;
 
 /** The settings of a database that bound what DuckDB uses. */
@@ -45,7 +45,7 @@ interface Attempt extends StatementContext {
   readonly takesSnapshot: boolean;
 }
 
-/** Only of tables in databases, since files are listed for each statement. */
+/** Cached surveys. Only those of tables in databases are kept, since files are listed for each statement. */
 const surveys = new LruCache<string, Survey>(2 ** 12);
 
 /** Returns why it has not run the statement. Undefined: it has. */

@@ -5,10 +5,16 @@ import type { Bound } from './messages.ts';
 import { checkUse, type Origins } from './restrictions.ts';
 import { type Expression, folded, literal, nodesIn, type Query, replaced, withParts } from './tree.ts';
 
-/** For these, PostgreSQL with ICU 72 and DuckDB 2.0 gave the same order. They did not for el, lv, vi and fr-CA. */
+/**
+ * The languages for which PostgreSQL with ICU 72 and DuckDB 2.0 gave the same order. They did not for el, lv, vi and
+ * fr-CA.
+ */
 const languages = /^(bg|ca|cs|da|de|en|es|et|fi|fr|ga|hr|hu|id|is|it|lt|ms|nb|nl|pl|pt|ro|ru|sk|sl|sv|tr|uk)$/;
 
-/** All but Latin, Greek and Cyrillic. Versions of ICU disagree on curly quotes, combining marks, Chinese and new characters. */
+/**
+ * Matches all characters but Latin, Greek and Cyrillic. Versions of ICU disagree on curly quotes, combining marks,
+ * Chinese and new characters.
+ */
 const disputed = String.raw`[^\x{1}-\x{2FF}\x{370}-\x{4FF}\x{1E00}-\x{1FFF}\x{2010}-\x{2015}\x{2026}\x{20AC}\x{2122}]`;
 
 /** DuckDB's name for the order of an ICU locale. Undefined: it has none that is known to agree. */

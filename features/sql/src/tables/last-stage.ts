@@ -1,4 +1,5 @@
-// Plans a statement, gathers what the shards send, and runs the rest. It is a job, so a node removes its files however it ends.
+// The last stage of a SQL statement: plans it, gathers what the shards send, and runs the rest. It is a job, so a node
+// removes its files however it ends.
 import { createHash } from 'node:crypto';
 import { serialize } from 'node:v8';
 import { ClusterError, LruCache, messageOf } from '@muster/base';

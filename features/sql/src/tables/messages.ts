@@ -100,13 +100,13 @@ export interface Variant {
 export interface Cells extends Variant {
   /** The type that an option or the syntax of JSON gives them. */
   readonly type?: string | undefined;
-  /** Of those that were looked at: how many are numbers or times, and how many are words. */
+  /** Of the examined cells: how many are numbers or times, and how many are words. */
   readonly quantities: number;
   readonly texts: number;
   readonly hasCode?: boolean | undefined;
   /** The length that all its whole numbers have. 0: they differ, or some have a sign or a fraction. */
   readonly width?: number | undefined;
-  /** The first of the `notations` that all of them have. Their number, if there is none. */
+  /** The index of the first of the `notations` that all cells have, or `notations.length` if there is none. */
   readonly notation?: number | undefined;
   /** A value that is ambiguous or has no spelling, and its file. */
   readonly example?: string | undefined;
@@ -295,7 +295,7 @@ export interface TableFacts {
 export interface Reading {
   readonly kind: FileKind;
   readonly options: string;
-  /** Version 0.6 tells neither. */
+  /** Version 0.6 sends neither `cells` nor `leftOut`. */
   readonly cells?: readonly Cells[] | undefined;
   readonly leftOut?: readonly string[] | undefined;
 }
@@ -356,7 +356,7 @@ export type ShardReply = { readonly isLast?: boolean; readonly isDone?: boolean 
 
 /** How the nodes have divided rows among them. */
 export interface Exchanged {
-  /** Those whose hash has decided the bucket of each row. */
+  /** The columns whose hash has decided the bucket of each row. */
   readonly columns: readonly string[];
   readonly buckets: number;
   /** The bytes of each node's buckets, including those that it had itself. */

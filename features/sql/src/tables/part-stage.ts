@@ -20,7 +20,7 @@ export async function* runTasks(
   { version, settings, tasks, maxBytes }: PartsRequest,
   ctx: JobContext,
 ): AsyncGenerator<Made, void> {
-  // Any caller can send these, and other settings would open the seal.
+  // Any caller can send settings, and other ones could lift the sandbox.
   const meaning = Object.fromEntries(Object.entries(settings).filter(([name]) => meaningful.includes(name)));
   const engine = await Engine.of(ctx, { ...declaration.settings, ...meaning }, { isSealed: true });
   if (engine.api.version() !== version)
@@ -48,7 +48,7 @@ export async function* runTasks(
   }
 }
 
-/** In the order in which DuckDB has written those of a bucket. */
+/** Lists the Parquet files of a folder, those of each bucket in the order in which DuckDB has written them. */
 const filesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.parquet'))

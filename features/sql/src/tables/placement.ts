@@ -62,7 +62,7 @@ export function groupsOf(shards: readonly Shard[], processorsOf: (node: string) 
   });
 }
 
-/** Divides items into so many lists of about equal weight. */
+/** Divides items into `count` lists of about equal weight. */
 export function spreadOver<Item>(count: number, items: readonly Item[], weigh: (item: Item) => number): Item[][] {
   const lists = Array.from({ length: count }, () => ({ weight: 0, items: [] as Item[] }));
   for (const item of items.toSorted((a, b) => weigh(b) - weigh(a))) {

@@ -1,5 +1,9 @@
 // Decides what the shards run. The plain way fetches the columns that are used, and runs the statement's own text on them.
 // A rewrite is kept only if both of its halves bind, and give the types that the original gives.
+//
+// `Planner.rewritten` walks the statement from the top. `#split` tries to give each query, or a half of it, to the
+// shards. If none applies, `#descend` keeps the query for the last stage, pushes its filters to the tables, and goes on
+// with its subqueries. Each piece for the shards becomes a `Fetch`.
 import { placeOf } from '@muster/rexi';
 import type { Binder } from './binder.ts';
 import { need, reasonOf } from './declined.ts';
@@ -50,7 +54,10 @@ export interface Plan {
   readonly isTentative?: boolean;
 }
 
-/** A shard may be too old for them, a database may overflow, and joined rows or states may be more than `maxBytes`. */
+/**
+ * Rewrites that may fail at run time: a shard may be too old for them, a database may overflow, and joined rows or
+ * states may exceed `maxBytes`.
+ */
 export const tentative: readonly Rewrite[] = ['small', 'aggregates', 'database'];
 
 export const isTrusted = ({ api }: Session): boolean => api.version().startsWith('v2.0.');
@@ -225,7 +232,7 @@ export class Planner {
     return undefined;
   }
 
-  /** The best one first. */
+  /** Yields the ways to split a query, the best one first. */
   *#splitsOf(query: Query, results: readonly Typed[], tables: readonly Table[]): Generator<[string, () => Split]> {
     const knowledge = this.#knowledge;
     // One shard runs it once. But an entry of WITH that others read too must give them the same rows.
@@ -436,7 +443,7 @@ export class Planner {
     return holders.includes(undefined) ? undefined : [...new Set(holders.map((holder) => holder?.shard as ShardId))];
   }
 
-  /** The same one for the same statement, whose columns are then in its cache. */
+  /** Picks a shard by the statement's text, so that a repeated statement finds its columns in that shard's cache. */
   #anyShard(): ShardId {
     const { shards, statement } = this.#planning;
     return shards[placeOf(statement.text) % shards.length]?.shard as ShardId;
@@ -483,7 +490,7 @@ export class Planner {
   }
 }
 
-/** States may differ between builds. */
+/** A WHERE clause that fails on another version of DuckDB, since the states of aggregates may differ between builds. */
 const sameBuild = ({ api }: Session): string =>
   ` WHERE CASE version() WHEN ${tree.literal(api.version())} THEN true ELSE error('A shard has DuckDB ' || version()) END`;
 

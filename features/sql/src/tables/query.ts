@@ -1,3 +1,5 @@
+// `query`, the service's API for one SELECT over all shards. It starts the statement's last stage as a job, and streams
+// its rows back.
 import {
   anInteger,
   anything,
@@ -97,7 +99,10 @@ export class QueryRows<Row = Record<string, unknown>> extends RowReader<Row> {
 /** A last stage holds a process while it waits for the shards. So a burst of statements waits here, where that costs nothing. */
 const semaphores = new WeakMap<Streams, Semaphore>();
 
-/** A slow statement frees its permit after so many ms. The nodes then decide whether they have capacity for the next one. */
+/**
+ * A slow statement frees its permit after this many ms. The nodes then decide whether they have capacity for the next
+ * one.
+ */
 const permitMs = 400;
 
 /** The service's side of a statement: it starts the last stage on a node, and reads its batches of rows. */

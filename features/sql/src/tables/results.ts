@@ -11,7 +11,10 @@ type Read = (value: unknown) => unknown;
 
 const maxBatchBytes = 2 ** 19;
 
-/** Values arrive as those of `db.select` do. What that refuses arrives as an object, a Map, or DuckDB's text. */
+/**
+ * Returns the converter for a column. Values arrive as in `db.select`. Types that `db.select` refuses become an object,
+ * a Map, or DuckDB's text.
+ */
 function readOf(api: typeof Api, type: Api.DuckDBType, column: string): Read {
   const read = presentReadOf(api, type, column) as Read;
   return (value) => (value === null ? null : read(value));

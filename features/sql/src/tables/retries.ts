@@ -4,7 +4,7 @@ import { type Places, placesIn } from './decimal-places.ts';
 import { PartsLost, type Rewrite, Stale } from './messages.ts';
 import { type Plan, tentative } from './plan.ts';
 
-/** The lessons of a statement's earlier tries, which shape the next one. */
+/** What a statement's earlier tries have shown, which shapes the next try. */
 export interface RetryState {
   /** The number of the current try, from 1. */
   readonly tries: number;
@@ -39,7 +39,7 @@ export type Decision =
       readonly add?: 'advice' | 'explanation';
     };
 
-/** Each loss, each declined plan and each widened column allows one more. */
+/** The limit of tries. Each loss, each declined plan and each widened column allows one more. */
 const maxTries = 4;
 
 export const firstTry = (without: readonly Rewrite[] = []): RetryState => ({

@@ -1,4 +1,5 @@
-// A sealed DuckDB that can open the files of the declared tables, and no others. It stays, with what it has cached, for the next statement.
+// A sandboxed DuckDB for statements that run in one executor: it can open the files of the declared tables, and no
+// others. It is kept, with its caches, for the next statement.
 import { existsSync, statSync } from 'node:fs';
 import type { JobContext } from '@muster/worker/jobs';
 import { Engine, type Session, type Settings, warmMs } from './engine.ts';
@@ -32,7 +33,10 @@ export class SandboxedDuckDb {
     this.#paths = new Set(paths);
   }
 
-  /** A seal cannot be widened. So a further file needs a new reader, which may open the earlier ones too. */
+  /**
+   * Returns the process's sandbox for these files. Its allowed paths are fixed, so a further file needs a new sandbox,
+   * which may open the earlier files too.
+   */
   static async of(
     ctx: JobContext,
     declaration: string,

@@ -18,7 +18,7 @@ export interface ShardKey {
 export interface Table {
   readonly name: string;
   readonly columns: readonly Typed[];
-  /** Those of all shards. */
+  /** The restrictions of all shards. */
   readonly restrictions?: readonly Restriction[];
   readonly isSharded: boolean;
   readonly key: ShardKey | undefined;

@@ -17,6 +17,7 @@ import { postgresDialect, sqliteDialect } from './foreign-dialects.ts';
 import { type Found, inspect, maxCountedBytes, type Tables } from './storage.ts';
 import { folded, literal, quoted } from './tree.ts';
 
+/** The settings of DuckDB that change what SQL means, so all shards must agree on them. */
 export const meaningful = [
   'TimeZone',
   'Calendar',
@@ -56,7 +57,7 @@ export class ShardData implements AsyncDisposable {
   readonly #range: Description['range'];
   readonly #transaction: Transaction | undefined;
   readonly #database: Tables;
-  /** Its settings last as long as this does. */
+  /** The key for cached answers: the DuckDB connection or engine, whose settings last as long as it does. */
   readonly #owner: object;
 
   private constructor(
@@ -97,7 +98,10 @@ export class ShardData implements AsyncDisposable {
     await this.#transaction?.[Symbol.asyncDispose]();
   }
 
-  /** The default directory of a DuckDB shard would outlast a process that is killed. DuckDB refuses another once it has spilled. */
+  /**
+   * Moves DuckDB's spill files to a directory that the node removes even after a kill. DuckDB refuses that once it has
+   * spilled.
+   */
   async moveSpills(ctx: JobContext): Promise<void> {
     await remember(this.#owner, 'spills', async () => {
       const directory = await this.session.value("current_setting('temp_directory')");

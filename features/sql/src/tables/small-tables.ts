@@ -15,8 +15,8 @@ import { maxCountedBytes, maxSentBytes } from './storage.ts';
 export const largeBytes = 2 ** 20;
 
 /**
- * From so many tables on, DuckDB orders joins greedily. Its estimates for small Parquet files then make cross products seem cheap, and
- * 44 tables of ten rows give billions. So it must read those files first.
+ * From this many tables on, DuckDB orders joins greedily. Its estimates for small Parquet files then make cross
+ * products seem cheap, and 44 tables of ten rows give billions. So it must read those files first.
  */
 export const manyTables = 12;
 

@@ -1,4 +1,6 @@
-// Decides whether each shard can run a query on its own rows.
+// Decides whether each shard can run a query on its own rows. `ofQuery` returns a `Spread`, which says how the result
+// is divided among the shards, or throws `Declined`. `Block` analyses one SELECT: it follows the shard columns through
+// joins, filters and groups, and checks that rows which must meet are on the same shard.
 import { need, reasonOf } from './declined.ts';
 import type { Functions } from './functions.ts';
 import { type Column, type NameResolver, resolve, rootOf, type Scope } from './name-resolver.ts';
@@ -26,7 +28,7 @@ export interface Spread {
 
 const whole: Spread = { isSharded: false, keys: [] };
 
-/** Their results do not depend on the order of the rows, so all shards agree on them. */
+/** Aggregates whose results do not depend on the order of the rows, so all shards agree on them. */
 const orderless = /^(count|count_star|count_if|sum|avg|min|max|bool_and|bool_or|median)$/;
 
 const apart = 'it joins sharded tables that do not meet on their shard columns';
@@ -37,7 +39,10 @@ export interface Knowledge {
   readonly values: readonly unknown[];
   /** Whether two sharded tables may meet on a shard. */
   readonly joins: boolean;
-  /** Of the queries in FROM so far. If each entry of WITH read the one before it twice, the work would double with each. */
+  /**
+   * Caches the spreads of the queries in FROM. If each entry of WITH read the one before it twice, the work would
+   * double with each.
+   */
   readonly spreads: Map<Query, Spread>;
 }
 

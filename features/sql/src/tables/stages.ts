@@ -1,4 +1,5 @@
-// The job of `declareTables`. Only processes that run it load this file and what it imports.
+// The body of the job that `declareTables` returns: passes each request to its stage, and turns errors into replies.
+// Only processes that run it load this file and what it imports.
 import { badOptions, ClusterError, isObject } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Declaration } from './declaration.ts';
@@ -12,7 +13,7 @@ export async function* runStage(
   request: Request,
   ctx: JobContext,
 ): AsyncGenerator<Reply, void> {
-  // The node was lost when its job had said everything.
+  // The lost node had already sent the last reply.
   if ((ctx.startAfter as { isLast?: boolean } | undefined)?.isLast) return;
   const stage = isObject(request) ? request.stage : undefined;
   try {

@@ -1,3 +1,5 @@
+// `Tables`, the interface through which a shard describes and reads its tables, whether they are in a database or in
+// files.
 import type { Session } from './engine.ts';
 import type { Delegation, Read, TableFacts } from './messages.ts';
 import { folded, quoted } from './tree.ts';

@@ -1,4 +1,5 @@
-// The tree of a SELECT, as DuckDB's json_serialize_sql gives it. Trees are never changed: a rewrite makes copies.
+// The types of a SELECT's syntax tree, as DuckDB's json_serialize_sql gives it, and functions that search and build
+// such trees. Trees are never changed: a rewrite makes copies.
 
 /** Any object of the tree. Expressions have a `class`; queries, tables and modifiers have only a `type`. */
 export interface Node {

@@ -1,3 +1,4 @@
+// Batches a stream consumer's acknowledgements to its event system.
 import type { Delivery } from '../events.ts';
 
 /** Deliveries that are acknowledged together. */
@@ -28,7 +29,7 @@ export class Acknowledgements {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    // Those of the same tick belong together.
+    // Wait a microtask, so that the deliveries of one tick share a batch.
     await Promise.resolve();
     while (this.#next) {
       const { deliveries, resolve, reject } = this.#next;
