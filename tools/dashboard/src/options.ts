@@ -1,3 +1,4 @@
+// The options of `dashboard()`, and the roles of its visitors.
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '@muster/base';
 import type { ServiceCluster } from './service/cluster.ts';

@@ -1,3 +1,4 @@
+// `serveDashboard`: runs the dashboard on an HTTP server of its own, behind a login or a random token.
 import { once } from 'node:events';
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import { createServer } from 'node:http';
@@ -93,7 +94,7 @@ function addressOf(listen: string): { readonly host: string; readonly port: numb
   return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) };
 }
 
-/** Others than the users of this machine need a login, and a password must not travel in clear text. */
+/** Rejects an address beyond loopback unless the dashboard has both logins and TLS. */
 function checkExposure(host: string, logins: string | undefined, isSecure: boolean): void {
   if (/^(127\.\d+\.\d+\.\d+|localhost|::1)$/.test(host)) return;
   if (logins === undefined)

@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell tells the processes of a build that they are such, and acts at its end */
+// `muster/next`: the plugin that builds jobs modules with a Next.js project, and ships them with its output.
 import { orUndefined, warn } from '@muster/base';
 import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { basename, join, relative, sep } from 'node:path';
@@ -62,7 +63,10 @@ export function withMuster<Config extends object>(config: Config): Config {
   return { ...config, ...added };
 }
 
-/** Next.js loads only `instrumentation.ts` at its start. Undefined: that names the module which starts the cluster, or no job runs by itself. */
+/**
+ * Returns a warning if jobs run by themselves (queues, reminders) but `instrumentation.ts` does not import the module
+ * that starts the cluster. Next.js loads only that file at its start.
+ */
 function startAdvice({ projectDir, distDir }: Build, plan: Plan): string | undefined {
   const jobs = readFileSync(join(distDir, jobsFolder, `${nameOf(plan)}.mjs`), 'utf8');
   if (!/"muster\/queue"|\.remind\b/.test(jobs)) return undefined;

@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell tells the modules of a build that they are such */
+// `muster/nitro`: the module that builds jobs modules with a Nitro or Nuxt project, and ships them with its output.
 import { aliasesOf, buildVariable, jobsFolder, markCalls } from 'muster/internal';
 import { ship } from './ship.ts';
 
@@ -17,7 +18,10 @@ interface Nitro {
   readonly hooks: { hook(name: string, listener: (nitro: Nitro, config: { plugins: object[] }) => unknown): void };
 }
 
-/** In development, each save of the service replaces its thread. The next one needs the state that the clusters of this one have locked. */
+/**
+ * A Nitro plugin that closes all clusters with the server. In development, each save replaces the service's thread, and
+ * the next thread needs the state that these clusters have locked.
+ */
 const closesClusters = `export default ({ hooks }) => {
   hooks.hook('close', () => Promise.all(process.listeners('muster:close').map((close) => close())));
 };`;

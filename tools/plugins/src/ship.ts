@@ -1,3 +1,5 @@
+// The last step of all build plugins: bundles the jobs modules that a built service starts, and copies them and their
+// packages into its output.
 import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, relative, sep } from 'node:path';
 import { bundle, copyPackages, digest, findPackage, jobsFolder, nameOf, plansIn } from 'muster/internal';
@@ -10,8 +12,9 @@ interface Start {
 }
 
 /**
- * Completes the output of a project, so that its jobs run wherever it is copied. `entries`: the server's main files, at the top of the output.
- * They get to load each file that starts a cluster, since queues and schedules must not wait for the first request of a route.
+ * Completes the output of a project, so that its jobs run wherever it is copied. `entries`: the server's main files, at
+ * the top of the output. Each gets an import of every file that starts a cluster, since queues and schedules must not
+ * wait for the first request of a route.
  */
 export async function ship(root: string, output: string, entries: readonly string[] = []): Promise<void> {
   const starts = await shipJobs(output, output);
@@ -46,7 +49,10 @@ export async function shipJobs(server: string, output: string): Promise<Start[]>
   return starts;
 }
 
-/** Jobs use parts of Muster that the service does not. Its dependencies go inside it, where they hide no other version from the service. */
+/**
+ * Copies all of Muster into the output, since jobs use parts that the service does not. Its dependencies go inside its
+ * folder, where they hide no other version from the service.
+ */
 export function shipMuster(root: string, output: string): void {
   const muster = findPackage('muster', root);
   if (muster) copyPackages(new Map([['muster', muster]]), output, join(output, 'node_modules', 'muster'));

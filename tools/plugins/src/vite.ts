@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell tells the processes of a build that they are such */
+// `muster/vite`: the plugin that builds jobs modules with a Vite or SvelteKit project, and ships them with its output.
 import { badOptions } from '@muster/base';
 import { resolve } from 'node:path';
 import { aliasesOf, buildVariable, jobsFolder, manifestOf, markCalls } from 'muster/internal';
@@ -73,7 +74,7 @@ function projectOf({ root, command, mode, envDir, resolve: { alias } }: ViteConf
   };
 }
 
-/** Only the adapter knows its output folder, which is the first that it clears. */
+/** Makes SvelteKit's adapter ship the jobs. Only the adapter knows its output folder: the first one that it clears. */
 function shipAfter(adapter: NonNullable<Kit['adapter']>, root: string): void {
   const { adapt } = adapter;
   adapter.adapt = async (builder) => {

@@ -1,3 +1,4 @@
-// For the project's own tests: generated programs, each run on a cluster and in plain JavaScript.
+// The testkit's entry point for the project's own tests: it runs generated programs on a cluster and in plain
+// JavaScript.
 export { Differ } from './differ/differ.ts';
 export { toldFailedSeed } from './differ/story.ts';

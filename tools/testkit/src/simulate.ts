@@ -1,4 +1,6 @@
 /* oxlint-disable no-restricted-globals -- a rejection that nobody handles is told to the process */
+// `simulate`, the entry point of the deterministic simulation. It builds a `World` from a seed, runs a scenario while
+// faults are injected, heals everything, ends the coordinator, and checks the history.
 import { badOptions, shown, refuseUnknown } from '@muster/base';
 import type { Constants, Failpoint } from '@muster/rexi';
 import type { Script } from './scripted/script.ts';

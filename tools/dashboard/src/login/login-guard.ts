@@ -33,7 +33,7 @@ ${sentence === '' ? '' : `<p role="alert">${sentence}</p>`}
 </html>
 `;
 
-/** Requires a login for the page. */
+/** Puts the dashboard behind a login: serves the form, checks passwords, and keeps sessions in cookies. */
 export class LoginGuard {
   readonly #logins: Logins;
   readonly #clock: Clock;
@@ -53,7 +53,7 @@ export class LoginGuard {
     return session !== undefined && session.until > this.#clock.now() ? session.person : undefined;
   }
 
-  /** Answers requests of the login itself, and of people who have not logged in. Returns whether it has. */
+  /** Handles login, logout, and requests of users who are not logged in. Returns whether it has answered. */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<boolean> {
     const path = (request.url ?? '/').split('?')[0] ?? '/';
     if (path === '/login' && request.method === 'POST') return this.#logIn(request, response);
@@ -78,7 +78,7 @@ export class LoginGuard {
       await send(response, reply(403, 'text/html; charset=utf-8', form('Name or password is wrong.')));
       return true;
     }
-    // Its cookie is replaced, so nobody could log that session out any more.
+    // The new cookie replaces the old one, so nobody could log out of the old session any more.
     this.#sessions.delete(cookieOf(request, cookieName) ?? '');
     const token = randomBytes(24).toString('base64url');
     this.#sessions.set(token, { person, until: this.#clock.now() + stayMs });

@@ -1,3 +1,5 @@
+// Writes and reads the dashboard's file of logins, and checks passwords against its scrypt hashes.
+
 // oxlint-disable-next-line no-restricted-imports -- secrets must never follow from a seed
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { badOptions } from '@muster/base';
@@ -26,11 +28,11 @@ export async function loginLine(name: string, role: Role, password: string): Pro
 /** The users who may log in, as the file of logins lists them. */
 export class Logins {
   readonly #all: Map<string, Login> = new Map();
-  /** One guess at a time, so that guessing is slow and needs little memory. */
-  #turn: Promise<unknown> = Promise.resolve();
+  /** Passwords are checked one at a time, so that guessing is slow and needs little memory. */
+  #lastCheck: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
-  /** @throws ClusterError `bad_options` for a line that is none */
+  /** @throws ClusterError `bad_options` for an invalid line */
   constructor(text: string) {
     for (const [at, one] of text.split('\n').entries()) {
       if (one.trim() === '' || one.startsWith('#')) continue;
@@ -50,8 +52,8 @@ export class Logins {
   async check(name: string, password: string): Promise<Person | 'busy' | undefined> {
     if (this.#waiting >= 20) return 'busy';
     this.#waiting += 1;
-    const checked = this.#turn.then(() => this.#check(name, password));
-    this.#turn = checked.catch(() => undefined);
+    const checked = this.#lastCheck.then(() => this.#check(name, password));
+    this.#lastCheck = checked.catch(() => undefined);
     return checked.finally(() => (this.#waiting -= 1));
   }
 

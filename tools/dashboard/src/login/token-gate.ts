@@ -35,7 +35,7 @@ export class TokenGate {
   }
 }
 
-/** All ports of a host share their cookies, so two dashboards would replace each other's. */
+/** Names the cookie after the port. All ports of a host share cookies, so two dashboards would otherwise collide. */
 function cookieNameOf({ headers: { host = '' } }: IncomingMessage): string {
   const [, port = ''] = /:(\d+)$/.exec(host) ?? [];
   return `muster-token-${port}`;

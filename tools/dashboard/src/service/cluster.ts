@@ -1,3 +1,4 @@
+// The parts of a service's `Cluster` that the dashboard uses, and a timeout for its calls to actors.
 import { systemClock, within } from '@muster/base';
 import type { ClusterLoad } from 'muster';
 import type { NodeInfo, RequestPlan } from '@muster/coordinator';

@@ -1,3 +1,4 @@
+// Collects the statistics of a service's object servers for the dashboard.
 import type { ObjectServerCoreStats } from '@muster/store';
 import { openStores } from '@muster/store';
 import type { ObjectServerInfo } from '../wire/answers.ts';

@@ -1,3 +1,4 @@
+// Reads the progress of pipelines from their catalogs, for the dashboard's view of pipelines.
 import type { ClusterError } from '@muster/base';
 import { systemClock } from '@muster/base';
 import type { CatalogStatus } from '@muster/pipeline';
@@ -7,7 +8,7 @@ import type { Listed, Missing, PartitionInfo } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';
 import type { ServiceCluster } from './cluster.ts';
 
-/** Catalogs that are asked, so that a page costs them little. */
+/** The most catalogs that are queried, to limit the load that a page causes. */
 const maxCatalogs = 20;
 
 /**
@@ -26,7 +27,7 @@ export async function pipelinesOf(
       try {
         const link = CatalogLink.of(cluster.actor('catalog', name), systemClock);
         const status = await answerSoon(readStatus(link, { timeout: 0 }));
-        return Object.entries(status.partitions).map(([partition, facts]) => lookOf(name, partition, facts, format));
+        return Object.entries(status.partitions).map(([partition, facts]) => infoOf(name, partition, facts, format));
       } catch (error) {
         const { message, cause } = error as Error & { readonly cause?: Partial<ClusterError> };
         // Without the handler, it is a user's actor of that name.
@@ -39,7 +40,7 @@ export async function pipelinesOf(
   return { list: found.flat(), more, missing };
 }
 
-function lookOf(
+function infoOf(
   catalog: string,
   partition: string,
   facts: CatalogStatus['partitions'][string],

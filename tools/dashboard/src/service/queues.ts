@@ -1,3 +1,4 @@
+// Supplies the dashboard's view of queues: their counts, their jobs, and their problems.
 import type { Operator } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
 import { overviewOf, queuesAt, type QueueOverview, type SeenJob } from '@muster/queue/client';
@@ -8,10 +9,10 @@ import type { Problem } from '../wire/events.ts';
 import type { ServiceCluster } from './cluster.ts';
 import { LastHour } from '../last-hour.ts';
 
-/** Queues that are asked, so that a page costs them little. */
+/** The most queues that are queried, to limit the load that a page causes. */
 const maxQueues = 20;
 const timeout = 3_000;
-/** How long counts serve the overview, in ms. */
+/** How long the overview reuses the counts, in ms. */
 const freshMs = 2_000;
 const drawn = ['waiting', 'delayed', 'running', 'failed'] as const;
 
@@ -64,7 +65,7 @@ export class QueueHistory {
     return (await this.#overview(question, await this.#nodes())).jobs;
   }
 
-  /** For the overview, which waits for no queue: what is known now. */
+  /** Returns the cached counts for the overview without waiting, and refreshes them in the background. */
   summary(): { readonly waiting: number; readonly problems: readonly Problem[] } {
     const [{ now }, nodes] = [this.#options, this.#options.nodes()];
     if (namesIn(nodes, 'queues').length === 0) this.#latest = [];

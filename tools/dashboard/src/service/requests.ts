@@ -3,7 +3,7 @@ import { isOfQueue } from '@muster/rexi';
 import type { RequestInfo } from '../wire/answers.ts';
 import type { ServiceCluster } from './cluster.ts';
 
-/** Requests that are shown: as many under way, and as many that have ended. */
+/** The most running requests that are shown, and also the most ended ones. */
 const capacity = 200;
 
 /**
@@ -14,7 +14,7 @@ export class Requests {
   readonly #cluster: ServiceCluster | undefined;
   readonly #now: () => number;
   readonly #ended: RequestInfo[] = [];
-  /** Those of all nodes, at the last poll. */
+  /** The names of the jobs of all nodes, at the last poll. */
   #jobs: ReadonlySet<string> = new Set();
   #isOn = false;
 
@@ -23,31 +23,31 @@ export class Requests {
     this.#now = now;
   }
 
-  /** Those under way, the oldest first, then those that have ended, the newest first. */
+  /** The running requests, oldest first, then the ended ones, newest first. */
   get list(): readonly RequestInfo[] {
     const running = this.#cluster?.requests({ limit: capacity }) ?? [];
     this.#jobs = new Set(this.#cluster?.nodes().flatMap(({ jobs }) => jobs));
-    const all = [...running.map((plan) => this.#lookAt(plan)), ...this.#ended.toReversed()];
+    const all = [...running.map((plan) => this.#infoOf(plan)), ...this.#ended.toReversed()];
     return all.filter(({ job }) => !isOfQueue(job, this.#jobs));
   }
 
   start(): void {
-    if (!this.#isOn) this.#cluster?.on('request', this.#heard);
+    if (!this.#isOn) this.#cluster?.on('request', this.#onEnded);
     this.#isOn = true;
   }
 
   stop(): void {
-    this.#cluster?.off('request', this.#heard);
+    this.#cluster?.off('request', this.#onEnded);
     this.#isOn = false;
   }
 
-  readonly #heard = (plan: RequestPlan): void => {
+  readonly #onEnded = (plan: RequestPlan): void => {
     if (isOfQueue(plan.job, this.#jobs)) return;
-    this.#ended.push(this.#lookAt(plan));
+    this.#ended.push(this.#infoOf(plan));
     if (this.#ended.length > capacity) this.#ended.shift();
   };
 
-  #lookAt({ trace, took, ...plan }: RequestPlan): RequestInfo {
+  #infoOf({ trace, took, ...plan }: RequestPlan): RequestInfo {
     const traceId = trace?.traceparent?.split('-')[1];
     return { ...plan, took, trace: traceId, at: Math.round(this.#now() - took) };
   }

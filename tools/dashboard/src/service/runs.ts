@@ -1,10 +1,11 @@
+// Lists workflows with the progress of their steps, for the dashboard.
 import type { Run as EngineRun } from '@muster/workflow';
 import { ClusterError } from '@muster/base';
 import type { Listed, RunInfo } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';
 import type { ServiceCluster } from './cluster.ts';
 
-/** Runs whose steps are asked for. */
+/** The most workflows whose steps are queried. */
 const maxRuns = 20;
 
 /** Lists the workflows, the newest first. `format` decides how much of an error is shown. */

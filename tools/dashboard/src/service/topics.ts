@@ -1,7 +1,7 @@
 import type { TopicInfo } from '../wire/answers.ts';
 import type { ServiceCluster } from './cluster.ts';
 
-/** The topics that this process sends to or reads, and how far behind its consumers are. */
+/** Lists for the dashboard the topics that this process sends to or reads, and the lag of its consumers. */
 export async function topicsOf(cluster: ServiceCluster): Promise<TopicInfo[]> {
   const { consumerGroups } = await import('@muster/stream');
   const { families } = cluster.metrics();

@@ -15,14 +15,14 @@ export interface Signs {
   readonly late: readonly { readonly node: string; readonly ms: number; readonly most: number }[];
   /** Nodes that services avoid, with the number of services. */
   readonly avoided: readonly { readonly node: string; readonly services: number }[];
-  /** Nodes whose objects fill most of their room, with the part in use. */
+  /** Nodes whose objects fill most of their budget, with the fraction in use. */
   readonly full: readonly { readonly node: string; readonly used: number }[];
   readonly ofQueues?: readonly Problem[] | undefined;
   /** Why there is no list of nodes. Undefined: there is one. */
   readonly unlisted?: string | undefined;
 }
 
-/** Below this many failures a minute, a share of failures says nothing. */
+/** Below this many failures a minute, the failure rate is not reported. */
 const minFailures = 5;
 /** Shares of failed jobs that are worth a warning, and an alarm. */
 const [someFail, manyFail] = [0.01, 0.2];
@@ -131,7 +131,7 @@ function draining({ nodes }: Signs): Problem[] {
   return [{ level: 'note', text, hint: 'Running jobs may finish; new ones go elsewhere.', ...aboutOf(found) }];
 }
 
-/** One node has a view of its own; several are on the map. */
+/** Selects the view that a problem links to: that of the node, or the overview for several nodes. */
 function aboutOf(nodes: readonly NodeSample[]): Pick<Problem, 'view' | 'node'> {
   const [first, ...more] = nodes;
   return first === undefined || more.length > 0 ? { view: 'overview' } : { view: 'node', node: first.id };

@@ -4,7 +4,7 @@ const sampleMs = 2_000;
 
 /** Tracks how much a counter has grown in the last minute. */
 export class LastMinute {
-  /** At most the first is older than a minute. */
+  /** Only the first sample may be older than a minute. */
   readonly #samples: { readonly at: number; readonly value: number }[] = [];
   #incarnation: string | undefined;
   /** The total that earlier incarnations have counted. */
@@ -20,7 +20,7 @@ export class LastMinute {
     while ((this.#samples[1]?.at ?? Infinity) <= at - minute) this.#samples.shift();
   }
 
-  /** As far as it is known. Of the growth between the first two samples, only the share within the minute counts. */
+  /** The growth in the last minute. Between the first two samples, only the share within the minute counts. */
   get count(): number {
     const [first, second] = this.#samples;
     const last = this.#samples.at(-1);

@@ -10,7 +10,7 @@ export class NameInterner<T> {
     this.#max = max;
   }
 
-  /** The number of a thing. */
+  /** Returns the number of a key, and assigns one if the key is new. */
   of(key: string, value: T): number {
     const known = this.#byKey.get(key);
     if (known !== undefined) {
@@ -30,7 +30,7 @@ export class NameInterner<T> {
     return this.#all.get(index)?.[1];
   }
 
-  /** Those that got their number later, with their numbers. */
+  /** Returns the values whose number is above `index`, with their numbers. */
   after(index: number): (readonly [number, T])[] {
     if (index >= this.last) return [];
     return [...this.#all].flatMap(([at, [, value]]) => (at > index ? [[at, value] as const] : []));

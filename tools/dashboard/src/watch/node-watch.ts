@@ -1,11 +1,12 @@
+// The dashboard's poller of one node. One loop reads its state and usage; a second one long-polls for its events.
 import type { ClusterError, Clock } from '@muster/base';
 import type { NodeEvent, NodeFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import { LastMinute } from './last-minute.ts';
 
-/** How long a question for events may be held, in ms. */
+/** How long a node may hold a long poll for events, in ms. */
 const holdMs = 5_000;
-/** The shortest time between two questions for events, in ms. */
+/** The shortest time between two polls for events, in ms. */
 const eventsMs = 250;
 /** How often the usage of executors is asked for, in ms. */
 const usageMs = 5_000;
@@ -30,11 +31,13 @@ export interface NodeWatchOptions {
   readonly isSeen: () => boolean;
   /** Above this many jobs a second, the node sums up short ones. */
   readonly rate: () => number;
-  /** How many earlier events of the node are taken at first: as many as of the others, so that the past of all begins at the same time. */
+  /**
+   * How many past events to take from the first poll. It is equal for all nodes, so that their pasts begin together.
+   */
   readonly earlier: () => number;
-  /** Events of the node, with their times on the server's clock. */
+  /** Receives the node's events, with their times on the server's clock. */
   readonly told: (node: NodeWatch, events: readonly NodeEvent[]) => void;
-  /** Events are missing before those that were told last, so nobody knows what runs there. */
+  /** Called if events are missing before the latest ones, so that the node's running jobs are unknown. */
   readonly renewed: (node: NodeWatch) => void;
 }
 
@@ -58,7 +61,7 @@ export class NodeWatch {
   #offset = Infinity;
   #next: number | undefined;
   #usedBefore: { readonly at: number; readonly seconds: number } | undefined;
-  #over = false;
+  #isStopped = false;
   #isListening = false;
   readonly #pauses: Set<() => void> = new Set();
 
@@ -73,11 +76,11 @@ export class NodeWatch {
   }
 
   stop(): void {
-    this.#over = true;
+    this.#isStopped = true;
     this.wake();
   }
 
-  /** Somebody looks again: asks at once. */
+  /** Ends the current pauses, so that the node is polled at once. */
   wake(): void {
     for (const go of [...this.#pauses]) go();
   }
@@ -85,7 +88,7 @@ export class NodeWatch {
   async #poll(): Promise<void> {
     const { clock, every, isSeen } = this.#options;
     let measured = -Infinity;
-    while (!this.#over) {
+    while (!this.#isStopped) {
       const began = clock.now();
       await this.#askFacts();
       if (isSeen()) this.#listen();
@@ -105,14 +108,14 @@ export class NodeWatch {
       const [failure] = failures;
       const facts = answers[0]?.value;
       if (facts !== undefined) this.#take(facts, clock.now());
-      else this.#fell(failure?.error ?? { code: 'unreachable', text: 'The node does not answer.' });
+      else this.#markSilent(failure?.error ?? { code: 'unreachable', text: 'The node does not answer.' });
     } catch (error) {
-      this.#fell(error as ClusterError);
+      this.#markSilent(error as ClusterError);
     }
   }
 
   #take(facts: NodeFacts, now: number): void {
-    if (this.facts?.incarnation !== facts.incarnation) this.#begin();
+    if (this.facts?.incarnation !== facts.incarnation) this.#reset();
     this.facts = facts;
     this.silence = undefined;
     if (facts.ended === undefined) return;
@@ -120,13 +123,13 @@ export class NodeWatch {
     this.failed.add(now, facts.ended.failed, facts.incarnation);
   }
 
-  #fell({ code, text }: Pick<ClusterError, 'code' | 'text'>): void {
+  #markSilent({ code, text }: Pick<ClusterError, 'code' | 'text'>): void {
     const since = this.silence?.since ?? this.#options.clock.now();
     this.silence = { code, text, since };
   }
 
-  /** Another process has this address. */
-  #begin(): void {
+  /** Resets the state, because a new incarnation has this address. */
+  #reset(): void {
     this.#offset = Infinity;
     this.#next = undefined;
     this.#usedBefore = undefined;
@@ -136,12 +139,12 @@ export class NodeWatch {
   #listen(): void {
     if (this.#isListening || this.facts === undefined) return;
     this.#isListening = true;
-    void this.#hear().finally(() => (this.#isListening = false));
+    void this.#pollEvents().finally(() => (this.#isListening = false));
   }
 
-  async #hear(): Promise<void> {
+  async #pollEvents(): Promise<void> {
     const { clock, isSeen } = this.#options;
-    while (!this.#over && isSeen() && this.silence === undefined) {
+    while (!this.#isStopped && isSeen() && this.silence === undefined) {
       const began = clock.now();
       if (!(await this.#askEvents())) return;
       await this.#pause(began + eventsMs - clock.now());
@@ -175,7 +178,7 @@ export class NodeWatch {
     const sum = (of: 'memory' | 'cpu'): number => executors.reduce((all, one) => all + (one[of] ?? 0), 0);
     const [at, seconds] = [clock.now(), sum('cpu')];
     const before = this.#usedBefore;
-    // An executor that has ended takes its time with it.
+    // The sum drops when an executor ends. Such a sample is skipped.
     if (before !== undefined && seconds >= before.seconds && at > before.at)
       this.cpu = (1_000 * (seconds - before.seconds)) / (at - before.at);
     this.#usedBefore = { at, seconds };
@@ -183,7 +186,7 @@ export class NodeWatch {
   }
 
   #pause(ms: number): Promise<void> {
-    if (this.#over) return Promise.resolve();
+    if (this.#isStopped) return Promise.resolve();
     return new Promise((resolve) => {
       const go = (): void => {
         timer.cancel();

@@ -1,10 +1,11 @@
+// Counts the failed jobs of the last minute by job and error code, for the dashboard's health check.
 import type { NodeEvent } from '@muster/rexi';
 import { verdictOf } from '@muster/rexi';
 
 interface Kind {
   readonly job: string;
   readonly code: string;
-  /** That of the latest one. Others may differ. */
+  /** The message of the latest failure. Earlier ones may differ. */
   readonly text: string;
   readonly count: number;
 }
@@ -18,7 +19,7 @@ export function failuresOf({ code, failed }: NodeEvent): number {
 
 /** Tracks which jobs have failed in the last minute, and how. */
 export class RecentFailures {
-  /** Kinds by the beginning of their 10 s. */
+  /** The kinds of failures in each interval of 10 s. */
   readonly #slots: Map<number, Map<string, Kind>> = new Map();
 
   add(event: NodeEvent): void {

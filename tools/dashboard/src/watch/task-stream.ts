@@ -1,3 +1,5 @@
+// Turns the job events of nodes into the bars of the dashboard's timeline. The entries are kept in a ring buffer, which
+// each page reads with its own cursor.
 import type { JobFacts, NodeEvent } from '@muster/rexi';
 import type { BarFacts } from '../wire/answers.ts';
 import type { Bars } from '../wire/events.ts';
@@ -18,7 +20,7 @@ interface Bar extends BarFacts {
   readonly jobIndex: number;
   readonly start: number;
   readonly outcome: number;
-  /** Which entry has told of its start. */
+  /** The index of the entry that recorded its start. */
   readonly entry: number;
 }
 
@@ -47,11 +49,11 @@ export class TaskStream {
   since: number = -Infinity;
   readonly #rows: NameInterner<readonly [node: string, executor: number]> = new NameInterner(4_096);
   readonly #jobs: NameInterner<string> = new NameInterner(1_024);
-  /** By reference. */
+  /** The bars of running jobs, by reference. */
   readonly #open: Map<string, Bar> = new Map();
-  /** Those that have ended, by id. */
+  /** The bars of ended jobs, by id. */
   readonly #closed: Map<number, Bar> = new Map();
-  /** Their references. */
+  /** The references of the jobs in `#closed`. */
   readonly #ended: Set<string> = new Set();
   readonly #entries: TaskRecord[] = [];
   #count = 0;
@@ -94,7 +96,8 @@ export class TaskStream {
   }
 
   /**
-   * Returns the entries after a cursor, and the next cursor. If that is forgotten, and at first, it begins with all running jobs.
+   * Returns the entries after a cursor, and the next cursor. For a new page, or a cursor whose entry was dropped, the
+   * result begins with all running jobs.
    */
   after(place: TaskCursor, now: number): { readonly bars: Bars; readonly next: TaskCursor } {
     const oldest = this.#count - this.#entries.length;
@@ -105,7 +108,7 @@ export class TaskStream {
     const bars = isFirst ? [...this.#open.values()].flatMap((bar) => (bar.entry < from ? entryOf(bar) : [])) : [];
     for (let at = from; at < to; at += 1) {
       const one = this.#entries[at % capacity] as TaskRecord;
-      // Its end follows, and has all that is known of it.
+      // Skip the start of an ended job: the entry for its end has all the data.
       const isOver = isFirst && one[0] === barKind.job && one[5] < 0 && this.#closed.has(one[1]);
       if (!isOver) bars.push(...one);
     }
@@ -122,7 +125,7 @@ export class TaskStream {
     };
   }
 
-  /** When an entry was told. */
+  /** The time at which an entry was recorded. */
   #timeOf(entry: number): number {
     const [, , , , start = 0, ms = 0] = this.#entries[entry % capacity] ?? [];
     return start + Math.max(0, ms);

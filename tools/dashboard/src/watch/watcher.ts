@@ -1,3 +1,5 @@
+// The dashboard's picture of the cluster. `Watcher` runs a `NodeWatch` for each node, and feeds their reports into the
+// timeline, the history of the last hour, the list of clean-ups and the health check.
 import type { Clock } from '@muster/base';
 import type { NodeEvent, NodeFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
@@ -12,15 +14,15 @@ import type { CleanUp } from '../wire/answers.ts';
 
 const drawn = ['running', 'waiting', 'done', 'failed', 'busy'] as const;
 
-/** How often nodes are asked, in ms: a few, many, and while nobody looks. */
+/** The polling interval in ms: for few nodes, for many nodes, and while no page is open. */
 const [often, seldom, unseen] = [1_000, 5_000, 10_000];
 /** More nodes than this are asked less often. */
 const few = 200;
 /** How often the list of nodes is read, in ms. */
 const listMs = 5_000;
-/** Jobs a second of all nodes that are told one by one. */
+/** The most jobs per second that all nodes together report one by one. */
 const maxRate = 4_000;
-/** Events from before the first page, of all nodes. */
+/** The most past events that are loaded for the first page, from all nodes together. */
 const maxEarlier = 8_192;
 /** Nodes forget events that nobody has asked for within 30 s. */
 const rememberedMs = 28_000;
@@ -34,7 +36,7 @@ export interface WatcherOptions {
   readonly always: boolean;
   /** Redacts the message of a failure for display. */
   readonly format: (message: string) => string;
-  /** The first page was opened, or the last one closed. */
+  /** Called when the first page is opened, and when the last one is closed. */
   readonly seen: (isSeen: boolean) => void;
   /** The counts that queues add to the overview. */
   readonly queues?: () => { readonly waiting: number; readonly problems: readonly Problem[] };
@@ -68,7 +70,7 @@ class CleanUps {
     return Math.max(0, this.#count - capacity);
   }
 
-  /** Those that took longer than promised. */
+  /** The recent clean-ups that took longer than promised. */
   late(now: number): { readonly node: string; readonly ms: number; readonly most: number }[] {
     return this.#all.flatMap(({ at, node, ms }) =>
       ms > promised && now - at < rememberMs ? [{ node, ms, most: promised }] : [],
@@ -87,8 +89,8 @@ export class Watcher {
   #viewers = 0;
   /** When the last page was closed. */
   #leftAt = -Infinity;
-  /** Counts when the last page was closed, so that a later one cancels the end. */
-  #turn = 0;
+  /** Changes whenever a page opens or closes, so that a new page cancels the delayed stop. */
+  #generation = 0;
   #isOn = false;
   #unlisted: string | undefined;
   #known: ClusterSample | undefined;
@@ -102,20 +104,20 @@ export class Watcher {
     return this.#viewers;
   }
 
-  /** Of the nodes that answer, by address. */
+  /** The state of each node that answers, by address. */
   get facts(): Map<string, NodeFacts> {
     return new Map(
       [...this.#nodes].flatMap(([address, { facts, silence }]) => (facts && !silence ? [[address, facts]] : [])),
     );
   }
 
-  /** A page was opened. Call the function when it is closed. */
+  /** Registers an open page. Call the returned function when the page is closed. */
   join(): () => void {
     const now = this.#options.clock.now();
     if (this.#viewers === 0) this.#options.seen(true);
     if (this.#viewers === 0 && now - this.#leftAt > rememberedMs) this.tasks.since = now;
     this.#viewers += 1;
-    this.#turn += 1;
+    this.#generation += 1;
     this.#start();
     for (const node of this.#nodes.values()) node.wake();
     let isOpen = true;
@@ -123,16 +125,16 @@ export class Watcher {
       if (!isOpen) return;
       isOpen = false;
       this.#viewers -= 1;
-      const turn = (this.#turn += 1);
+      const turn = (this.#generation += 1);
       if (this.#viewers > 0) return;
       this.#leftAt = this.#options.clock.now();
       this.#options.seen(false);
       if (this.#options.always) return;
-      this.#options.clock.after(lingerMs, () => void (turn === this.#turn && this.stop()));
+      this.#options.clock.after(lingerMs, () => void (turn === this.#generation && this.stop()));
     };
   }
 
-  /** Asks no node any more. */
+  /** Stops polling. */
   stop(): void {
     this.#isOn = false;
     this.#known = undefined;
@@ -193,12 +195,12 @@ export class Watcher {
       isSeen: () => this.#viewers > 0,
       rate: () => Math.max(10, Math.round(maxRate / this.#nodes.size)),
       earlier: () => Math.ceil(maxEarlier / this.#nodes.size),
-      told: (node, events) => this.#told(node, events),
+      told: (node, events) => this.#onEvents(node, events),
       renewed: (node) => void this.#reconcile(node),
     });
   }
 
-  #told(node: NodeWatch, events: readonly NodeEvent[]): void {
+  #onEvents(node: NodeWatch, events: readonly NodeEvent[]): void {
     for (const given of events) {
       const event = this.#formatted(given);
       this.tasks.add(node.name, event);
@@ -209,7 +211,7 @@ export class Watcher {
     }
   }
 
-  /** The message of a failure may hold what is nobody's business. */
+  /** Redacts the message of a failure, which may hold personal data. */
   #formatted(event: NodeEvent): NodeEvent {
     const { is, dying, cause } = event;
     return is === 'end' && dying === undefined && cause !== undefined
@@ -217,7 +219,7 @@ export class Watcher {
       : event;
   }
 
-  /** Asks what really runs there. */
+  /** Corrects the timeline with the jobs that the node really runs. */
   async #reconcile(node: NodeWatch): Promise<void> {
     const { source, clock } = this.#options;
     const asked = clock.now();

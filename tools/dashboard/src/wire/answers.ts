@@ -27,7 +27,7 @@ export interface OfNode<T> {
   readonly missing: readonly Missing[];
 }
 
-/** Something of a node. */
+/** A value with the name of the node that it came from. */
 export type At<T> = T & { readonly node: string };
 export type JobInfo = At<JobFacts>;
 export type ActorInfo = At<ActorFacts>;
@@ -57,7 +57,7 @@ export interface CleanUp {
   readonly node: string;
   /** Its cause. */
   readonly cause: string;
-  /** From the order until nothing was left. */
+  /** The time from the kill until nothing was left. */
   readonly ms: number;
   /** How many jobs. */
   readonly jobs: number;

@@ -110,19 +110,19 @@ export interface Hello {
 export const barKind = { job: 0, parked: 1, share: 2 } as const;
 /** How a job has ended: with a value, without one, or because nobody wanted it any more. */
 export const outcome = { running: 0, done: 1, failed: 2, dropped: 3 } as const;
-/** Numbers of an entry of the task stream. */
+/** How many numbers make up one entry of the task stream. */
 export const barWidth = 7;
 
 /** The event `bars`: the newest of the task stream. */
 export interface Bars {
   readonly now: number;
-  /** It begins with all that runs; what came before is void. */
+  /** If true, `bars` begins with all running jobs, and the page discards its earlier entries. */
   readonly isFirst: boolean;
   /** Before this moment, jobs are missing. Absent: as before. */
   readonly since?: number | undefined;
-  /** Executors that were not told before: number of the row, name of the node, id of the executor. */
+  /** Executors that are new to the page: number of the row, name of the node, id of the executor. */
   readonly rows: readonly (readonly [row: number, node: string, executor: number])[];
-  /** Names of jobs that were not told before, with their numbers. */
+  /** Names of jobs that are new to the page, with their numbers. */
   readonly jobs: readonly (readonly [job: number, name: string])[];
   /**
    * `barWidth` numbers for each entry. A job: kind, id, row, job, start, ms (-1: it runs), outcome. It comes again with the same id

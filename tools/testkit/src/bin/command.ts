@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals, no-console -- a command's own process: its output and its exit status */
+// Output and handling of bad flags, shared by `muster-sim`, `muster-chaos` and `muster-differ`.
 import { ClusterError, isInteger } from '@muster/base';
 import { badUsage } from '@muster/base/cli';
 

@@ -55,7 +55,7 @@ const command = {
 
 const given = await orRefuse('muster-chaos', () => readFlags(process.argv.slice(2), command.flags));
 
-// Mounts, frozen groups and cut cables would otherwise remain.
+// Close the labs on a signal, or their mounts, frozen control groups and cut links would remain.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
   process.once(signal, () => void closeLabs().then(() => process.exit(1)));
 
@@ -71,7 +71,7 @@ function chosen(text: string | undefined): readonly Scenario[] {
 /** The options for scenarios with a queue, as they were given. */
 const ofQueues = (['count', 'postgres', 'jobs', 'job', 'args'] as const).filter((name) => given[name] !== undefined);
 
-function queueOrder(from: readonly Scenario[]): QueueRunRequest {
+function queueRequest(from: readonly Scenario[]): QueueRunRequest {
   const { count, postgres, jobs: module, job, args } = given;
   if (ofQueues.length > 0 && from.some(({ queue }) => queue === undefined))
     throw badUsage(`--${ofQueues[0]} needs --scenario queue-lmdb, queue-postgres or queue-copies.`);
@@ -90,7 +90,7 @@ function queueOrder(from: readonly Scenario[]): QueueRunRequest {
 
 const ofWeeks = (['steps', 'from'] as const).filter((name) => given[name] !== undefined);
 
-function weekOrder(from: readonly Scenario[]): WeekRequest {
+function weekRequest(from: readonly Scenario[]): WeekRequest {
   if (ofWeeks.length > 0 && from.some(({ week }) => week === undefined))
     throw badUsage(`--${ofWeeks[0]} needs --scenario week, week-postgres or both.`);
   const unknown = given.steps?.find((name) => !Object.hasOwn(steps, name));
@@ -114,10 +114,11 @@ function lineOf({ scenario, seed, verdict, cleanUp, bound, took }: RunReport): s
   return `${scenario} (seed ${seed}): ${verdict}${clean}, ${(took / 1_000).toFixed(1)} s`;
 }
 
+/** Runs the chosen scenarios and prints the report. Returns whether they passed. */
 async function many(): Promise<boolean> {
   const from = chosen(given.scenario);
   const { seed, runs = given.scenario === undefined ? 30 : from.length, beside = availableParallelism() } = given;
-  const [queue, week] = [queueOrder(from), weekOrder(from)];
+  const [queue, week] = [queueRequest(from), weekRequest(from)];
   const not = impossible(from);
   const possible = from.filter(({ name }) => !not.some((one) => one.name === name));
   if (beside === 0) throw badUsage('--beside must be 1 or more.');
@@ -179,7 +180,7 @@ function list(): true {
   return true;
 }
 
-async function soaked(): Promise<boolean> {
+async function runSoak(): Promise<boolean> {
   const { minutes, seed } = given;
   const { courses, load, faults, violations } = await soak({ minutes, seed, say });
   say(`\n${soakTable(courses)}\n`);
@@ -197,7 +198,7 @@ async function soaked(): Promise<boolean> {
 if (given.help) say(helpText(command, process.stdout.columns));
 else
   process.exitCode = (await orRefuse('muster-chaos', () =>
-    given.list ? list() : given.planted ? planted() : given.soak ? soaked() : many(),
+    given.list ? list() : given.planted ? planted() : given.soak ? runSoak() : many(),
   ))
     ? 0
     : 1;

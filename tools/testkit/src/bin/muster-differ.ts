@@ -26,7 +26,7 @@ const command = {
 };
 
 /** Interval between progress lines in ms. */
-const telling = 10_000;
+const progressMs = 10_000;
 
 const given = await orRefuse('muster-differ', () => readFlags(process.argv.slice(2), command.flags));
 
@@ -55,7 +55,7 @@ async function many(differ: Differ): Promise<boolean> {
       failed += 1;
       say(`\n${toldFailedSeed(failure)}\n`);
     }
-    if (performance.now() - told < telling) continue;
+    if (performance.now() - told < progressMs) continue;
     told = performance.now();
     say(soFar());
   }

@@ -137,7 +137,7 @@ const asked = [...given.words, given.bug ?? ''].flatMap((names) => names.split('
 async function* hunt(all: SeedThreads, name: string, count: number): AsyncGenerator<SeedReport> {
   const order = (seed: number): SeedRequest => orderOf(seed, seed % 5 === 0 ? 'liveness' : 'safety', { planted: name });
   const known = given.from === undefined ? shownBy[name] : undefined;
-  // On its own: threads begin the next seed before they report one.
+  // Run the known seed alone, or the threads would begin other seeds before its result arrives.
   if (known !== undefined) yield* all.run([order(known)]);
   yield* all.run(Array.from({ length: count }, (_, i) => order(from + i)));
 }
@@ -163,7 +163,7 @@ async function planted(count: number): Promise<boolean> {
   return caught === bugs.length;
 }
 
-/** The table of the models' variants. It marks those with another outcome than in the model. */
+/** Runs each variant of the protocol, and marks those whose outcome is not the expected one. */
 async function tryVariants(count: number): Promise<boolean> {
   let expected = true;
   for (const variant of variants) {

@@ -1,3 +1,4 @@
+// The entry point of the chaos tools: the public API, and helpers for the project's own tests.
 export * from './public.ts';
 
 // For the project's own tests.

@@ -1,3 +1,4 @@
+// The simulation's invariants about actors: single instances, mailboxes, monitors, links and restarts.
 import { echo } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';

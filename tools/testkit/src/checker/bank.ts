@@ -1,3 +1,4 @@
+// The invariants of the bank workload: accounts answer, money is conserved, and acknowledged transfers stay.
 import type { Booking, Transfer } from '../scenario/bank.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

@@ -1,3 +1,5 @@
+// Time margins that the simulation's invariants share.
+
 /** Maximum time in ms for which a fault has effects after its end: leases, write deadlines, backoffs, disagreement about nodes. */
 export const echo = 20_000;
 

@@ -1,3 +1,5 @@
+// The simulation's invariants about outcomes: errors are declared, jobs and sessions end only for a reason, and
+// requests end in time.
 import type { ErrorCode } from '@muster/rexi';
 import { codes } from '@muster/rexi';
 import { echo } from './bounds.ts';

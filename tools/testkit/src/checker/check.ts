@@ -1,3 +1,4 @@
+// The checker of the simulation: collects all invariants, and applies them to the history of a run.
 import type { Constants } from '@muster/rexi';
 import type { HistoryEvent } from '../history/history.ts';
 import * as actors from './actors.ts';

@@ -1,3 +1,5 @@
+// The simulation's invariants about clean-up: jobs and guardians end within their time limits, and nothing is left. `K`
+// is the protocol constant `kill`.
 import { surelyDeadAfter } from '@muster/rexi';
 import { calmBefore, slack } from './bounds.ts';
 import type { HistoryEvent } from '../history/history.ts';

@@ -1,3 +1,4 @@
+// The simulation's invariant about flow control: a stream whose reader waits does not starve for credit.
 import { echo } from './bounds.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

@@ -1,3 +1,4 @@
+// The simulation's invariants about durable actors: what their logs contain, and which instance may write.
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

@@ -1,3 +1,4 @@
+// Indexes the history of a simulated run by event, job, fault and guardian, for the invariants of the checker.
 import type { Constants } from '@muster/rexi';
 import type { HistoryEvent } from '../history/history.ts';
 

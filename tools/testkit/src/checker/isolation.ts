@@ -1,3 +1,4 @@
+// The simulation's invariants about isolation: one job, actor or client does not harm or starve another.
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';

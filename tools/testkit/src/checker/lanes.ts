@@ -1,3 +1,4 @@
+// The simulation's invariants about lanes whose executors keep dying: when they go down, and when they return.
 import { laneIntensity, laneRules } from '@muster/worker/testing';
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';

@@ -3,7 +3,7 @@ import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';
 
-/** Invariant: a session with an expired lease is over. It cannot be renewed. */
+/** An invariant of the simulation: a node never renews a session whose lease has expired. */
 export function noRenewalAfterExpiry(historyIndex: HistoryIndex): Finding[] {
   const ends = new Map<string, number>();
   return historyIndex.named('renewed').flatMap((event) => {

@@ -1,3 +1,4 @@
+// The simulation's invariants about membership: when coordinators and guardians use, retire and forget listed nodes.
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

@@ -1,3 +1,4 @@
+// The simulation's invariants about objects on nodes: they keep their bytes, and live exactly as long as their owner.
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';
 import type { Finding } from './violation.ts';

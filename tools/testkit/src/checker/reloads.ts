@@ -1,3 +1,4 @@
+// The simulation's invariants about reloads: removed jobs do not start, and coordinators learn about added ones.
 import { echo } from './bounds.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

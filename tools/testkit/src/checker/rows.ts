@@ -1,3 +1,4 @@
+// The simulation's invariants about streams: rows arrive in order and once, and credit windows are respected.
 import { defaults } from '@muster/rexi';
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';

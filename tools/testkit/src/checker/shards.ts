@@ -1,3 +1,4 @@
+// The simulation's invariants about sharded requests: covers, quorums, exclusive jobs and hedging.
 import { answerOf, argsOf, sixteenths } from '../scenario/shard-jobs.ts';
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';

@@ -1,3 +1,4 @@
+// The simulation's invariants about the start of jobs: at most once, never after a fence, and with exactly one end.
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

@@ -1,3 +1,4 @@
+// The simulation's invariant about the shared `Store`: it returns what was put, and fails only because of a fault.
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

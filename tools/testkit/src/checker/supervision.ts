@@ -1,3 +1,4 @@
+// The simulation's invariants about supervisors: restart limits, and the order and time in which children stop.
 import type { HistoryEvent } from '../history/history.ts';
 import type { HistoryIndex } from './history-index.ts';
 import { msOf } from './history-index.ts';

@@ -1,3 +1,4 @@
+// The types of the simulation's invariants and of their results.
 import type { HistoryIndex } from './history-index.ts';
 
 /** What happened, as a sentence, and when, in virtual ms. */

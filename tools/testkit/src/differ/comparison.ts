@@ -1,3 +1,4 @@
+// Runs a program of `muster-differ` in plain JavaScript and on a cluster (the two "worlds"), and compares the results.
 import { perform } from './perform.ts';
 import type { Program } from './program.ts';
 import type { Scene } from './scene.ts';

@@ -1,3 +1,4 @@
+// Models how a value changes when it is sent to another process, for the plain JavaScript side of `muster-differ`.
 import { ClusterError, ValueCodec, withConversion } from '@muster/rexi';
 import { isObjectRef } from '@muster/store';
 import { types } from 'node:util';

@@ -1,3 +1,5 @@
+// The differential tester behind `muster-differ`: runs random programs on a cluster and in plain JavaScript, and
+// shrinks those whose results differ.
 import { refuseUnknown } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { until } from '../chaos/process/wait.ts';
@@ -135,7 +137,7 @@ function asText(left: string | undefined): string | undefined {
   return left === '' ? nothing : left;
 }
 
-/** What is left there. Undefined: a node does not answer at present, as on a busy machine. */
+/** Describes what is left on the cluster. Undefined: a node does not answer at present, as on a busy machine. */
 async function leftAt(stage: Stage): Promise<string | undefined> {
   try {
     return await stage.leftOver();

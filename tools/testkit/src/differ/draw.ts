@@ -1,3 +1,5 @@
+// Generates the random programs of `muster-differ`. There is one `draw…` function for each action of `program.ts`, and
+// `drawProgram` combines them.
 import type { Random } from '../simulation/random.ts';
 import type {
   Action,

@@ -1,3 +1,4 @@
+// `expectSameResult`, with which users test that a job gives the same result on a cluster as in their own process.
 import { refuseUnknown } from '@muster/base';
 import type { Cluster, ClusterJobs } from 'muster';
 import { isObjectRef, resolveRefs } from '@muster/store';

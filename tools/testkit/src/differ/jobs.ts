@@ -1,4 +1,4 @@
-/** The jobs of the tester's nodes. Each job follows the script in its arguments. */
+/** The jobs module of the nodes of `muster-differ`. Each job does what its arguments describe. */
 import type { Actor } from '@muster/actor';
 import type { JobContext } from '@muster/worker/jobs';
 import { actor } from '@muster/actor';

@@ -10,7 +10,10 @@ import { textOf } from './text-of.ts';
 import { make } from './values.ts';
 import type { Outcome } from './world.ts';
 
-/** Maps items, and returns a line for each result, for the error, and for the state of the source. */
+/**
+ * Performs the `map` action of a `muster-differ` program. Returns a line for each result, for the error, and for the
+ * state of the source.
+ */
 export async function mapItems(action: MapOver, { world, stuckDetector }: Scene): Promise<string[]> {
   const { job, source, options, leave } = action;
   let open = 0;

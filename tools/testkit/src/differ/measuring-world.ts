@@ -1,3 +1,4 @@
+// Extends the plain JavaScript model of `muster-differ` with the expected results of its grouping and paging jobs.
 import type { Measured, Queried } from './jobs.ts';
 import { PlainRows } from './plain-rows.ts';
 import { PlainWorld, type PlainOptions } from './plain-world.ts';

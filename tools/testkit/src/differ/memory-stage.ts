@@ -14,8 +14,8 @@ import { constants, nodes as names, shards } from './stage.ts';
 import type { ProgramStores, World } from './world.ts';
 
 /**
- * A cluster in this process: the real coordinator and agents, with links in memory. Jobs run inside their agents. It is much faster
- * than processes, but has no executors and no actors.
+ * A cluster for `muster-differ --memory`: the real coordinator and agents in this process, with links in memory. Jobs
+ * run inside their agents. It is much faster than processes, but has no executors and no actors.
  */
 export class MemoryStage implements Stage {
   readonly world: World;

@@ -1,3 +1,4 @@
+// Turns the errors of a `muster-differ` program into text for the comparison, and detects that a program is stuck.
 import { ScatterError } from '@muster/coordinator';
 import { JobError } from '@muster/rexi';
 import { textOf } from './text-of.ts';
@@ -20,7 +21,7 @@ class StuckError extends Error {
 }
 
 /** How often a busy machine gets more time. */
-const max = 6;
+const maxChecks = 6;
 
 /** Detects that a test program is stuck. */
 export class StuckDetector {
@@ -42,7 +43,7 @@ export class StuckDetector {
       const look = async (times: number): Promise<void> => {
         const began = performance.now();
         await this.#control().catch(() => undefined);
-        if (times === max || performance.now() - began < this.#ms / 20) reject(new StuckError());
+        if (times === maxChecks || performance.now() - began < this.#ms / 20) reject(new StuckError());
         else timer = setTimeout(() => void look(times + 1), this.#ms);
       };
       timer = setTimeout(() => void look(1), this.#ms);

@@ -1,3 +1,5 @@
+// The interpreter of `muster-differ` programs: performs each action on a cluster or its model, and describes the
+// results.
 import type { ObjectRef } from '@muster/store';
 import { isObjectRef } from '@muster/store';
 import type { Action, Ask, Follow, Keep, Measure, Program, Query, Shelve, Talk } from './program.ts';

@@ -9,7 +9,10 @@ import { copyOf } from './copy.ts';
 
 type Given = Pick<JobContext, 'shard' | 'node' | 'part' | 'signal'>;
 
-/** The job context in this process. It has the same fields as on a node, as far as possible. */
+/**
+ * Builds a job context for a job that runs as a plain function in `PlainWorld`. It has a node's fields, as far as
+ * possible.
+ */
 export function plainContext(given: Given): JobContext {
   const store = new Store({ name: 'plain', connector: new MemoryConnector() });
   const locals = new internals.Locals(systemClock);

@@ -1,3 +1,4 @@
+// The row stream of `PlainWorld`, the plain JavaScript model of a cluster.
 import type { Outcome, Rows } from './world.ts';
 
 interface Cut {

@@ -1,3 +1,4 @@
+// The plain JavaScript model of a cluster, with which `muster-differ` and `expectSameResult` compute expected results.
 import { ScatterError } from '@muster/coordinator';
 import { ClusterError, JobError } from '@muster/rexi';
 import { MemoryConnector, resolveRefs, Store } from '@muster/store';

@@ -1,3 +1,4 @@
+// Deliberate mistakes in a cluster's streams, with which tests check that `muster-differ` notices differences.
 import type { Rows, World } from './world.ts';
 
 type Breaking = (rows: AsyncIterable<unknown>) => AsyncIterable<unknown>;

@@ -1,3 +1,4 @@
+// A cluster of real processes, on which `muster-differ` runs its programs.
 import type { Cluster } from 'muster';
 import { connect } from 'muster';
 import type { ChaosLab } from '../chaos/lab/chaos-lab.ts';

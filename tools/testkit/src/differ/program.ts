@@ -1,6 +1,6 @@
 /**
- * Programs as data: the actions of a caller, and the steps of its jobs. The same interpreter runs them in both worlds. Removing
- * parts of the tree gives a smaller program.
+ * The programs of `muster-differ` as data: the actions of a caller, and the steps of its jobs. The same interpreter
+ * runs them on a cluster and in plain JavaScript. Removing parts of the tree gives a smaller program.
  */
 import type { Spec } from './values.ts';
 
@@ -85,7 +85,7 @@ export interface Query {
   readonly over: Over;
   readonly direction?: 'asc' | 'desc';
   readonly nulls?: 'first' | 'last';
-  /** Of rows, of the rows of a page, or of groups. */
+  /** The most rows, rows per page, or groups. */
   readonly limit?: number;
   /** The fewest rows of a group. */
   readonly least?: number;

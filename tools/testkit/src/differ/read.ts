@@ -1,3 +1,4 @@
+// Performs the `read` action of a `muster-differ` program, and keeps only the results that do not depend on timing.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StuckDetector } from './outcome.ts';
 import { textOfError } from './outcome.ts';

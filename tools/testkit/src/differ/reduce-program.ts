@@ -1,7 +1,8 @@
+// Shrinks a failing program of `muster-differ` by removing actions and fields, and by lowering numbers.
 import type { Program } from './program.ts';
 
 /** Maximum number of runs to reduce one program. */
-const max = 120;
+const maxRuns = 120;
 
 type Tree = unknown;
 
@@ -79,7 +80,7 @@ function* smallerLists(list: readonly Tree[]): Generator<Tree> {
 
 /** Shrinks a program as long as it still fails. */
 export async function reduceProgram(program: Program, fails: (program: Program) => Promise<boolean>): Promise<Program> {
-  let left = max;
+  let left = maxRuns;
   let smallest = program;
   for (let found = true; found && left > 0;) {
     found = false;

@@ -1,4 +1,7 @@
-/** A table with the values of databases, and what queries of it must return. Everything is computed from small integers. */
+/**
+ * A sample table for `muster-differ`, with values as databases return them (bigints, decimals, dates, bytes), and the
+ * expected results of its queries. Everything is computed from small integers.
+ */
 import type { Query } from './program.ts';
 
 export interface Sale {

@@ -1,3 +1,4 @@
+// The environment in which a `muster-differ` program runs, and helpers that turn its targets into request options.
 import type { Order } from './jobs.ts';
 import type { StuckDetector } from './outcome.ts';
 import type { Over, Target } from './program.ts';

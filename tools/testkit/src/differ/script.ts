@@ -1,3 +1,4 @@
+// Runs the script of a `muster-differ` job: the steps that yield values, wait, fail or hang.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Script, Step } from './program.ts';
 import { make } from './values.ts';

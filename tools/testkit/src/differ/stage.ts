@@ -1,3 +1,4 @@
+// The interface and the layout (nodes, shards, limits) of the cluster on which `muster-differ` runs programs.
 import type { ShardMap } from '@muster/coordinator';
 import { ring } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';

@@ -1,3 +1,4 @@
+// The stores and topics that `muster-differ` programs use: real ones, and their models in plain JavaScript.
 import type { ConnectorConfig } from '@muster/store';
 import { openStore, Owners, type Store } from '@muster/store';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// Formats the differences and failed seeds of `muster-differ` for the terminal.
 import type { Difference } from './comparison.ts';
 import type { Failure } from './differ.ts';
 

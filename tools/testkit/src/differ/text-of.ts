@@ -1,3 +1,4 @@
+// Turns any value into a short text, so that `muster-differ` can compare and print results.
 import { createHash } from 'node:crypto';
 import { types } from 'node:util';
 

@@ -1,3 +1,5 @@
+// Builds the test values of `muster-differ`, from plain numbers to large buffers and values that cannot be sent.
+
 /** Describes a value by its kind and size. The same pair always creates the same value. */
 export type Spec = readonly [kind: Kind, size: number];
 

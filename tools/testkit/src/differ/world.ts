@@ -1,3 +1,6 @@
+// The interfaces through which `muster-differ` programs use a "world": a real cluster, or its model in plain
+// JavaScript.
+
 /** The functions of a cluster that programs use. The handle of a real cluster and `PlainWorld` have them. */
 export interface World {
   call(job: string, args: unknown, options: object): Promise<unknown>;

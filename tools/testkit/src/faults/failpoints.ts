@@ -1,3 +1,4 @@
+// Lets the simulation's seed decide when failpoints fire. A failpoint triggers a rare but legal event in the real code.
 import type { Chance, Failpoint } from '@muster/rexi';
 import { chance, failpoints, systemClock } from '@muster/rexi';
 import type { Random } from '../simulation/random.ts';

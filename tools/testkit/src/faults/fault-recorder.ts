@@ -1,3 +1,4 @@
+// Writes the faults of a simulated run into its history, and undoes lasting faults when their time is over.
 import type { Facts } from '../history/history.ts';
 import type { World } from '../simulation/world.ts';
 import type { Fault, FaultKind } from './fault.ts';

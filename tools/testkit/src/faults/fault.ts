@@ -1,6 +1,6 @@
 /**
- * Faults as data. A schedule is a list of them, which can be saved, shortened and replayed. `at` and `ms` (the duration) are
- * in virtual ms. `which` selects one of the things that exist at that moment.
+ * The faults of the simulation, as data. A schedule is a list of them, which can be saved, shortened and replayed. `at`
+ * and `ms` (the duration) are in virtual ms. `which` selects one of the things that exist at that moment.
  */
 export type Fault = { readonly at: number } & (
   | { readonly kind: 'kill-coordinator'; readonly down: number; readonly frames?: number }

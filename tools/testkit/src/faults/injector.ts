@@ -1,3 +1,5 @@
+// Injects faults into the simulated cluster. It kills, stops and restarts processes itself, and passes faults of links
+// and stores to `network-faults.ts` and `store-faults.ts`. `FaultRecorder` notes each fault for the checker.
 import type { Phase, SimProcess } from '../simulation/sim-process.ts';
 import type { World } from '../simulation/world.ts';
 import type { Fault, FaultKind, FaultOf } from './fault.ts';
@@ -50,7 +52,7 @@ export class Injector {
     this.#recorder.note('healed');
   }
 
-  /** The same, but later permanent faults last until `heal`. */
+  /** Like `heal`, but coordinators are still restarted, and `breakForGood` may follow. */
   calm(): void {
     this.#recorder.end();
     for (const process of this.#fused) process.killAfter(Infinity);
@@ -153,7 +155,7 @@ export class Injector {
     if (guardian !== undefined) this.#kill(fault, guardian.process, 'g', 1_000);
   }
 
-  /** Not within the moment between a question of the guardian and its answer, which its kernel might reset. */
+  /** Kills both, but not while the guardian waits for an answer, because its kernel might then reset the connection. */
   #killContainer(fault: FaultOf<'kill-container'>): void {
     const { coordinator, network } = this.#world;
     const guardian = coordinator?.guardian;

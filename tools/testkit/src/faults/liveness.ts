@@ -1,3 +1,4 @@
+// The simulation's liveness check: a healthy part of the cluster must answer while the rest stays broken.
 import type { SimNode } from '../machines/sim-node.ts';
 import type { World } from '../simulation/world.ts';
 import type { Injector } from './injector.ts';

@@ -5,7 +5,7 @@ import type { World } from '../simulation/world.ts';
 import type { FaultOf } from './fault.ts';
 import type { FaultRecorder } from './fault-recorder.ts';
 
-/** Disturbs connections and the paths below them. */
+/** Injects the simulation's network faults: resets, holds, slows or cuts connections and the paths below them. */
 export class NetworkFaults {
   readonly #world: World;
   readonly #recorder: FaultRecorder;
@@ -15,7 +15,7 @@ export class NetworkFaults {
     this.#recorder = recorder;
   }
 
-  /** One of the current connections. Undefined: there are none. */
+  /** Disturbs one of the current connections, if there is any. */
   hurt(fault: FaultOf<'reset' | 'half-open' | 'hold'>): void {
     const all = [...this.#world.network.connections];
     const connection = all[fault.which % Math.max(1, all.length)];

@@ -1,3 +1,4 @@
+// Generates the random schedule of faults for one seed of the simulation.
 import type { Random } from '../simulation/random.ts';
 import type { Fault, FaultKind } from './fault.ts';
 import { faultWeights } from './fault.ts';
@@ -17,7 +18,7 @@ export interface PlanOptions {
 /** Time in ms for the cluster to start before the first fault. */
 const peace = 1_000;
 
-/** Drawn apart, because it is only judged where nothing else happens for a while. */
+/** This kind is drawn separately, because its invariant only applies if no other fault comes for a while. */
 const apart: FaultKind = 'kill-container';
 
 /** Creates a schedule that only depends on these random numbers. */

@@ -1,3 +1,4 @@
+// The simulation's faults of stores: they fail, are full, are slow, or lose their contents.
 import type { StoreProblem } from '../machines/store-health.ts';
 import type { World } from '../simulation/world.ts';
 import type { FaultOf } from './fault.ts';

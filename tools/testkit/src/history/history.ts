@@ -1,3 +1,4 @@
+// The history of a simulated run: the ordered list of events that all components report, and that the checker reads.
 import { createHash } from 'node:crypto';
 
 /** One event of a run's history. */

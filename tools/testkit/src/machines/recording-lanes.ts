@@ -3,7 +3,7 @@ import { Lanes } from '@muster/worker';
 type LanePlace = Parameters<Lanes['enter']>[0];
 type Slots = ReturnType<Lanes['enter']>;
 
-/** Lanes that record who waits for a slot and who gets one. */
+/** The lanes of a simulated node. They record in the history which clients wait for a slot, and which get one. */
 export class RecordingLanes extends Lanes {
   readonly #note: (event: string, facts: Record<string, unknown>) => void;
   #waits = 0;

@@ -1,3 +1,4 @@
+// The simulated log store of durable actors: it has latency, loses some answers, and records appends for the checker.
 import type { Clock, Entropy } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import type { LogStore } from '@muster/log';
@@ -57,7 +58,7 @@ export class SharedLogs {
   }
 }
 
-/** The message that has recorded the entry. For the first entry of a life: that life. */
+/** Describes a log entry for the history: the message that recorded it, or that it begins a new activation (`life`). */
 function factsOf(value: Uint8Array): Record<string, unknown> {
   const entry = readEntry(value);
   if (entry?.kind !== entryKinds.events) return { kind: 'life' };

@@ -4,7 +4,10 @@ import type { ByteStore } from '@muster/store';
 import { MemoryConnector, Store } from '@muster/store';
 import { StoreHealth } from './store-health.ts';
 
-/** A store that survives all processes and can fail. Each process has its own client. */
+/**
+ * The simulation's object store beside the cluster. It survives all processes and can fail. Each process has its own
+ * client.
+ */
 export class SharedStore {
   readonly health: StoreHealth = new StoreHealth();
   readonly #memory: MemoryConnector;

@@ -1,3 +1,4 @@
+// Runs the real coordinator in a simulated process, and spawns its simulated guardians.
 import type { Cluster } from 'muster';
 import type { ConnectOptions, NodeSource } from '@muster/coordinator';
 import { newCluster } from 'muster/internal';

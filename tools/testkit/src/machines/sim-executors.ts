@@ -1,3 +1,5 @@
+// The executors of a simulated node. They wrap `ScriptedExecutors` to model separate processes, and report each event
+// of a job to a `JobWitness` before the agent sees it.
 import type { Executor, ExecutorEvents, Executors, Isolation, JobEntry, Task, Totals, Usage } from '@muster/worker';
 import { ClusterError } from '@muster/rexi';
 import type { ScriptedExecutor, ScriptedExecutorsOptions } from '../scripted/scripted-executors.ts';

@@ -1,3 +1,4 @@
+// Runs the real guardian in a simulated process, and models the pipe to its coordinator.
 import type { FromGuardian, GuardianEvents, GuardianProcess, ToGuardian } from '@muster/coordinator';
 import type { Transport } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
@@ -85,7 +86,10 @@ export class SimGuardian implements GuardianProcess {
     });
   }
 
-  /** If the nodes dial, nobody gives it a connection when its coordinator is dead. */
+  /**
+   * If the nodes dial, the guardian gets connections only through its coordinator, and so none after the coordinator's
+   * death.
+   */
   #transport(transport: Transport): Transport {
     const { in: around, coordinator } = this.#options;
     if (!around.nodesDial) return transport;

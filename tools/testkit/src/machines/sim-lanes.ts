@@ -1,3 +1,4 @@
+// Builds the lanes of a simulated node.
 import type { Clock, Entropy } from '@muster/rexi';
 import type { Agent } from 'muster/internal';
 import type { Lanes } from '@muster/worker';

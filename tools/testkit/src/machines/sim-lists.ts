@@ -1,3 +1,4 @@
+// A simulated, unreliable source of node lists, which tests how coordinators track their members.
 import type { ListedNodes, NodeSource } from '@muster/coordinator';
 import type { Clock } from '@muster/rexi';
 import type { Random } from '../simulation/random.ts';

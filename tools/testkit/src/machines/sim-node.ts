@@ -1,3 +1,4 @@
+// A node of the simulation, which faults can kill, restart and reload.
 import type { Constants, Entropy } from '@muster/rexi';
 import { newIdentity } from '@muster/rexi';
 import { Agent } from 'muster/internal';
@@ -34,11 +35,11 @@ export interface Surroundings {
   readonly nextJobs: (node: string, life: number) => Readonly<Record<string, Script>> | undefined;
   readonly constants: Constants;
   readonly secret: Uint8Array;
-  /** Whether nobody can dial the nodes. Then a guardian gets its connections from its coordinator, and no others after the death of that. */
+  /** Whether the nodes dial the coordinators. A guardian then gets new connections only while its coordinator lives. */
   readonly nodesDial: boolean;
 }
 
-/** Maximum size of a node's objects in bytes. One is reached at once, and one sometimes. */
+/** The choices for a node's object budget in bytes. Runs reach the first at once, and the second sometimes. */
 const budgets = [3_000, 100_000, 2 ** 30];
 
 /** A worker node: the real agent in a simulated process, with its executors and reaper on the same machine. */

@@ -3,7 +3,7 @@ import type { ObjectsOptions } from '@muster/worker';
 import { Objects } from '@muster/worker';
 import type { StoreHealth } from './store-health.ts';
 
-/** The objects of a node, whose store can fail. */
+/** The real objects of a simulated node, with a store that can fail, be slow or lose its contents. */
 export class SimObjects extends Objects {
   readonly #health: StoreHealth;
   readonly #clock: Clock;

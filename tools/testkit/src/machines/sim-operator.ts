@@ -1,3 +1,4 @@
+// Simulates an operator or observer that tries to kill a job, for the fault `operate`.
 import type { OperatingRole } from '@muster/coordinator';
 import { operate } from '@muster/coordinator';
 import type { Machine } from '../simulation/machine.ts';

@@ -1,3 +1,4 @@
+// Runs the decisions of the real reaper in a simulated process.
 import type { ReaperEvent, ReaperState } from '@muster/worker/testing';
 import { interval, newReaper, reap } from '@muster/worker/testing';
 import type { SimProcess } from '../simulation/sim-process.ts';

@@ -1,3 +1,4 @@
+// Holds the injected problems of a simulated store, and makes its requests fail or wait accordingly.
 import type { Clock } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 

@@ -1,3 +1,4 @@
+// Writes what jobs and actors really do on a simulated node into the history, whatever their agent knows.
 import type { Task } from '@muster/worker';
 import type { Script } from '../scripted/script.ts';
 import type { Facts } from '../history/history.ts';
@@ -11,16 +12,16 @@ export interface WitnessOptions {
   /** Number of messages in the fullest mailbox of the node. */
   readonly waiting: () => number;
   readonly note: (event: string, facts: Facts) => void;
-  /** The clock of the node. */
+  /** The incarnation of the node. */
   readonly life: string;
   readonly scripts: Readonly<Record<string, Script>>;
 }
 
 /** Records the events of jobs and actors in the history, at the node where they run. */
 export function witnessOf({ alive, waiting, note, life, scripts }: WitnessOptions): JobWitness {
-  const manners = new Map(Object.values(scripts).flatMap(({ actor }) => (actor ? [[actor.kind, actor.rules]] : [])));
+  const kindRules = new Map(Object.values(scripts).flatMap(({ actor }) => (actor ? [[actor.kind, actor.rules]] : [])));
   const actorBegun = ({ ref, id, job }: Task): void => {
-    const { maxRestarts, withinMs } = manners.get(job) ?? {};
+    const { maxRestarts, withinMs } = kindRules.get(job) ?? {};
     note('actor-begun', { ref, task: id, life, maxRestarts, withinMs });
   };
   /** The facts about a message: its actor, whether it excludes others, and the size of the fullest mailbox. */
@@ -29,7 +30,7 @@ export function witnessOf({ alive, waiting, note, life, scripts }: WitnessOption
     return role === undefined ? {} : { actor, alone: !role.concurrent, size: role.rules.size, waiting: waiting() };
   };
   /** Whether the actor continues from a snapshot. */
-  const keeps = (ref: string): boolean => (manners.get(ref.slice(0, ref.indexOf('/')))?.snapshotMs ?? 0) > 0;
+  const keeps = (ref: string): boolean => (kindRules.get(ref.slice(0, ref.indexOf('/')))?.snapshotMs ?? 0) > 0;
   // An agent may restart an actor while the reaper is still ending that of the previous agent.
   const nameOf = ({ ref, id }: Task): string => (isActor(ref) ? `${ref} ${life} ${id}` : ref);
   return {

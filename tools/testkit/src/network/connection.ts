@@ -1,3 +1,5 @@
+// A simulated TCP connection. `Connection` joins two `SimLink`s, the ends that the real code uses like sockets. Each
+// end sends through a `Flow`. This file models how connections end: by a close, a reset, a dead process, or silence.
 import type { Link, LinkEnd, LinkHandler, Peer, Timer } from '@muster/rexi';
 import { defaults } from '@muster/rexi';
 import type { EventLoop } from '../simulation/event-loop.ts';
@@ -198,7 +200,7 @@ export class SimLink implements Link, Held, Sink {
   learn(end: LinkEnd): void {
     if (this.#gone) return;
     this.#end ??= end;
-    this.#bury();
+    this.#markGone();
     const known = this.#end;
     this.process.enter('sockets', () => this.#hear(known));
   }
@@ -246,20 +248,20 @@ export class SimLink implements Link, Held, Sink {
   #closedBy({ code, reason }: Fin): void {
     if (this.#gone) return;
     this.#end ??= { by: 'peer', code, reason };
-    this.#bury();
+    this.#markGone();
     this.#tellOther(reset);
     this.#hear(this.#end);
   }
 
   #drop(): void {
     if (this.#gone) return;
-    this.#bury();
+    this.#markGone();
     this.#tellOther(reset);
     const end = this.#end ?? reset;
     this.#loop.soon(() => this.process.enter('sockets', () => this.#hear(end)));
   }
 
-  #bury(): void {
+  #markGone(): void {
     this.#gone = true;
     this.#closing?.cancel();
     this.flow.destroy();

@@ -1,3 +1,4 @@
+// Models one direction of a simulated TCP connection: buffers, bandwidth, latency and backpressure.
 import type { EventLoop } from '../simulation/event-loop.ts';
 import type { Path } from './path.ts';
 
@@ -44,13 +45,13 @@ export class Flow {
   #mayCut: () => boolean = () => true;
   #sink: Sink | undefined;
   #waiting: Item[] = [];
-  #line: Item[] = [];
+  #unsent: Item[] = [];
   #arrived: Item[] = [];
   #queued = 0;
   /** Bytes that the kernels hold and nobody has read. */
   #inKernel = 0;
   /** Total number of sent bytes, and the offset at which the connection is reset. */
-  #left = 0;
+  #sentBytes = 0;
   #cutAt = Infinity;
   #lineFree = 0;
   #busy = false;
@@ -85,7 +86,7 @@ export class Flow {
 
   /** Whether nothing is under way, waits, or is unread. */
   get isIdle(): boolean {
-    const isEmpty = [this.#waiting, this.#line, this.#arrived].every(({ length }) => length === 0);
+    const isEmpty = [this.#waiting, this.#unsent, this.#arrived].every(({ length }) => length === 0);
     return isEmpty && this.#lastArrival <= this.#options.loop.now;
   }
 
@@ -112,14 +113,14 @@ export class Flow {
   /** The kernel resets the connection. What it has sent still arrives before that. */
   sever(): void {
     this.#waiting = [];
-    this.#line = [];
+    this.#unsent = [];
     this.#queued = 0;
     this.#severed = true;
   }
 
   /** Resets the connection after this number of further bytes, usually within a frame, if `may` returns true then. */
   cutAfter(bytes: number, may: () => boolean): void {
-    this.#cutAt = this.#left + bytes;
+    this.#cutAt = this.#sentBytes + bytes;
     this.#mayCut = may;
   }
 
@@ -149,7 +150,7 @@ export class Flow {
     this.#dead = true;
     this.#options.path.flows.delete(this);
     this.#waiting = [];
-    this.#line = [];
+    this.#unsent = [];
     this.#arrived = [];
     this.#queued = 0;
   }
@@ -160,7 +161,7 @@ export class Flow {
     this.#moving = true;
     this.#options.loop.soon(() => {
       this.#moving = false;
-      this.#leave();
+      this.#fillKernelBuffer();
     });
   }
 
@@ -168,19 +169,19 @@ export class Flow {
   pump(): void {
     const { loop, path } = this.#options;
     while (
-      this.#line.length > 0 &&
+      this.#unsent.length > 0 &&
       !this.#dead &&
       !this.#severed &&
       !this.#busy &&
       this.#holds === 0 &&
       (this.#orphaned || !path.blocked)
     ) {
-      const item = this.#line.shift() as Item;
-      this.#left += sizeOf(item);
-      if (this.#left > this.#cutAt) {
+      const item = this.#unsent.shift() as Item;
+      this.#sentBytes += sizeOf(item);
+      if (this.#sentBytes > this.#cutAt) {
         this.#cutAt = Infinity;
         if (this.#mayCut()) {
-          this.#line.length = 0;
+          this.#unsent.length = 0;
           this.#severed = true;
           this.#options.cut();
           return;
@@ -218,7 +219,7 @@ export class Flow {
     if (this.#inKernel < before && this.#waiting.length > 0) this.wake();
   }
 
-  #leave(): void {
+  #fillKernelBuffer(): void {
     const owed = this.#queued > 0;
     let count = 0;
     for (const item of this.#waiting) {
@@ -228,7 +229,7 @@ export class Flow {
       this.#queued -= size;
       count += 1;
     }
-    this.#line.push(...this.#waiting.splice(0, count));
+    this.#unsent.push(...this.#waiting.splice(0, count));
     this.pump();
     if (owed && this.#queued === 0 && !this.#dead) this.#options.drained();
   }

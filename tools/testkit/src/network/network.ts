@@ -1,3 +1,5 @@
+// The simulation's network. It gives each simulated process a `Transport` that listens and dials with the real
+// handshake.
 import type { DialOptions, Entropy, Link, Listener, ListenOptions, Transport } from '@muster/rexi';
 import { ownBuild, peerOf } from '@muster/rexi';
 import type { HandshakeAnswer, CredentialHeaders } from '@muster/rexi/testing';
@@ -55,7 +57,7 @@ export class Network {
   readonly #entropy: Entropy;
   readonly #machines: Map<string, Machine> = new Map();
   readonly #paths: Map<string, Path> = new Map();
-  readonly #booths: Map<string, BoundListener> = new Map();
+  readonly #listeners: Map<string, BoundListener> = new Map();
   readonly #cutOffs: Set<CutOff> = new Set();
   #port = 40_000;
 
@@ -117,7 +119,7 @@ export class Network {
   transport(process: SimProcess): Transport {
     return {
       dial: (address, options) =>
-        race(process.clock, address, options, (lost) => this.#shake(process, address, options, lost)),
+        race(process.clock, address, options, (lost) => this.#handshake(process, address, options, lost)),
       listen: (address, options) => this.#listen(process, address, options),
     };
   }
@@ -132,21 +134,21 @@ export class Network {
   async #listen(process: SimProcess, address: string, options: ListenOptions): Promise<Listener> {
     const { host, port } = hostAndPort(authorityOf(address));
     const name = authority(host, port || this.#port++);
-    if (this.#booths.has(name)) throw listenFailed(address, Object.assign(new Error(name), { code: 'EADDRINUSE' }));
+    if (this.#listeners.has(name)) throw listenFailed(address, Object.assign(new Error(name), { code: 'EADDRINUSE' }));
     const names = authoritySet([name, ...(options.advertise ?? [])]);
     const { clock } = process;
     const handshake = new HandshakeAcceptor({ ...options, clock, entropy: this.#entropy, authorities: () => names });
     const booth = { handshake, options, process };
     const close = (): void => {
-      for (const [known, each] of this.#booths) if (each === booth) this.#booths.delete(known);
+      for (const [known, each] of this.#listeners) if (each === booth) this.#listeners.delete(known);
     };
-    for (const each of names) this.#booths.set(each, booth);
+    for (const each of names) this.#listeners.set(each, booth);
     process.holds({ processDied: close });
     return { address: `ws://${name}`, close: () => Promise.resolve(close()) };
   }
 
   /** The listener accepts before the caller knows it. */
-  async #shake(process: SimProcess, address: string, options: DialOptions, lost: AbortSignal): Promise<Link> {
+  async #handshake(process: SimProcess, address: string, options: DialOptions, lost: AbortSignal): Promise<Link> {
     const first = await this.#ask(process, address);
     lost.throwIfAborted();
     const shown = reply(address, options, this.#entropy, first.answer);
@@ -164,8 +166,8 @@ export class Network {
 
   /** Makes `other` lead to the listener at `address`, like a port mapping that the listener does not know. */
   alias(other: string, address: string): void {
-    const booth = this.#booths.get(authorityOf(address));
-    if (booth !== undefined) this.#booths.set(authorityOf(other), booth);
+    const booth = this.#listeners.get(authorityOf(address));
+    if (booth !== undefined) this.#listeners.set(authorityOf(other), booth);
   }
 
   /** A single handshake request, and its answer. */
@@ -178,13 +180,13 @@ export class Network {
   /** Sends a request to the listening process, and returns its answer. */
   #ask(process: SimProcess, address: string, shown?: CredentialHeaders): Promise<Answered> {
     const host = authorityOf(address);
-    const target = this.#booths.get(host)?.process.machine.name ?? hostAndPort(host).host;
+    const target = this.#listeners.get(host)?.process.machine.name ?? hostAndPort(host).host;
     const out = this.path(process.machine.name, target);
     const back = this.path(target, process.machine.name);
     return new Promise((resolve, reject) => {
       const home = (run: () => void): void => back.travel(() => process.enter('sockets', run));
       this.#whenFree(process, target, () => {
-        const booth = this.#booths.get(host);
+        const booth = this.#listeners.get(host);
         if (booth === undefined) {
           return home(() => reject(dialFailed(address, Object.assign(new Error(host), { code: 'ECONNREFUSED' }))));
         }

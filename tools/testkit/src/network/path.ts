@@ -1,3 +1,4 @@
+// The simulated route between two machines, with its latency and bandwidth. Faults can slow or block it.
 import type { EventLoop } from '../simulation/event-loop.ts';
 import type { Machine } from '../simulation/machine.ts';
 import type { Random } from '../simulation/random.ts';

@@ -1,3 +1,5 @@
+// Helpers that plant bugs by patching prototypes of the real code. Planted bugs prove that the simulation finds
+// mistakes.
 import { Channel } from '@muster/rexi';
 import type { SimulateOptions } from '../simulate.ts';
 

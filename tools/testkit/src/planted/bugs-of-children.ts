@@ -4,7 +4,7 @@ import { swap } from './breaking.ts';
 
 const { ChildRequest } = coordinator;
 
-/** Bugs in the requests of jobs. */
+/** Bugs in the requests of jobs, which `muster-sim --planted` plants to test the simulation's checker. */
 export const bugsOfChildren: readonly Planted[] = [
   {
     name: 'nested-jobs-continue',

@@ -1,3 +1,4 @@
+// Planted bugs, which test the simulation's checker: mistakes in how sessions, guardians and attempts end.
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';
 import { SimGuardian } from '../machines/sim-guardian.ts';

@@ -6,7 +6,7 @@ import { fix, override, swap } from './breaking.ts';
 
 const { Lane, KillPolicy, FairJobQueue } = worker;
 
-/** Bugs that let one job harm another one. */
+/** Bugs that let one job harm another. `muster-sim --planted` plants them to test the simulation's checker. */
 export const bugsOfIsolation: readonly Planted[] = [
   {
     name: 'running-job-is-blamed',

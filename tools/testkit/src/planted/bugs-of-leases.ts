@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- one of the bugs reads the wall clock */
+// Planted bugs, which test the simulation's checker: mistakes in leases, renewals and fences.
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';

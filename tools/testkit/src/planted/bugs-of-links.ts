@@ -6,7 +6,7 @@ import { all, override, swap } from './breaking.ts';
 
 const { onlyAnswers, Sessions } = worker;
 
-/** Bugs in links, and in how a session moves to another one. */
+/** Bugs in links, and in how a session moves to another link. They are planted to test the simulation's checker. */
 export const bugsOfLinks: readonly Planted[] = [
   {
     name: 'frame-forgotten-on-resume',

@@ -1,3 +1,4 @@
+// Planted bugs, which test the simulation's checker: mistakes in how durable actors write and find their logs.
 import { Journal, Rosters } from '@muster/actor/testing';
 import { MemoryBackend, readRecord } from '@muster/log';
 import type { Planted } from './breaking.ts';

@@ -4,7 +4,7 @@ import { all, fix, override } from './breaking.ts';
 
 const { ClusterNode, GuardianCore, GuardianSupervisor, MemberList } = coordinator;
 
-/** Bugs in how a coordinator learns which nodes exist. */
+/** Bugs in how a coordinator learns which nodes exist. They are planted to test the simulation's checker. */
 export const bugsOfMembers: readonly Planted[] = [
   {
     name: 'absent-means-gone',

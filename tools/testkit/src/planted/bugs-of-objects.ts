@@ -4,7 +4,7 @@ import { override, swap } from './breaking.ts';
 
 const { ObjectTable } = internals;
 
-/** Bugs in the ownership and lifetime of objects. */
+/** Bugs in the ownership and lifetime of objects. They are planted to test the simulation's checker. */
 export const bugsOfObjects: readonly Planted[] = [
   {
     name: 'object-not-released',

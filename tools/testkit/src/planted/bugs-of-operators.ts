@@ -1,7 +1,7 @@
 import { operations } from '@muster/rexi';
 import type { Planted } from './breaking.ts';
 
-/** Bugs in the permissions of operators and observers. */
+/** Bugs in the permissions of operators and observers. They are planted to test the simulation's checker. */
 export const bugsOfOperators: readonly Planted[] = [
   {
     name: 'observer-may-kill',

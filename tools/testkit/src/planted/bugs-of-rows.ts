@@ -1,3 +1,4 @@
+// Planted bugs, which test the simulation's checker: mistakes in the delivery of rows, their windows and their acks.
 import { defaults } from '@muster/rexi';
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';

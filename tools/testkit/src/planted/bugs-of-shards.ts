@@ -5,7 +5,10 @@ import { override, swap } from './breaking.ts';
 
 const { Cover, JobTimes, Session } = coordinator;
 
-/** Bugs in which replicas are asked, and which one answers for a shard. */
+/**
+ * Bugs in which replicas are asked, and which one answers for a shard. They are planted to test the simulation's
+ * checker.
+ */
 export const bugsOfShards: readonly Planted[] = [
   {
     name: 'lost-range-is-forgotten',

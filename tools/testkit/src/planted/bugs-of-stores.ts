@@ -3,7 +3,7 @@ import { Store } from '@muster/store';
 import type { Planted } from './breaking.ts';
 import { swap } from './breaking.ts';
 
-/** Bugs in a store outside the cluster. */
+/** Bugs in a store outside the cluster. They are planted to test the simulation's checker. */
 export const bugsOfStores: readonly Planted[] = [
   {
     name: 'dropped-value-comes-back',

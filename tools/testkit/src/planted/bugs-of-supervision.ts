@@ -6,7 +6,10 @@ import { all, fix, override, swap } from './breaking.ts';
 
 const { Intensity, LaneWatch, SupervisorCore } = internals;
 
-/** Bugs in restarts, and in the order in which things stop. */
+/**
+ * Bugs in restarts, and in the order in which children and actors stop. They are planted to test the simulation's
+ * checker.
+ */
 export const bugsOfSupervision: readonly Planted[] = [
   {
     name: 'one-restart-too-many',

@@ -19,7 +19,10 @@ import { bugsOfSupervision } from './bugs-of-supervision.ts';
 const { Casts, GuardianCore, GuardianSupervisor } = coordinator;
 const { CastDeduplicator, Termination, Poison, Streams } = worker;
 
-/** All bugs that can be planted. Each is a plausible mistake. */
+/**
+ * All bugs that `muster-sim --planted` can plant in the real code. Each is a plausible mistake that the simulation's
+ * checker must catch. The bugs in casts, kills and guardians are here, and the others in `bugs-of-*.ts`.
+ */
 export const plantedBugs: readonly Planted[] = [
   {
     name: 'no-tombstone',

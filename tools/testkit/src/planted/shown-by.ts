@@ -1,6 +1,6 @@
 /**
- * A seed that has shown each planted bug, which a hunt tries first. One that no longer shows it costs only time: the hunt then begins at
- * seed 1, and `npm run sim -- --planted` prints the seed that belongs here.
+ * For each planted bug, a seed that has caught it. `muster-sim --planted` tries that seed first. An outdated entry only
+ * costs time: the search then begins at seed 1, and `npm run sim -- --planted` prints the seed that belongs here.
  */
 export const shownBy: Readonly<Record<string, number>> = {
   'no-tombstone': 2,

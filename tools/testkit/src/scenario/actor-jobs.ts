@@ -1,3 +1,4 @@
+// The scripted actor `tally` and its messages, for the simulation's scenario `actors`.
 import type { Script, Step } from '../scripted/script.ts';
 import { rulesOf } from '@muster/actor/node';
 

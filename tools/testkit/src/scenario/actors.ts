@@ -1,3 +1,4 @@
+// The simulation's scenario `actors`: callers message, monitor and link a few actors that crash and go idle.
 import { Caller } from './request.ts';
 import type { CoordinatorRun } from './workload.ts';
 

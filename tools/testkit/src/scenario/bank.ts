@@ -1,3 +1,4 @@
+// The simulation's scenario `bank`: scripted durable accounts, random transfers between them, and the final audit.
 import { ValueCodec } from '@muster/rexi';
 import type { Script, Step } from '../scripted/script.ts';
 import { asksFor } from '../scripted/child-steps.ts';
@@ -36,7 +37,7 @@ function record(ref: string, ...bookings: Booking[]): Step {
   return { do: 'ask', aside: true, operation: 'record', payload: codec.pack([ref, ...bookings]), next: () => [] };
 }
 
-/** Accounts that may be overdrawn. They do not recognise repetitions, so a message that runs twice shows. */
+/** Accounts that may be overdrawn. They do not deduplicate, so a message that runs twice shows in the statements. */
 export const bankJobs: Readonly<Record<string, Script>> = {
   account: { isolation: 'shared', replays: true, steps: [{ do: 'hang' }] },
   'account.transfer': message(({ ref, args }) => {
@@ -50,7 +51,7 @@ export const bankJobs: Readonly<Record<string, Script>> = {
     ];
   }),
   'account.deposit': message(({ ref, args }) => [record(ref, args as Booking), { do: 'end', value: ref }]),
-  // It writes, because an outdated life may answer a message that only reads.
+  // It writes, because an outdated activation may answer a message that only reads.
   'account.statement': message(({ ref, recorded }) => [
     record(ref),
     { do: 'end', value: recorded.flatMap((list) => (codec.unpack(list) as unknown[]).slice(1)) },

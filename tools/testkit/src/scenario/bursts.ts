@@ -1,3 +1,4 @@
+// The simulation's scenario `bursts`: many exclusive streams at once, which compete for slots and executors.
 import type { SimRow } from './sim-row.ts';
 import { Caller } from './request.ts';
 import type { CoordinatorRun } from './workload.ts';

@@ -1,3 +1,4 @@
+// The simulation's scenario `crowded`: there are more actors than executors, so idle actors must give theirs up.
 import type { Script } from '../scripted/script.ts';
 import { rulesOf } from '@muster/actor/node';
 import type { Listeners } from './request.ts';
@@ -6,7 +7,7 @@ import { repeat, type CoordinatorRun } from './workload.ts';
 
 const rules = rulesOf('note', { idleMs: 10_000 }, { keeps: true });
 
-/** Actors with snapshots, and a job that has something to tell. */
+/** Actors with snapshots, and a job that reports progress and logs. */
 export const crowdedJobs: Readonly<Record<string, Script>> = {
   note: { isolation: 'shared', steps: [{ do: 'hang' }] },
   'note.read': {
@@ -29,7 +30,7 @@ const actorsPerNode = 40;
 /** Milliseconds between two requests, on average. */
 const every = 40;
 
-/** More actors than executors, and jobs that need some. The callers listen to what happens to their requests. */
+/** Calls more actors than there are executors, and jobs that need executors too. The callers pass listeners. */
 export function crowded(life: CoordinatorRun): void {
   const { coordinator, nodes, note, random, next } = life;
   const { cluster, process } = coordinator;

@@ -1,3 +1,4 @@
+// The simulation's scenario `durable`: callers send bursts of messages to durable actors, which record each one.
 import { ValueCodec } from '@muster/rexi';
 import type { Script } from '../scripted/script.ts';
 import { rulesOf } from '@muster/actor/node';

@@ -1,3 +1,4 @@
+// The default jobs module of simulated nodes: scripted jobs that return, stream, hang, throw or crash.
 import type { Script, ScriptCall, Step } from '../scripted/script.ts';
 import { actorJobs } from './actor-jobs.ts';
 import { crowdedJobs } from './crowded.ts';

@@ -1,10 +1,11 @@
+// The scripted parent jobs for the simulation's scenario `nested`.
 import type { Script, ScriptCall, Step } from '../scripted/script.ts';
 import { asksFor } from '../scripted/child-steps.ts';
 
 /** The number of further levels of parents, and the job that the last one requests. The names are short, because the history truncates them. */
 export type Family = readonly [levels: number, args: number, child: string];
 
-/** The trace connects the child with its parent in the history. */
+/** The step that requests the child. Its trace connects the child with its parent in the history. */
 const child = ({ ref, args }: ScriptCall, next?: () => readonly Step[]): Step => {
   const [levels, last, job] = args as Family;
   const trace = { correlationId: ref };

@@ -1,3 +1,4 @@
+// The simulation's scenario `nested`: jobs request child jobs, and end before or after them.
 import { Caller } from './request.ts';
 import type { Family } from './nested-jobs.ts';
 import { repeat, type CoordinatorRun } from './workload.ts';

@@ -1,3 +1,4 @@
+// The scripted jobs that put, fetch and drop objects, for the simulation's scenario `objects`.
 import { storeCodec } from '@muster/store';
 import type { Script, ScriptCall, Step } from '../scripted/script.ts';
 import { ObjectRef } from '@muster/store';

@@ -1,3 +1,4 @@
+// The simulation's scenario `objects`: jobs create objects, and other jobs and the coordinator read and drop them.
 import type { ObjectRef } from '@muster/store';
 import { contentOf } from './object-jobs.ts';
 import { Caller } from './request.ts';

@@ -1,3 +1,4 @@
+// `Caller`, through which the simulation's scenarios make requests, so that each row and result enters the history.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { CallOptions, RowStream } from '@muster/coordinator';
 import { ClusterError } from '@muster/rexi';

@@ -1,3 +1,4 @@
+// The scripted jobs for the simulation's scenario `sharded`, and the hash ring that they cover.
 import type { Script, ScriptCall, Step } from '../scripted/script.ts';
 
 /** The hashes of a simulated ring that requests cover: the first of each sixteenth. */

@@ -1,3 +1,4 @@
+// The simulation's scenario `sharded`: covers, quorums, hedged and exclusive calls, while the shard map changes.
 import type { Shard, ShardMap } from '@muster/coordinator';
 import type { Random } from '../simulation/random.ts';
 import type { SimRow } from './sim-row.ts';

@@ -1,3 +1,4 @@
+// Part of the simulation's scenario `objects`: callers put, get and drop values in the shared store.
 import type { Facts } from '../history/history.ts';
 import { contentOf } from './object-jobs.ts';
 import { repeat, type CoordinatorRun } from './workload.ts';

@@ -1,3 +1,4 @@
+// The simulation's scenario `supervised`: a tree of real supervisors whose children fail at random.
 import type { ChildSpec, Running, Strategy, SupervisorEvent, SupervisorOptions } from '@muster/worker';
 import { startSupervisor, supervisorChild } from '@muster/worker';
 import type { Random } from '../simulation/random.ts';

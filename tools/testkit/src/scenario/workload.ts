@@ -1,3 +1,6 @@
+// The type of the simulation's scenarios, and those that consist of plain calls and streams (`mixed`, `quiet`, …). Each
+// of these gives `Workload` weights for the kinds of requests. `Workload` draws requests at random times, and notes for
+// the checker how each may end.
 import type { Store } from '@muster/store';
 import type { Facts } from '../history/history.ts';
 import type { SimCoordinator } from '../machines/sim-coordinator.ts';

@@ -1,3 +1,4 @@
+// Builds the step with which a scripted job requests a child job, as `ctx.cluster` would.
 import type { ChildAnswer, ChildAsk, ChildBegin } from '@muster/rexi';
 import { errorHook, ValueCodec } from '@muster/rexi';
 import { joinAsk, splitAsk } from '@muster/worker';

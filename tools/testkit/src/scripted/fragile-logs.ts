@@ -1,7 +1,9 @@
 import type { Log, LogSeams, LogStore } from '@muster/log';
 import { LogError, memoryLogs } from '@muster/log';
 
-/** Logs in memory that nodes share, as on a server that can hang and lose the appends that wait for it. */
+/**
+ * A log store in memory for tests. Nodes share it like a server, which a test can make hang, and lose waiting appends.
+ */
 export class FragileLogs {
   readonly store: LogStore;
   readonly #real: LogStore;
@@ -20,7 +22,7 @@ export class FragileLogs {
     return this.#real;
   }
 
-  /** Appends wait from now on, in the logs whose names begin so. */
+  /** From now on, appends wait in the logs whose names begin with `prefix`. */
   hang(prefix = ''): void {
     this.#prefix = prefix;
     this.#waiting ??= [];

@@ -1,3 +1,4 @@
+// Lets a `MemoryNode` run the real code of a jobs module inside the test's process, instead of scripts.
 import type { Clock } from '@muster/rexi';
 import type { Executor, ExecutorRequest, Executors } from '@muster/worker';
 import { InlineExecutor, WithInline } from '@muster/worker';

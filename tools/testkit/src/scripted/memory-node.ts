@@ -1,3 +1,4 @@
+// A node for tests that needs no processes or sockets: the real agent, with scripted executors or inline jobs.
 import type { LogStore } from '@muster/log';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Transport } from '@muster/rexi';
 import { constants as tableOf, newIdentity } from '@muster/rexi';

@@ -3,7 +3,10 @@ import { memoryLogs } from '@muster/log';
 import type { StoreMemory } from '@muster/actor/node';
 import { overriding } from './fragile-logs.ts';
 
-/** The state of durable actors that a node keeps from one process to the next: its own logs, and which store it has used. */
+/**
+ * Fakes the disk of a node in tests of durable actors. It keeps, across restarts, the node's logs and which store it
+ * used.
+ */
 export class NodeDisk {
   /** Replace it, and the node's next process finds another store. */
   logs: LogStore = NodeDisk.emptyLogs();

@@ -1,3 +1,4 @@
+// The format of scripted jobs: lists of steps that stand in for user code in the simulation and in tests.
 import type { ActorRole, AskOperation, Failure, Isolation, StoreOperation } from '@muster/worker';
 import type { JobLimits } from '@muster/worker/jobs';
 

@@ -1,3 +1,5 @@
+// Fake executors for the simulation and for tests. They run scripted jobs (`script.ts`) on a given clock, without
+// processes.
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { blaming } from '@muster/worker';
@@ -45,7 +47,7 @@ export class ScriptedExecutors implements Executors {
   readonly #offers: Map<Executor, () => void> = new Map();
   /** Jobs that wait for an executor that was asked for, or that will end. */
   readonly #waiters: Set<() => void> = new Set();
-  /** Those of streams that are read, and so will end. */
+  /** The executors of streams that are being read, and so will end. */
   readonly #read: WeakSet<Executor> = new WeakSet();
   #ids = 0;
 

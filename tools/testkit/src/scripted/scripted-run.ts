@@ -1,3 +1,4 @@
+// Interprets the steps of one scripted job, and reports its rows and its end as a real executor would.
 import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import { entryKinds, readPage } from '@muster/actor/node';

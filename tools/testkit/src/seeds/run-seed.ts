@@ -1,3 +1,4 @@
+// Runs the simulation for one seed, with a planted bug if asked, and returns a report that can cross threads.
 import { sameSeedSameHistory } from '../checker/same-history.ts';
 import type { Violation } from '../checker/violation.ts';
 import type { Fault, FaultKind } from '../faults/fault.ts';

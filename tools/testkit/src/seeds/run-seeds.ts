@@ -1,3 +1,4 @@
+// Runs many seeds of the simulation in worker threads.
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { SeedRequest, SeedReport } from './run-seed.ts';

@@ -1,3 +1,4 @@
+// Reduces the faults of a failing seed of the simulation to those that the failure needs.
 import type { Fault } from '../faults/fault.ts';
 import type { SeedRequest } from './run-seed.ts';
 import { replay } from './run-seed.ts';
@@ -9,7 +10,7 @@ export interface Shrunk {
 }
 
 /** Maximum number of runs for one schedule. */
-const max = 80;
+const maxRuns = 80;
 
 /** Removes faults from a schedule, first halves and then single ones, as long as the same rule is violated. */
 export async function shrink(order: SeedRequest, rule: string): Promise<Shrunk> {
@@ -21,7 +22,7 @@ export async function shrink(order: SeedRequest, rule: string): Promise<Shrunk> 
   /** Removes this number of consecutive faults wherever possible. Returns whether anything was removed. */
   const leaveOut = async (size: number): Promise<boolean> => {
     const before = kept.length;
-    for (let at = 0; at < kept.length && runs < max; runs += 1) {
+    for (let at = 0; at < kept.length && runs < maxRuns; runs += 1) {
       const without = kept.toSpliced(at, size);
       const { violations } = await replay(order, pick(without));
       if (violations.some((violation) => violation.rule === rule)) kept = without;

@@ -1,3 +1,4 @@
+// Sums up the reports of many seeds, for the table that `muster-sim` prints.
 import { failpointNames } from '../faults/failpoints.ts';
 import { faultKinds } from '../faults/fault.ts';
 import type { SeedReport } from './run-seed.ts';

@@ -1,2 +1,2 @@
-/** Maximum difference between the clock rates of two machines. */
+/** The maximum relative difference between the clock rates of two simulated machines. */
 export const drift = 0.01;

@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- only this module connects virtual time with the event loop of the process */
+// The simulation's scheduler: runs all timers and callbacks in a deterministic order, under virtual time.
 import { Heap } from '@muster/base';
 
 /** An event that can be cancelled. */

@@ -1,3 +1,4 @@
+// A simulated machine, which hosts processes and can lose power or freeze.
 import type { Chance } from '@muster/rexi';
 
 /** A process, as its machine sees it. */

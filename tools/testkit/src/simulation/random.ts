@@ -1,4 +1,6 @@
-/** Random numbers that only depend on their seed. The algorithm is sfc32, which is fast but not secure. */
+/**
+ * Seeded random numbers for the simulation and the chaos tests. The algorithm is sfc32, which is fast but not secure.
+ */
 export class Random {
   readonly #seed: string;
   #a: number;

@@ -1,3 +1,4 @@
+// A process of the simulation, which faults can stop, continue and kill.
 import type { Clock, Timer } from '@muster/rexi';
 import type { EventLoop } from './event-loop.ts';
 import type { Machine } from './machine.ts';
@@ -28,12 +29,12 @@ export class SimProcess {
   readonly #loop: EventLoop;
   readonly #waiting: Record<Phase, (() => void)[]> = { timers: [], sockets: [], soon: [] };
   readonly #held: Set<Held> = new Set();
-  readonly #mourners: (() => void)[] = [];
+  readonly #exitListeners: (() => void)[] = [];
   #wakings = 0;
   /** Events from the time when it was stopped are still pending, so new ones must wait. */
   #catchingUp = false;
   /** Number of frames that it can send before it is killed. Undefined: no limit. */
-  #fuse: number | undefined;
+  #framesUntilKill: number | undefined;
 
   constructor(loop: EventLoop, machine: Machine, name: string) {
     this.#loop = loop;
@@ -112,19 +113,19 @@ export class SimProcess {
     for (const phase of phases) this.#waiting[phase].length = 0;
     for (const held of this.#held) held.processDied();
     this.#held.clear();
-    for (const told of this.#mourners.splice(0)) this.#loop.soon(told);
+    for (const told of this.#exitListeners.splice(0)) this.#loop.soon(told);
   }
 
   /** Kills it in the middle of a tick, after this number of further frames. */
   killAfter(frames: number): void {
-    this.#fuse = frames;
+    this.#framesUntilKill = frames;
   }
 
   /** Called when it passes a frame to the kernel. */
   sends(): void {
-    if (this.#fuse === undefined) return;
-    this.#fuse -= 1;
-    if (this.#fuse <= 0) this.kill();
+    if (this.#framesUntilKill === undefined) return;
+    this.#framesUntilKill -= 1;
+    if (this.#framesUntilKill <= 0) this.kill();
   }
 
   holds(held: Held): void {
@@ -139,7 +140,7 @@ export class SimProcess {
   /** The kernel calls `told` when the process is dead, but never in the tick in which it died. */
   whenDead(told: () => void): void {
     if (this.state === 'dead') this.#loop.soon(told);
-    else this.#mourners.push(told);
+    else this.#exitListeners.push(told);
   }
 
   #timer(ns: number, fire: () => void): Timer {

@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this module replaces the wall clock by a simulated one */
+// Replaces the global `Date` during a simulation, so that code sees the wall clock of its simulated machine.
 
 interface ClockOwner {
   /** What the wall clock of its machine shows, in ms. */

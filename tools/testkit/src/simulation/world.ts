@@ -1,3 +1,4 @@
+// Builds the simulated cluster of one seed, and lets its virtual time pass.
 import type { OperatingRole } from '@muster/coordinator';
 import type { Constants, Entropy, Failpoint, Keys } from '@muster/rexi';
 import { constants as tableOf } from '@muster/rexi';
@@ -41,8 +42,8 @@ export interface WorldOptions {
   /** Whether the nodes dial their coordinators. See `Surroundings`. */
   readonly dials?: boolean;
   /**
-   * Where the logs of a bank are. Nodes then have its jobs too, unless they come back rolled back, and later coordinators may
-   * start while a node is unlisted. Absent: there is no bank.
+   * Where the logs of a bank are. Nodes then also have its jobs, unless they restart with an older module, and later
+   * coordinators may start while a node is unlisted. Absent: there is no bank.
    */
   readonly bank?: 'shared' | 'on the nodes';
 }
@@ -242,7 +243,7 @@ export class World {
     return this.loop.run(this.loop.now + ms * nsPerMs);
   }
 
-  /** Lets time pass until the promise settles, but at most `most` ms. Returns whether it has settled. */
+  /** Lets time pass until the promise settles, but at most `max` ms. Returns whether it has settled. */
   async settled(promise: Promise<unknown>, max: number): Promise<boolean> {
     const state = { settled: false };
     const settle = (): void => void (state.settled = true);

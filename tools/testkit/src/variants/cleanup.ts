@@ -1,3 +1,5 @@
+// Repeats the experiments of the formal model of clean-up on the real code (`muster-sim --variants`). Each variant
+// removes some rules of the protocol, and says whether a claim should still hold under its faults.
 import { invariants } from '../checker/check.ts';
 import { faultKinds } from '../faults/fault.ts';
 import type { FaultKind } from '../faults/fault.ts';
@@ -24,10 +26,7 @@ const jobs = (): (() => void) => guardiansKillJobByJob();
 const jobsOnce = (): (() => void) => guardiansKillJobByJob({ saysOnce: true });
 const releasedFirst = (): (() => void) => guardiansKillJobByJob({ killsOnRelease: false });
 
-/**
- * The protocol variants of the formal model of clean-up, under its names: no fence, no lease, then without one rule at a time.
- * `P` stands for all of the former.
- */
+/** The variants, under the names of the model's switches. */
 export const variantsOfCleanup: readonly Variant[] = [
   {
     name: 'CRASH_COORD',

@@ -1,3 +1,4 @@
+// A weaker guardian for the protocol variants of `muster-sim --variants`: it kills jobs one by one instead of fencing.
 import { internals } from '@muster/coordinator/testing';
 import { all, override } from '../planted/breaking.ts';
 
@@ -46,7 +47,7 @@ class JobByJob {
     return this.#leave();
   }
 
-  /** Nodes that it could not reach for too long, so it gives up on them. */
+  /** Gives up and exits if some nodes were unreachable for too long. */
   tick(now: number): Effects {
     return now - (this.#since ?? now) > (this.#saysOnce ? patience : 6 * patience) ? [{ do: 'exit', code: 3 }] : [];
   }

@@ -1,3 +1,5 @@
+// Patches that each remove one rule of the protocol from the real code, for `muster-sim --variants`. Each returns a
+// function that undoes it.
 import { internals as coordinator } from '@muster/coordinator/testing';
 import { internals as worker } from '@muster/worker/testing';
 import { SimGuardian } from '../machines/sim-guardian.ts';

@@ -1,3 +1,4 @@
+// Repeats the experiments of the formal model of session resumption on the real code (`muster-sim --variants`).
 import type { FaultKind } from '../faults/fault.ts';
 import * as lacking from './lacking.ts';
 import { without } from './lacking.ts';
@@ -51,7 +52,7 @@ export const variantsOfResumption: readonly Variant[] = [
   },
 ];
 
-/** Its variants without a simulation. */
+/** The variants of this model that cannot be simulated. */
 export const untoldOfResumption: readonly Untold[] = [
   {
     name: 'NO_DESTROY NO_NUMBERS',

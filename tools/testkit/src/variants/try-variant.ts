@@ -1,3 +1,4 @@
+// Simulates one variant of the protocol, and reports whether its claim holds.
 import { simulate } from '../simulate.ts';
 import type { Variant } from './variant.ts';
 

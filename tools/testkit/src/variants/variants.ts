@@ -1,3 +1,6 @@
+// The list of protocol variants for `muster-sim --variants`. Each repeats an experiment of a formal model on the real
+// code: it removes some rules, and says whether a claim should still hold. The variants of the model of sessions are
+// here.
 import { invariants } from '../checker/check.ts';
 import type { FaultKind } from '../faults/fault.ts';
 import { castsTwice } from '../planted/breaking.ts';
@@ -129,7 +132,7 @@ const variantsOfSessions: readonly Variant[] = [
 /** All protocol variants of the formal models, under the models' names. */
 export const variants: readonly Variant[] = [...variantsOfCleanup, ...variantsOfSessions, ...variantsOfResumption];
 
-/** Their variants without a simulation. */
+/** The variants of the models that cannot be simulated. */
 export const untold: readonly Untold[] = [
   {
     name: 'CRASH_COORD KILLFIRST DRAIN TOMB REGFIRST',

@@ -1,3 +1,5 @@
+// The bank workload of the chaos tests: durable accounts pay each other while nodes fail, and an audit reads the
+// result.
 import { connect, type Cluster } from 'muster';
 import { ClusterError } from '@muster/rexi';
 import { writeFileSync } from 'node:fs';
@@ -28,7 +30,7 @@ export function writeJobs(file: string, isRolledBack = false): void {
  * meanwhile.
  */
 export class Bank {
-  /** For the rules of the simulation. */
+  /** The transfers and statements, which the rules of the simulation's checker read. */
   readonly history: History = new History(() => 0);
   readonly #note = this.history.observer('bank');
   readonly #lab: ChaosLab;
@@ -50,37 +52,37 @@ export class Bank {
 
   async begin(): Promise<void> {
     await this.#connect(this.#lab.addresses);
-    this.#tellers = Array.from({ length: tellers }, (_, n) => this.#tell(this.#random.fork(n)));
-    await this.#works();
+    this.#tellers = Array.from({ length: tellers }, (_, n) => this.#runTeller(this.#random.fork(n)));
+    await this.#untilHealthy();
   }
 
-  /** Transfers go on during the fault, and succeed again after it. */
+  /** Injects one fault while transfers continue, and waits until they succeed again after it. */
   async strike(strike: BankStrike): Promise<void> {
     const lab = this.#lab;
     const id = this.#victim();
     if (strike === 'partition') {
       const heal = lab.partition('coordinator', id);
-      // By then, its accounts may live twice.
+      // Once the node counts as lost, its accounts may be active on two nodes.
       const { address } = lab.proxy(id);
       const isUp = (): boolean =>
         this.#cluster.nodes().some((node) => node.address === address && ['up', 'suspect'].includes(node.state));
       await until(`${id} counts as lost`, () => !isUp(), patience);
-      await this.#tries();
+      await this.#untilSomeEnd();
       heal();
     } else if (strike === 'unlist') {
       lab.timeline.note(id, 'fault', 'a service starts with a list that lacks it');
       await this.#connect(lab.addresses.filter((address) => address !== lab.proxy(id).address));
-      await this.#tries();
+      await this.#untilSomeEnd();
       await this.#connect(lab.addresses);
     } else {
       if (strike === 'drain') lab.drain(id);
       else await lab.killAgent(id);
       await until(`${id} has ended`, () => lab.node(id).ending !== undefined, patience);
       if (strike === 'roll-back') await this.#rollBack(id);
-      else await this.#tries();
+      else await this.#untilSomeEnd();
       await lab.restartAgent(id);
     }
-    await this.#works();
+    await this.#untilHealthy();
   }
 
   /** Completes the transfers that were cut off, and takes the statements. Returns the sum of all balances. */
@@ -92,7 +94,7 @@ export class Bank {
     const acknowledged = new Set(this.history.events.map((event) => event['id']));
     for (const { id } of before.filter(({ id }) => !credited.has(id) && !acknowledged.has(id))) {
       const { to, amount } = this.#transfers.get(id) as Transfer;
-      await this.#insist(to, 'deposit', { id, amount }, { idempotencyKey: id });
+      await this.#callWithRetry(to, 'deposit', { id, amount }, { idempotencyKey: id });
     }
     let sum = 0;
     for (const account of accounts) {
@@ -109,7 +111,7 @@ export class Bank {
     await Promise.all(this.#tellers);
   }
 
-  /** A node on which accounts have lived, since the others have nothing to lose. */
+  /** Picks a node that has had accounts, since the others have nothing to lose. */
   #victim(): string {
     const nodes = [...this.#lab.nodes.values()];
     const used = nodes.filter((node) => node.lines('actor-up').length > 0);
@@ -121,11 +123,11 @@ export class Bank {
     await this.#lab.restartAgent(id);
     writeJobs(this.#jobs);
     this.#lab.timeline.note(id, 'fault', 'it runs jobs without accounts');
-    await this.#works();
+    await this.#untilHealthy();
     await this.#lab.killAgent(id);
   }
 
-  /** A new service takes over. Its nodes come from a source, because an array would say that no others count. */
+  /** Connects a new service. It gets its nodes from an iterable, because an array would mean that no others exist. */
   async #connect(addresses: readonly string[]): Promise<void> {
     const nodes = {
       async *[Symbol.asyncIterator]() {
@@ -137,7 +139,7 @@ export class Bank {
     this.#clusters.push((this.#cluster = await until('a service is connected', open, patience)));
   }
 
-  async #tell(random: Random): Promise<void> {
+  async #runTeller(random: Random): Promise<void> {
     while (this.#isOpen) {
       const [from = '', to = ''] = random.shuffled(accounts);
       const transfer = { id: `t${this.#transfers.size}`, from, to, amount: 1 + random.int(100) };
@@ -155,23 +157,23 @@ export class Bank {
     }
   }
 
-  async #tries(): Promise<void> {
+  async #untilSomeEnd(): Promise<void> {
     const goal = this.#ended + 2 * tellers;
     await until('transfers end in some way', () => this.#ended >= goal, patience);
   }
 
-  /** All accounts answer, and transfers succeed. */
-  async #works(): Promise<void> {
+  /** Waits until all accounts answer and transfers succeed. */
+  async #untilHealthy(): Promise<void> {
     await Promise.all(accounts.map((account) => this.#statement(account)));
     const goal = this.#acknowledged + 30;
     await until('transfers succeed', () => this.#acknowledged >= goal, patience);
   }
 
   #statement(account: string): Promise<Booking[]> {
-    return this.#insist(account, 'statement') as Promise<Booking[]>;
+    return this.#callWithRetry(account, 'statement') as Promise<Booking[]>;
   }
 
-  async #insist(account: string, handler: string, args?: object, options: object = {}): Promise<unknown> {
+  async #callWithRetry(account: string, handler: string, args?: object, options: object = {}): Promise<unknown> {
     let last: unknown;
     const ask = (): Promise<{ value: unknown } | false> =>
       this.#cluster

@@ -29,7 +29,7 @@ export const account: unknown = actor({
       ctx.record(booking);
     },
     async statement({ bookings }, _args, ctx) {
-      // An outdated life may answer a message that only reads.
+      // Confirm the log first, because an outdated activation could otherwise answer a read.
       await ctx.saved();
       return bookings;
     },

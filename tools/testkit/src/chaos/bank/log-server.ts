@@ -1,3 +1,4 @@
+// Finds and starts the stores that hold the logs of the bank workload: LMDB, Redis or NATS.
 import { orUndefined } from '@muster/base';
 import { freePort, start } from '@muster/base/testing';
 import { spawnSync } from 'node:child_process';

@@ -15,7 +15,7 @@ interface Options {
 }
 
 const { handlers, apply, ...rest } = real.options as unknown as Options;
-/** States that have answered a call. Before that, they read their log. */
+/** The states that have answered a call. Until then, a state is replaying its log. */
 const begun = new WeakSet<object>();
 
 const options: Options = {

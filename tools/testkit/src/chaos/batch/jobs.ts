@@ -1,2 +1,2 @@
-// The jobs module of the nodes that keep a batch.
+// The jobs module of the nodes in the pipeline workload.
 export { catalog, unit } from '@muster/pipeline';

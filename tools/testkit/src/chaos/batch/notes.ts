@@ -1,3 +1,4 @@
+// The notes that services of the pipeline workload write about their actions, and that `promises.ts` checks.
 import { existsSync, readFileSync } from 'node:fs';
 
 /** An action or result of a service in the pipeline workload. `at` is in ms since the epoch. */

@@ -1,3 +1,4 @@
+// Drives the pipeline workload of the chaos tests: starts producers and consumers, and kills them, actors and nodes.
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,7 +16,7 @@ type Role = ServiceCommand['role'];
 
 /** The lease of claims, in ms: the rows of a killed consumer come back in the course of a run. */
 export const lease = 3_000;
-/** Time for a service or a node to do something in the end, in ms. Dead services may have claimed rows. */
+/** The timeout of each wait for a service or node, in ms. It is long, since dead services may hold claims. */
 const patience = 300_000;
 const idsOfEach = 1_000_000;
 const workers: readonly Role[] = ['produce', 'produce', 'double', 'double', 'check'];
@@ -29,8 +30,8 @@ export class Pipeline {
   readonly #random: Random;
   readonly #isPlanted: boolean;
   readonly #nodes: readonly string[];
-  /** The return of the node that was killed last. */
-  #back: Promise<void> = Promise.resolve();
+  /** Resolves when the node that was killed last has restarted. */
+  #restarted: Promise<void> = Promise.resolve();
 
   /** `isPlanted`: the catalog has a bug. Services may then never end, so nobody waits for them once a promise is broken. */
   constructor(lab: ChaosLab, random: Random, isPlanted: boolean) {
@@ -51,21 +52,21 @@ export class Pipeline {
   async strike(what: Strike): Promise<void> {
     if (what === 'producer' || what === 'consumer') return this.#killService(what);
     if (what === 'catalog' || what === 'unit') return this.#killActor(what);
-    await this.#back;
-    this.#back = this.#killNode(this.#random.pick(this.#nodes), what === 'disk');
+    await this.#restarted;
+    this.#restarted = this.#killNode(this.#random.pick(this.#nodes), what === 'disk');
     // Its failure is reported when somebody waits for it.
-    this.#back.catch(() => undefined);
+    this.#restarted.catch(() => undefined);
     this.fired.add(what);
   }
 
-  /** Lets everything calm down, and reads what is there. */
+  /** Stops the producers, lets the stages finish, and reads all rows. */
   async end(): Promise<void> {
-    await this.#back;
+    await this.#restarted;
     for (const service of this.#living('produce')) {
       service.stop();
       await service.gone('a producer', patience);
     }
-    await this.#finished('read');
+    await this.#runToEnd('read');
     for (const service of this.services) service.signal('SIGKILL');
     await Promise.all(this.services.map((service) => service.gone('a service')));
   }
@@ -74,7 +75,7 @@ export class Pipeline {
     return this.services.flatMap(({ order }) => readNotes(order.notes));
   }
 
-  /** The planted bug has shown. */
+  /** Whether the planted bug has caused a violation. */
   get isCaught(): boolean {
     return this.#isPlanted && brokenPromises(this.notes, lease).length > 0;
   }
@@ -102,7 +103,7 @@ export class Pipeline {
   }
 
   /** Runs a service to its end. */
-  async #finished(role: Role): Promise<void> {
+  async #runToEnd(role: Role): Promise<void> {
     const service = this.#start(role);
     const isOver = (): boolean => service.ending !== undefined || this.isCaught;
     await until(`the service "${role}" has ended`, isOver, patience).catch((error: Error) => {
@@ -125,7 +126,7 @@ export class Pipeline {
     this.#start(service.order.role);
   }
 
-  /** Kills the process of the catalog, or of a unit, and with it what else runs there. */
+  /** Kills the executor of the catalog or of a unit, including everything else that runs in it. */
   async #killActor(kind: 'catalog' | 'unit'): Promise<void> {
     const { node, pid } = await until(
       `a ${kind} runs`,
@@ -145,7 +146,9 @@ export class Pipeline {
     });
   }
 
-  /** The node returns after a while. If its cells are lost, they are copied from others. */
+  /**
+   * Kills a node and restarts it after a while. With `isLost`, its cells are deleted, and restored from other nodes.
+   */
   async #killNode(id: string, isLost: boolean): Promise<void> {
     await this.#lab.killAgent(id);
     if (isLost) {
@@ -154,6 +157,6 @@ export class Pipeline {
     }
     await pause(this.#random.between(0, 2_000));
     await this.#lab.restartAgent(id);
-    if (isLost) await this.#finished('settle');
+    if (isLost) await this.#runToEnd('settle');
   }
 }

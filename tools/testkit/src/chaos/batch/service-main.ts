@@ -18,13 +18,13 @@ const [order] = (await once(process, 'message')) as [ServiceCommand];
 const random = new Random(order.seed);
 const file = openSync(order.notes, 'a');
 
-/** A written note survives, also if this process is killed in the next moment. */
+/** Writes synchronously, so that the note survives if this process is killed in the next moment. */
 const note = (what: Unstamped<Note>): void => void writeSync(file, `${JSON.stringify({ ...what, at: Date.now() })}\n`);
 
 /** Errors that faults may cause. */
 const passing: ReadonlySet<BatchErrorCode> = new Set(['storage', 'timeout', 'unavailable', 'expired', 'gone']);
 
-function mustPass(error: unknown): void {
+function noteIfUnexpected(error: unknown): void {
   if (!(error instanceof BatchError && passing.has(error.code)))
     note({ do: 'wrong', what: `Unexpected error: ${error instanceof Error ? error.stack : String(error)}` });
 }
@@ -42,7 +42,7 @@ async function produce(batches: BatchClient): Promise<void> {
         note({ do: 'kept', ids });
         break;
       } catch (error) {
-        mustPass(error);
+        noteIfUnexpected(error);
       }
   }
 }
@@ -64,7 +64,7 @@ async function consume(
       note({ do: 'claimed', asked, task, claim: claim.id, rows: [...claim] });
       await work(claim);
     } catch (error) {
-      mustPass(error);
+      noteIfUnexpected(error);
     }
 }
 
@@ -99,12 +99,12 @@ async function idsOf(batches: BatchClient, meta: BatchMeta): Promise<number[]> {
 }
 
 /** Repeats a call that faults may disturb. */
-async function insist<T>(work: () => Promise<T>): Promise<T> {
+async function withRetry<T>(work: () => Promise<T>): Promise<T> {
   for (;;)
     try {
       return await work();
     } catch (error) {
-      mustPass(error);
+      noteIfUnexpected(error);
       await pause(200);
     }
 }
@@ -112,16 +112,16 @@ async function insist<T>(work: () => Promise<T>): Promise<T> {
 /** Reads all rows when both tasks have seen them. */
 async function read(batches: BatchClient): Promise<void> {
   for (; ; await pause(100)) {
-    const { main } = (await insist(() => batches.status())).partitions;
+    const { main } = (await withRetry(() => batches.status())).partitions;
     const [first, second] = [main?.tasks['double']?.done, main?.tasks['check']?.done];
     if (main !== undefined && first === main.rows && second === main.rows) break;
     process.stderr.write(`${JSON.stringify({ rows: main?.rows, tasks: main?.tasks })}\n`);
   }
-  note({ do: 'read', ids: await insist(async () => idsOf(batches, await batches.list(['id', 'double']))) });
+  note({ do: 'read', ids: await withRetry(async () => idsOf(batches, await batches.list(['id', 'double']))) });
 }
 
 const cluster = await connect(order.cluster);
-const batches = await insist(() =>
+const batches = await withRetry(() =>
   BatchClient.open({
     catalog: cluster.actor('catalog', 'chaos'),
     storage: nodeUnits({ cluster }, order.nodes, { copies: 2 }),
@@ -131,7 +131,7 @@ const roles: Readonly<Record<ServiceCommand['role'], () => Promise<unknown>>> = 
   produce: () => produce(batches),
   double: () => consume(batches, ['id', 'text'], double),
   check: () => consume(batches, ['id', 'double'], (claim) => check(batches, claim)),
-  settle: () => insist(() => batches.settle()),
+  settle: () => withRetry(() => batches.settle()),
   read: () => read(batches),
 };
 await roles[order.role]();

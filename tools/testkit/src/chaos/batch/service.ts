@@ -1,3 +1,4 @@
+// The test's handle for one service process of the pipeline workload (`service-main.ts`).
 import type { ConnectOptions } from '@muster/coordinator';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

@@ -1,3 +1,4 @@
+// The lab's handle for a coordinator in a child process (`main.ts`): sends it commands, and tracks its state.
 import { ClusterError, codes } from '@muster/rexi';
 import type { ErrorCode } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
@@ -34,7 +35,7 @@ export class CoordinatorProcess extends Child {
     const child = spawn(command, words, { env, stdio: ['ignore', 'pipe', 'pipe', 'ipc'], serialization: 'advanced' });
     super(child);
     this.#process = child;
-    child.on('message', (answer: CommandReply) => this.#heard(answer));
+    child.on('message', (answer: CommandReply) => this.#onReply(answer));
     // Commands to a process that has ended are dropped.
     child.on('error', () => undefined);
     void this.ended.then(() => this.#failAll());
@@ -84,7 +85,7 @@ export class CoordinatorProcess extends Child {
     return childrenOf(this.pid).flatMap(({ pid, command }) => (isGuardian(command) ? [pid] : []));
   }
 
-  #heard(answer: CommandReply): void {
+  #onReply(answer: CommandReply): void {
     const { incarnation } = answer;
     if (incarnation !== this.incarnation) this.incarnations.push({ incarnation, at: now() });
     this.incarnation = incarnation;

@@ -33,7 +33,10 @@ async function counted<T>(run: () => Promise<T>): Promise<T> {
   }
 }
 
-/** The `connect` constant also limits each dial and is short here, so a busy machine may need several. @throws after 20 s */
+/**
+ * Waits for `count` nodes, with retries: the `connect` constant also limits each dial, and is short here. @throws after
+ * 20 s
+ */
 async function allUp(to: Cluster, count: number): Promise<void> {
   for (const deadline = now() + 20_000; ;) {
     try {
@@ -91,7 +94,7 @@ async function readAll(state: Following, rows: AsyncIterable<unknown>): Promise<
   }
 }
 
-/** Makes calls at a steady rate, whatever their results. At most `most` are open. */
+/** Makes calls at a steady rate, whatever their results. At most `max` are open. */
 class Load {
   readonly #state = { answered: 0, open: 0, held: 0, failed: {} as Record<string, number>, refusedWithin: 0 };
   readonly #timer: NodeJS.Timeout;

@@ -1,10 +1,11 @@
+// Decides whether the caller of a job in a chaos lab is still alive and still wants it. If not, the job is an orphan.
 import { workHandler } from '@muster/rexi';
 import type { CoordinatorProcess } from '../coordinator/coordinator-process.ts';
 import type { Child } from '../process/child.ts';
 import type { Proxy } from '../proxy/proxy.ts';
 import type { Line, NodeProcess } from './node-process.ts';
 
-/** Why nobody wants something. */
+/** Why a job, process or object is no longer wanted. */
 export interface Loss {
   readonly why: 'its agent is gone' | 'its coordinator is gone' | 'its job is gone' | 'its request is gone';
   /** When that happened, in ms since the epoch. Undefined: the lab has not seen it. */
@@ -24,7 +25,10 @@ export function endOf({ killedAt, ending }: Child): number | undefined {
   return killedAt ?? ending?.at;
 }
 
-/** Undefined: this coordinator lives. The proxy sees any coordinator hang up, even while it hides that from the node. */
+/**
+ * Returns when a coordinator was lost, or undefined if it is alive. The proxy sees any coordinator hang up, even while
+ * it hides that from the node.
+ */
 export function lossOfCaller(callers: Callers, node: NodeProcess, incarnation: string): Loss | undefined {
   const own = callers.coordinators.find((one) => one.incarnation === incarnation);
   const session = node.history.findLast(
@@ -35,7 +39,7 @@ export function lossOfCaller(callers: Callers, node: NodeProcess, incarnation: s
   return since === undefined ? undefined : { why: 'its coordinator is gone', since };
 }
 
-/** Undefined: somebody wants the job that this line has started. */
+/** Returns why the job of this `start` line is no longer wanted, or undefined if it still is. */
 export function lossOfJob(callers: Callers, node: NodeProcess, { ref, job }: Line): Loss | undefined {
   const incarnation = String(ref).slice(0, 16);
   const loss = lossOfCaller(callers, node, incarnation);

@@ -1,3 +1,10 @@
+// The chaos lab: a cluster of real processes on one machine, into which tests inject faults. `ChaosLab` has four groups
+// of methods:
+// - start nodes, coordinators and services, and send requests;
+// - disturb processes (signals, limits, control groups), links (proxies, namespaces), disks and clocks;
+// - find what is left afterwards (`orphans.ts`, `verdict.ts`, `leftovers.ts`);
+// - close everything.
+// The lab notes each action in its `Timeline`, from which clean-up times and reports are computed.
 import { anObject, anything, aSwitch, aText, checkOptions, refuseUnknown } from '@muster/base';
 import { warnOnce } from '@muster/base/files';
 import { type ConnectOptions } from '@muster/coordinator';
@@ -63,7 +70,10 @@ export interface ChaosLabOptions {
 }
 
 export interface Within {
-  /** ms since the end of whoever wanted the work, or since this call if the lab has not seen that end. */
+  /**
+   * The time limit in ms. It counts from the end of the work's caller, or from this call if the lab has not seen that
+   * end.
+   */
   readonly within: number;
 }
 
@@ -89,7 +99,7 @@ export class ChaosLab {
   readonly temporary: string = join(this.dir, 'temporary');
   /** @internal Temporary files that no verdict counts. */
   readonly keptFiles: Set<string> = new Set();
-  /** @internal What single nodes start with from now on, in place of the lab's options. */
+  /** @internal Overrides of the lab's options for single nodes, used from their next start. */
   readonly launches: Map<string, { jobs: string; command: string; args: readonly string[] }> = new Map();
   readonly timeline: Timeline = new Timeline();
   /** The latest process of each node. */
@@ -149,7 +159,9 @@ export class ChaosLab {
     return join(this.dir, 'secret');
   }
 
-  /** In the environment of all processes except reapers. Executors pass on TMPDIR, and guardians everything. */
+  /**
+   * A variable in the environment of all processes except reapers. Executors pass on TMPDIR, and guardians everything.
+   */
   get mark(): string {
     return `TMPDIR=${this.temporary}`;
   }
@@ -439,7 +451,10 @@ export class ChaosLab {
     this.timeline.note('lab', 'heal', 'all links are healed');
   }
 
-  /** Processes that nobody living wants. Jobs of a living service, background jobs and programs that the module keeps are none. */
+  /**
+   * Lists the processes whose caller is gone. Jobs of a living service, background jobs and programs that the jobs
+   * module keeps do not count.
+   */
   orphans(): Orphan[] {
     return orphansIn(this.#scene(false));
   }
@@ -455,7 +470,7 @@ export class ChaosLab {
       this.#scene(false),
       async () => ({ processes: this.orphans(), ...others }),
       within,
-      this.#lastBlow,
+      this.#lastFaultAt,
     );
     if (verdict.passed) return verdict.ms;
     const left = findingsOf(verdict);
@@ -474,7 +489,7 @@ export class ChaosLab {
       scene,
       () => findingsIn(scene, this.temporary, this.#unseen, this.keptFiles),
       within,
-      this.#lastBlow,
+      this.#lastFaultAt,
     );
   }
 
@@ -594,8 +609,8 @@ export class ChaosLab {
     return { nodes, coordinators, services, proxies, idle, subreapers: this.#subreapers.pids };
   }
 
-  /** Now, if there was no fault. */
-  get #lastBlow(): number {
+  /** The time of the latest fault, or now if there was none. */
+  get #lastFaultAt(): number {
     const { events, lastBlow } = this.timeline;
     return events.some(({ at }) => at === lastBlow) ? lastBlow : now();
   }

@@ -1,3 +1,4 @@
+// Lists the processes, sockets and files that remain in a chaos lab although they should be gone.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { descendants, filesBelow, isAlive, processOf, socketsOn } from '../process/machine.ts';

@@ -1,3 +1,4 @@
+// Applies network faults between two named parties of a chaos lab, through the proxies in front of its nodes.
 import type { LinkFault } from '../proxy/link-fault.ts';
 import type { Proxy } from '../proxy/proxy.ts';
 import type { Wire } from '../proxy/wire.ts';

@@ -27,6 +27,7 @@ export class NodeCommands {
     this.trapped = undefined;
   }
 
+  /** Springs the trap when the node's history shows the start of its job, and resumes a halted job at its end. */
   noted({ event, job, ref, pid }: Line): void {
     const trap = this.#trap;
     // A job that is told to stop must be able to clean up.

@@ -1,3 +1,4 @@
+// The chaos lab's handle for one `muster-worker` process: starts it, reads its history, and finds its child processes.
 import type { Objects } from '@muster/worker';
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
@@ -31,7 +32,10 @@ export interface Line {
   readonly [fact: string]: unknown;
 }
 
-/** When the job next starts, its node halts it after `ms`, or halts `pids` if one of `callers` has cast it. The lab would be too late. */
+/**
+ * Halts processes at the next start of `job`: its executor after `ms`, or `pids` if one of `callers` has cast it. The
+ * node does this itself, because the lab would be too late.
+ */
 export type Trap = { readonly job: string } & (
   { readonly ms: number } | { readonly callers: readonly string[]; readonly pids: readonly number[] }
 );

@@ -1,3 +1,5 @@
+// Finds the orphans in a chaos lab: assigns each descendant of a node or service to a job, and asks `callers.ts`
+// whether that job is still wanted.
 import { isGuardian } from '../coordinator/coordinator-process.ts';
 import type { Child } from '../process/child.ts';
 import type { ProcessFacts } from '../process/machine.ts';
@@ -14,7 +16,7 @@ import type { Callers, Loss } from './callers.ts';
 import { endOf, lossOfJob } from './callers.ts';
 import { isExecutor, type Line, markerName, type NodeProcess } from './node-process.ts';
 
-/** A process whose work nobody living wants. */
+/** A process whose work no living caller wants. */
 export interface Orphan extends Loss {
   readonly pid: number;
   readonly command: string;
@@ -81,13 +83,16 @@ function processesOf(scene: Scene, node: NodeProcess, below: (pid: number) => Pr
   return isAlone ? all.filter(({ pid }) => isExecutors(pid) || lockLimitOf(pid) !== undefined) : [];
 }
 
-/** Without a subreaper, only the environment shows what has left its parent. */
+/**
+ * Adds the processes that carry the node's mark. Without a subreaper, nothing else finds those that left their parent.
+ */
 function withMarked({ nodes }: Scene, node: NodeProcess, attached: readonly ProcessFacts[]): ProcessFacts[] {
   if (nodes.findLast(({ id }) => id === node.id) !== node) return [];
   const marked = processesWith(`${markerName}=${node.id}/`, node.mark);
   return [...new Map([...attached, ...marked].map((one) => [one.pid, one])).values()];
 }
 
+/** Returns a function that tells why a process below this node is an orphan, or undefined if it is not one. */
 function judgeOf(
   scene: Scene,
   node: NodeProcess,
@@ -140,7 +145,8 @@ function judgeOf(
     const jobs = [...ranThen.filter(({ pid }) => pid === executor.pid), ...runningIn(executor)];
     const hasActor = node.lines('actor-up').some(({ pid }) => pid === executor.pid);
     const starter = variableOf(root.pid, 'MUSTER_STARTED_BY');
-    // The module and `ctx.local` have odd numbers. What their threads start has none, such as the compiler of TypeScript.
+    // Programs of the module and of `ctx.local` have odd numbers. Programs that their threads start, such as the
+    // compiler of TypeScript, have none.
     const mayStay =
       starter === undefined ? root.parent === executor.pid || jobs.length === 0 : Number(starter) % 2 === 1;
     return (mayStay || hasActor) && endOf(node) === undefined ? undefined : lossOfAll(jobs);

@@ -6,7 +6,7 @@ import { descendants, hasEnded, signalAll } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
 import type { Timeline } from './timeline.ts';
 
-/** A program of the user in a lab. When it has ended, all that it has started is an orphan. */
+/** A user's service that runs in a chaos lab, and can be killed there. Once it ends, its descendants are orphans. */
 export class ServiceProcess extends Child {
   readonly #timeline: Timeline;
 

@@ -1,3 +1,4 @@
+// Records the faults and other events of a chaos lab, and computes when its jobs ran, for reports.
 import { now } from '../process/child.ts';
 import type { Line, NodeProcess } from './node-process.ts';
 

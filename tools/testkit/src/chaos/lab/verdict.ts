@@ -1,3 +1,4 @@
+// The chaos lab's check of clean-up: polls for orphaned processes, objects and temporary files until a deadline.
 import { workHandler } from '@muster/rexi';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ChaosError } from '../chaos-error.ts';
@@ -49,7 +50,7 @@ export async function findingsIn(
       });
     }),
   );
-  // A file does not tell who has written it, so it counts only if it is older than all that may still need it.
+  // A file's writer is unknown, so a file counts only if it is older than every job and service that may need it.
   const wanted = nodes.flatMap((node) => node.running.filter((job) => lossOfJob(scene, node, job) === undefined));
   const needed = Math.min(
     ...wanted.flatMap(({ at, job }) => (String(job).endsWith(`.${workHandler}`) ? [] : at)),

@@ -1,3 +1,4 @@
+// Control groups (v1 and v2) with which the chaos lab freezes processes, or limits their memory or number.
 import { orUndefined } from '@muster/base';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// `Child`, the base class of all processes that the chaos lab starts: it collects their output and records their end.
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';

@@ -1,3 +1,4 @@
+// Mounts a small file system and fills it, so that chaos tests can give a node a full disk.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,7 +34,7 @@ export function canMount(): boolean {
 
 const fillerName = 'filler';
 
-/** Fills the disk with a file that `makeRoom` removes. @throws ChaosError if `most` bytes fit. */
+/** Fills the disk with a file that `makeRoom` removes. @throws ChaosError if `max` bytes fit. */
 export function fill(dir: string, max: number): void {
   const file = join(dir, fillerName);
   try {

@@ -1,3 +1,4 @@
+// Runs the Linux command `ip`, with which the chaos lab builds network namespaces and links.
 import { spawnSync } from 'node:child_process';
 import { ChaosError } from '../chaos-error.ts';
 

@@ -79,7 +79,7 @@ export class LatencyInjector {
     return ip('-n', this.#options.hub, 'link', 'show', 'dev', device).includes('LOWER_UP');
   }
 
-  /** The port is at its bridge again. */
+  /** Removes the delay, and attaches the port to its bridge again. */
   async close(): Promise<void> {
     const { hub, bridge, port } = this.#options;
     const running = this.#programs.splice(0).filter(({ exitCode, signalCode }) => (exitCode ?? signalCode) === null);

@@ -1,3 +1,4 @@
+// Sets resource limits of a running process with `prlimit`, for the chaos lab.
 import { spawnSync } from 'node:child_process';
 import { ChaosError } from '../chaos-error.ts';
 

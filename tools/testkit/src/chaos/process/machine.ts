@@ -1,4 +1,6 @@
-/** Facts about processes and sockets, as reported by the kernel. */
+/**
+ * Reads facts about processes, sockets and files from `/proc`, so that chaos tests need not trust Muster's own reports.
+ */
 import { orUndefined } from '@muster/base';
 import { closeSync, openSync, readdirSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -76,7 +78,10 @@ export function childrenOf(pid: number): ProcessFacts[] {
   });
 }
 
-/** Looks at all processes once. The result lists the descendants of one, without those below a process that `enters` refuses. */
+/**
+ * Scans all processes once. Returns a function that lists the descendants of a pid, and skips the subtrees below
+ * processes for which `enters` is false.
+ */
 export function descendants(): (pid: number, enters?: (process: ProcessFacts) => boolean) => ProcessFacts[] {
   const first = new Map(
     pids()
@@ -170,14 +175,16 @@ export function changedAt(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs;
 }
 
-/** Without kernel threads, which are most of the processes of a small machine. Containers do not show them. */
+/**
+ * All pids except those of kernel threads, which are most processes of a small machine. Containers do not show them.
+ */
 function pids(): number[] {
   const showsKernel = read('/proc/2/stat')?.startsWith('2 (kthreadd) ') === true;
   const ofKernel = new Set(showsKernel ? read('/proc/2/task/2/children')?.split(' ') : []);
   return readdirSync('/proc').flatMap((name) => (/^[1-9]/.test(name) && !ofKernel.has(name) ? [Number(name)] : []));
 }
 
-/** Tests poll these files, and `readFileSync` would allocate as much for each of them. */
+/** One buffer for all reads. Tests poll these files, and `readFileSync` would allocate this much for each of them. */
 const chunk = Buffer.allocUnsafe(65_536);
 
 function read(path: string): string | undefined {

@@ -1,3 +1,4 @@
+// Simulates several machines on one Linux host for tests, with links that can be slowed or cut.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { randomBytes } from 'node:crypto';
@@ -11,7 +12,10 @@ export interface LinkShape {
   readonly delay?: number;
   /** Bytes per second. Default: what the machine can do. */
   readonly rate?: number;
-  /** Bytes that wait in front of the slow part; more are lost, as in a router. Default: those of 50 ms, at least 64 KiB. */
+  /**
+   * The bytes that may queue before the rate limit; a router drops the rest. Default: 50 ms of traffic, at least 64
+   * KiB.
+   */
   readonly queue?: number;
 }
 
@@ -20,12 +24,13 @@ export interface MachinesOptions {
   readonly hosts?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** Largest burst that passes a slow way at once: a few packets. */
+/** The largest burst that passes a rate limit at once: a few packets. */
 const burst = 16_384;
 
 /**
- * How a network is cut. `drop`: nobody is told. `reset`: whoever uses a connection is told that there is none, as by a router
- * that has forgotten it, and nobody else is told. `refuse`: the same for new connections, as if nothing listened.
+ * How a network is cut. `drop`: packets vanish silently. `reset`: a process that sends on a connection gets a reset, as
+ * from a router that has forgotten it; the other end gets nothing. `refuse`: new connections are reset too, as if
+ * nothing listened.
  */
 export type Cut = 'drop' | 'reset' | 'refuse';
 
@@ -61,7 +66,7 @@ export class Machines {
     this.#names = names;
   }
 
-  /** Why there can be no machines here. Undefined: there can. */
+  /** Returns why this host cannot simulate machines, or undefined if it can. */
   static missing(): string | undefined {
     if (process.getuid?.() !== 0) return 'Only root can make network namespaces.';
     const missing = needed.filter(([command]) => spawnSync('which', [command], { stdio: 'ignore' }).status !== 0);
@@ -82,7 +87,7 @@ export class Machines {
     const machines = new Machines(names);
     try {
       machines.#make();
-      machines.#name(hosts);
+      machines.#writeHosts(hosts);
       return machines;
     } catch (error) {
       machines.#remove();
@@ -102,7 +107,7 @@ export class Machines {
     return (command, words) => ['ip', ['netns', 'exec', namespace, command, ...words]];
   }
 
-  /** Makes the link between a machine and all others long or narrow. This replaces its earlier shape. */
+  /** Sets the latency and bandwidth between a machine and all others. This replaces the earlier setting. */
   async shape(name: string, { delay = 0, rate, queue = Math.max(65_536, (rate ?? 0) / 20) }: LinkShape): Promise<void> {
     await this.#latencyInjectors.get(name)?.close();
     this.#latencyInjectors.delete(name);
@@ -129,7 +134,9 @@ export class Machines {
       this.#latencyInjectors.set(name, await LatencyInjector.open({ hub: this.#hub, bridge: 'br0', port, delay }));
   }
 
-  /** Stops what reaches a machine, leaves it, or both. Returns what ends this. */
+  /**
+   * Blocks the incoming traffic of a machine, the outgoing traffic, or both. Returns a function that lifts the block.
+   */
   cut(name: string, way: 'in' | 'out' | 'both', how: Cut = 'drop'): () => void {
     this.#cuts += 1;
     const table = `cut${this.#cuts}`;
@@ -184,8 +191,8 @@ export class Machines {
     }
   }
 
-  /** `ip netns exec` puts these files in the place of those of this machine. */
-  #name(hosts: Readonly<Record<string, readonly string[]>>): void {
+  /** Writes each machine's `hosts` and `resolv.conf`, which `ip netns exec` mounts over those of the host. */
+  #writeHosts(hosts: Readonly<Record<string, readonly string[]>>): void {
     const known = { localhost: ['127.0.0.1', '::1'], ...hosts };
     const lines = [
       ...Object.entries(known).flatMap(([name, addresses]) => addresses.map((address) => `${address} ${name}`)),

@@ -1,3 +1,5 @@
+// Gives the nodes and the coordinator of a chaos lab their own network namespaces, so that the kernel can drop their
+// packets. A "cable" is the veth pair between the coordinator's namespace and that of a node.
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { ChaosError } from '../chaos-error.ts';
@@ -42,7 +44,7 @@ export class Namespaces {
 
   /** Whether a cut has dropped any frame. */
   get fired(): boolean {
-    for (const cable of this.#cables.values()) this.#look(cable);
+    for (const cable of this.#cables.values()) this.#checkFired(cable);
     return this.#fired;
   }
 
@@ -89,7 +91,7 @@ export class Namespaces {
   /** Repairs all cables. TCP sends lost data again. */
   heal(): void {
     for (const cable of this.#cables.values()) {
-      this.#look(cable);
+      this.#checkFired(cable);
       for (const end of cable.cuts.keys()) {
         const other = end === home ? cable.far : cable.near;
         ip('-n', this.#name(end), 'neigh', 'del', other, 'dev', this.#device(cable, end));
@@ -116,7 +118,7 @@ export class Namespaces {
     return end === home ? `v-${cable.near.split('.')[2]}` : 'v-0';
   }
 
-  #look(cable: Cable): void {
+  #checkFired(cable: Cable): void {
     for (const [end, before] of cable.cuts) this.#fired ||= this.#sent(cable, end) > before;
   }
 

@@ -1,3 +1,4 @@
+// Starts the programs of a chaos lab under subreapers, so that the lab can list all their descendants.
 import { orUndefined } from '@muster/base';
 import { writeInit } from '@muster/worker';
 import type { ChildProcess, IOType, SpawnOptions } from 'node:child_process';
@@ -14,8 +15,8 @@ type Options = Omit<SpawnOptions, 'stdio'> & { readonly stdio: [IOType, IOType, 
 export type Spawn = (command: string, args: readonly string[], options: Options) => ChildProcess;
 
 /**
- * Starts each program under a subreaper of its own (`init --stay`). The kernel makes that the parent of every descendant whose parent has
- * died, so none can hide, and no stranger is taken for one.
+ * Starts each program under a subreaper of its own (`init --stay`). The kernel makes the subreaper the parent of every
+ * descendant whose parent has died, so no descendant is missed, and no unrelated process is counted.
  */
 export class Subreapers {
   /** The PID of the subreaper, by that of its program. */
@@ -64,6 +65,9 @@ function waitForPid(file: number, subreaper: number): number {
   return pid[0] ?? 0;
 }
 
+/**
+ * Makes the subreaper's `ChildProcess` report the pid and the exit of its program, and send signals to that program.
+ */
 function standFor(pid: number, child: ChildProcess): ChildProcess {
   let hasEnded = false;
   child.stdio[4]?.once('data', ([low = 0, code]: Buffer) => {

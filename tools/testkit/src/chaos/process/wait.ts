@@ -1,7 +1,8 @@
+// Waits with timeouts for tests on real processes: poll until a condition holds, or check that it keeps holding.
 import { setTimeout as pause } from 'node:timers/promises';
 
 /** Interval between two checks in ms. */
-const looks = 5;
+const intervalMs = 5;
 
 /** The pause after a check, as a multiple of its duration, so that the observed process gets the processor. */
 const rests = 4;
@@ -9,8 +10,10 @@ const rests = 4;
 /** After `after` ms of waiting, a costly check is followed by a longer pause, of at most `most` ms. */
 const patient = { after: 1_000, rests: 20, most: 200 };
 
-/** The least interval in ms of an `until` that has become patient: a check may be work for other processes, which is not measured. */
-const patientLooks = 20;
+/**
+ * The minimum interval of `until` after `patient.after`, in ms: a check may cause unmeasured work in other processes.
+ */
+const patientIntervalMs = 20;
 
 /** A timeout. On a busy machine, the condition might still have become true. */
 export class LateError extends Error {
@@ -28,7 +31,7 @@ async function pollOnce<T>(look: () => T | Promise<T>, since: number): Promise<L
   const coming = look();
   const took = performance.now() - began;
   const longer = began - since > patient.after ? Math.min(patient.rests * took, patient.most) : 0;
-  const rest = Math.max(looks, rests * took, longer);
+  const rest = Math.max(intervalMs, rests * took, longer);
   return { seen: await coming, rest };
 }
 
@@ -42,7 +45,7 @@ export async function until<T>(what: string, look: () => T | Promise<T>, ms = 10
     const { seen, rest } = await pollOnce(look, since);
     if (seen !== undefined && seen !== null && seen !== false) return seen as Found<T>;
     if (performance.now() > deadline) throw new LateError(`Timed out after ${ms} ms waiting for this: ${what}.`);
-    const min = performance.now() - since > patient.after ? patientLooks : 0;
+    const min = performance.now() - since > patient.after ? patientIntervalMs : 0;
     await pause(Math.min(Math.max(rest, min), deadline - performance.now() + 1));
   }
 }
@@ -55,7 +58,7 @@ export async function throughout(what: string, ms: number, look: () => boolean |
     const { seen, rest } = await pollOnce(look, since);
     if (!seen) throw new Error(`This became false within ${ms} ms: ${what}.`);
     // Its last moments are checked as well.
-    await pause(Math.min(rest, Math.max(looks, (end - performance.now()) / 2)));
+    await pause(Math.min(rest, Math.max(intervalMs, (end - performance.now()) / 2)));
   }
 }
 

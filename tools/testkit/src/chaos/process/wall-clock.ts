@@ -1,3 +1,4 @@
+// Shifts the wall clock of a chaos lab's processes with libfaketime.
 import { orUndefined } from '@muster/base';
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

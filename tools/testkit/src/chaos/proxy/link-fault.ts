@@ -1,3 +1,4 @@
+// The faults that the chaos proxy can apply to a connection: their types, their effects, and random schedules of them.
 import type { Random } from '../../simulation/random.ts';
 import type { Direction } from './proxy-direction.ts';
 import type { Wire } from './wire.ts';

@@ -4,7 +4,10 @@ import { readFrame, readMessage, type Message } from '@muster/rexi';
 /** The first byte of a whole, binary WebSocket message. */
 const binary = 0x82;
 
-/** Finds the messages in one direction of a connection without TLS. */
+/**
+ * Decodes protocol messages from the bytes that pass the chaos proxy in one direction. It needs a connection without
+ * TLS.
+ */
 export class MessageReader {
   #rest: Buffer = Buffer.alloc(0);
   /** The pieces of unfinished messages, by traffic and lane. */

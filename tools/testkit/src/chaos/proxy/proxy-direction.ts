@@ -1,3 +1,4 @@
+// Forwards one direction of a connection through the chaos proxy, and delays, slices, drops or corrupts its bytes.
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../simulation/random.ts';
@@ -82,7 +83,7 @@ export class ProxyDirection {
     void this.drain();
   }
 
-  /** The sender has ended. A held or black way stays open for its other end, as if a machine had vanished. */
+  /** The sender has ended. If bytes are held or dropped, the other end stays open, as if a machine had vanished. */
   end(): void {
     this.#ended = true;
     if (!this.held && !this.black) void this.drain();

@@ -1,3 +1,4 @@
+// The chaos lab's TCP proxy: it stands in front of a node, applies faults to connections, and logs their effects.
 import { refuseUnknown } from '@muster/base';
 import { once } from 'node:events';
 import type { AddressInfo, Server, Socket } from 'node:net';

@@ -1,3 +1,4 @@
+// One connection through the chaos proxy, with a method for each fault. It reads the caller's role from the handshake.
 import type { Socket } from 'node:net';
 import { Random } from '../../simulation/random.ts';
 import { now } from '../process/child.ts';

@@ -1,3 +1,4 @@
+// Starts a temporary PostgreSQL server that chaos scenarios may kill and restart.
 import { orUndefined } from '@muster/base';
 import { freePort, giveToPostgres, postgresProgram as find, start, type TestServer } from '@muster/base/testing';
 import { execFile, spawnSync } from 'node:child_process';
@@ -52,7 +53,7 @@ export class Database {
     await this.#untilReady();
   }
 
-  /** It has replaced the status of a killed server before it listens. */
+  /** Waits for the status in `postmaster.pid`. A new server replaces that of a killed one before it listens. */
   async #untilReady(): Promise<void> {
     await until('PostgreSQL is ready', () => this.#status[7]?.trim() === 'ready', patience);
   }

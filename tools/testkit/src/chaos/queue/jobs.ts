@@ -20,7 +20,7 @@ async function wait(who: Who, until: number): Promise<void> {
   for (; Date.now() < until; await pause(beat)) note({ do: 'alive', ...who, where });
 }
 
-/** It never lets its event loop turn, but leaves most of the processor to others. */
+/** Blocks the event loop, but leaves most of the processor to others. */
 function spin(who: Who, until: number): void {
   const cell = new Int32Array(new SharedArrayBuffer(4));
   for (; Date.now() < until; Atomics.wait(cell, 0, 0, 5)) note({ do: 'alive', ...who, where });
@@ -29,7 +29,7 @@ function spin(who: Who, until: number): void {
 async function run({ does, until = 0 }: Work, ctx: JobContext): Promise<void> {
   const who = whoIs(ctx);
   const isFirst = ctx.queued?.attempt === 1;
-  // Nothing ends the program and the children but the end of the attempt.
+  // Only the end of the attempt stops this program and the child jobs.
   if (does === 'fork' || does === 'hang') {
     const child = spawn('sleep', ['600'], { detached: true, stdio: 'ignore' });
     child.unref();

@@ -1,3 +1,4 @@
+// The checker of the queue workload. It reads the notes of a run, and reports lost jobs and overlapping attempts.
 import type { Note, Where, Who } from './notes.ts';
 
 interface Attempt extends Who {
@@ -17,10 +18,13 @@ export class Ledger {
   readonly #ofKey: Map<string, Attempt> = new Map();
   readonly #returned: Set<string> = new Set();
   readonly #cancelled: Set<string> = new Set();
-  readonly #over: Set<string> = new Set();
+  readonly #finished: Set<string> = new Set();
   readonly #lives: (where: Where) => boolean;
 
-  /** `lives` looks from outside, since an attempt that is killed notes no end. It is asked after the note was written. */
+  /**
+   * `lives` tells whether a process is alive, since a killed attempt notes no end. It is called after a note was
+   * written.
+   */
   constructor(lives: (where: Where) => boolean) {
     this.#lives = lives;
   }
@@ -41,21 +45,21 @@ export class Ledger {
 
   take(note: Note): void {
     const { id } = note;
-    if ('fence' in note) return this.#acted(note);
+    if ('fence' in note) return this.#takeAttemptNote(note);
     if (note.do === 'cancel') this.#cancelled.add(id);
     else if (note.do === 'added') {
       this.accepted.add(id);
       if (!this.#ofJob.has(id)) this.waiting.add(id);
     } else {
-      this.#over.add(id);
+      this.#finished.add(id);
       this.waiting.delete(id);
       this.#expectDead(this.#ofJob.get(id), 'a service was told that the job had finished');
     }
   }
 
-  #acted(note: Extract<Note, Who>): void {
+  #takeAttemptNote(note: Extract<Note, Who>): void {
     const { id, fence, key, where } = note;
-    if (this.#over.has(id)) this.#ranAfter(note, 'a service was told that the job had finished');
+    if (this.#finished.has(id)) this.#ranAfter(note, 'a service was told that the job had finished');
     for (const latest of [this.#ofJob.get(id), key === undefined ? undefined : this.#ofKey.get(key)]) {
       if (latest === undefined) continue;
       if (note.do === 'begin' && latest.fence < fence) this.#expectDead(latest, `${nameOf(note)} had begun`);

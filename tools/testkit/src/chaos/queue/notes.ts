@@ -1,3 +1,4 @@
+// The notes that services and jobs of the queue workload append to a shared file, and that `ledger.ts` checks.
 import { appendFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
@@ -25,7 +26,7 @@ export function notesBeside(temporary: string): string {
   return join(dirname(temporary), 'notes');
 }
 
-/** For processes of a lab. */
+/** Appends a note. Only processes of a lab may call it. */
 export function note(what: Note): void {
   appendFileSync(notesBeside(process.env['TMPDIR'] ?? ''), `${JSON.stringify(what)}\n`);
 }

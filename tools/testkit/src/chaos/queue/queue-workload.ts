@@ -1,3 +1,4 @@
+// The load of the queue scenarios: services that keep adding jobs, and an audit of these jobs at the end.
 import { connect } from 'muster';
 import { fork, type ChildProcess } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
@@ -13,14 +14,14 @@ import { Ledger } from './ledger.ts';
 import { notesBeside, type Note, type Where } from './notes.ts';
 import type { Portion, ServiceCommand } from './service-main.ts';
 
-/** Time in ms for which no job may begin, while the run waits for something. */
+/** A wait times out if no job begins for this many ms. */
 export const patience = 120_000;
 const tickMs = 20;
 
 /** Runs services that keep adding jobs to the queue of a lab, with the ledger that tracks each job's outcome. */
 export class QueueWorkload {
   readonly ledger: Ledger = new Ledger((where) => this.#lives(where));
-  /** Until this many jobs are accepted, they come as fast as the queue takes them. Then they trickle. */
+  /** Until this many jobs are accepted, services add jobs as fast as the queue takes them. Then they slow down. */
   goal = 0;
   /** When a long job on each node has last given a sign of life. */
   readonly heard: Map<string, number> = new Map();
@@ -66,7 +67,7 @@ export class QueueWorkload {
     return service;
   }
 
-  /** Waits for as long as jobs begin. @throws ChaosError as soon as a promise is broken */
+  /** Waits for a condition, as long as jobs keep beginning. @throws ChaosError as soon as a guarantee is violated */
   async until(what: string, look: () => boolean | Promise<boolean>): Promise<void> {
     const { ledger } = this;
     for (let [attempts, since] = [ledger.attempts, now()]; !(await look()); await pause(100)) {
@@ -107,7 +108,7 @@ export class QueueWorkload {
     await Promise.all(this.services.map((service) => (service.signal('SIGKILL'), service.ended)));
   }
 
-  /** From where the last one has ended. */
+  /** Passes the notes that were written since the last read to the ledger. */
   #read(): void {
     this.#take(readFileSync(this.#file, 'latin1'));
   }

@@ -1,4 +1,4 @@
-// Helpers from which the queue workload builds its jobs module.
+// Helpers for the jobs module of the queue workload: they declare its queue, and make jobs note their start and end.
 import { queue, type QueueDeclaration } from '@muster/queue';
 import type { JobContext } from '@muster/worker/jobs';
 import { note, type Where, type Who } from './notes.ts';
@@ -13,7 +13,7 @@ export function whoIs({ queued }: JobContext): Who {
   return { id: queued?.id ?? '', fence: queued?.fence ?? 0, key: queued?.key };
 }
 
-/** The same job, whose attempts in this queue note their start and their end. */
+/** Wraps a job so that its attempts in the queue `name` note their start and their end. */
 export function recorded(job: Run | { readonly run: Run } | undefined, name: string): unknown {
   if (job === undefined) throw new Error('The module does not export the job that --job names.');
   if (typeof job !== 'function') return { ...job, run: recorded(job.run, name) };
@@ -51,7 +51,10 @@ interface Options {
   readonly handlers: Readonly<Record<string, (state: object, message: object, ctx: object) => unknown>>;
 }
 
-/** It keeps all jobs, so that none is missed at the end. `bug`: it forgets its log, or takes jobs back before they are dead. */
+/**
+ * Declares the queue. It keeps all finished jobs, so that the audit misses none. `bug` plants a bug: the queue forgets
+ * its log, or takes jobs back before they are dead.
+ */
 export function queueOf(bug?: 'forgetful' | 'hasty'): QueueDeclaration {
   const all = { count: Infinity };
   const real = queue({

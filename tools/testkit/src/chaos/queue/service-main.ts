@@ -1,4 +1,4 @@
-// A service that adds jobs when it is told to, and notes what the queue has answered.
+// A service process of the queue workload: it adds jobs when the test tells it to, and notes the queue's answers.
 import { connect } from 'muster';
 import { type ConnectOptions } from '@muster/coordinator';
 import { QueueError, type AddOptions } from '@muster/queue';
@@ -27,7 +27,7 @@ const [order] = (await once(process, 'message')) as [ServiceCommand];
 const random = new Random(order.seed);
 const queue = (await connect(order.cluster)).queue(order.queue);
 let unanswered = 0;
-/** Unfinished ones. They cost processes, so a slow machine gets fewer. */
+/** The number of unfinished troublesome jobs. They cost processes, so a slow machine gets fewer. */
 const hard = { long: 0, short: 0 };
 
 async function add(job: string, args: unknown, options: AddOptions, then?: 'cancel' | 'wait'): Promise<void> {
@@ -48,7 +48,10 @@ async function add(job: string, args: unknown, options: AddOptions, then?: 'canc
   }
 }
 
-/** Another job waits for its key, and starts as soon as the queue believes that this one is dead. */
+/**
+ * Adds a troublesome job, and a second job with the same key, which starts as soon as the queue believes the first
+ * dead.
+ */
 function addHard(kind: keyof typeof hard, does: NonNullable<Work['does']>, ms: number): void {
   if (hard[kind] >= (kind === 'long' ? 3 : 1)) return;
   hard[kind] += 1;

@@ -1,3 +1,4 @@
+// Injects the faults ("strikes") of the queue scenarios: kills, stops, drains or cuts off one part, and restores it.
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Random } from '../../simulation/random.ts';
 import type { ChaosLab } from '../lab/chaos-lab.ts';
@@ -104,7 +105,7 @@ async function restartAll(scene: Scene): Promise<void> {
   }
 }
 
-/** The process in which the queue has started last. */
+/** The living process that has most recently activated the queue's actor. */
 function ownerOf({ lab, queue }: Scene): { readonly node: NodeProcess; readonly pid: number } | undefined {
   const lives = [...lab.nodes.values()].flatMap((node) =>
     node.lines('actor-up').flatMap(({ actor, at, pid }) => {

@@ -1,3 +1,4 @@
+// Draws the timeline of one chaos run as SVG, for the HTML reports.
 import { many } from '@muster/base/text';
 import type { Span } from '../lab/timeline.ts';
 import type { Story } from '../runs/story.ts';

@@ -2,7 +2,7 @@ import { stripVTControlCharacters } from 'node:util';
 import type { TrialReport } from './page.ts';
 import { text } from './text.ts';
 
-/** The trials as JUnit XML, which most CI systems can show. */
+/** Formats the trials of a chaos sweep as JUnit XML, which most CI systems can show. */
 export function junitReport(reports: readonly TrialReport[]): string {
   const count = (wanted: string): number => reports.filter(({ verdict }) => verdict === wanted).length;
   return `<?xml version="1.0" encoding="UTF-8"?>

@@ -1,3 +1,4 @@
+// Renders the HTML reports of chaos runs and of sweeps.
 import { duration } from '@muster/base/text';
 import type { RunReport } from '../runs/run-report.ts';
 import { drawStory, tellStory } from './drawing.ts';

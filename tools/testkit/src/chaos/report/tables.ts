@@ -1,3 +1,4 @@
+// Formats the results of chaos runs and of soak tests as tables for the terminal.
 import { table } from '@muster/base/text';
 import type { RunReport } from '../runs/run-report.ts';
 import type { Course } from '../soak/flat.ts';

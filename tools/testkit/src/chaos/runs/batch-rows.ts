@@ -1,3 +1,4 @@
+// The chaos scenarios in which rows go through a pipeline while its parts are killed.
 import type { Scenario } from './scenario.ts';
 
 const same = {

@@ -1,7 +1,10 @@
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import { until } from '../process/wait.ts';
 
-/** Counts the open descriptors of agents. The result tells which running ones have more since then, in one sentence each. */
+/**
+ * Detects leaked file descriptors in a chaos run. Counts those of each agent now, and returns a function that reports
+ * each running agent that has more by then.
+ */
 export function countDescriptors(lab: ChaosLab): () => Promise<string[]> {
   const counts = lab.agents.map((node) => [node, node.descriptors] as const);
   const more = (): string[] =>

@@ -4,7 +4,10 @@ import type { Evidence, RequestEvidence } from './history.ts';
 import type { ChaosRun } from './run-state.ts';
 import type { Watch } from './watch.ts';
 
-/** The observations of a run, for the rules. The coordinators are dead by then, so the results of their requests were read before. */
+/**
+ * Collects the observations of a chaos run for the rules of `history.ts`. The coordinators are dead by then, so the
+ * results of their requests were read before.
+ */
 export function evidenceOf({ lab, scenario, states }: ChaosRun, watch: Watch, runner: ScenarioRunner): Evidence {
   const end = now();
   const [first] = lab.coordinators;

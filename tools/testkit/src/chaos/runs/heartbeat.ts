@@ -1,3 +1,4 @@
+// Lets the jobs of chaos runs touch a file while they live, so that the test can tell when each one really stopped.
 import type { JobContext } from '@muster/worker';
 import { openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';

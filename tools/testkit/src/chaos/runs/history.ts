@@ -1,3 +1,4 @@
+// Converts the observations of a chaos run on real processes into a history, and checks it with the simulation's rules.
 import type { Constants } from '@muster/rexi';
 import { check } from '../../checker/check.ts';
 import type { Violation } from '../../checker/violation.ts';

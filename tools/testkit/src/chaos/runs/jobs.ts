@@ -1,4 +1,5 @@
-// Jobs that only end when they are killed. Each resists in its own way.
+// The jobs module of the chaos scenarios. Most of its jobs end only when they are killed, and each resists in its own
+// way.
 import type { Job, JobContext } from '@muster/worker';
 import { job } from '@muster/worker/jobs';
 import { execFileSync, spawn } from 'node:child_process';

@@ -1,3 +1,5 @@
+// Checks the outcome of a chaos scenario: that jobs died and callers got their errors in time, that the cluster
+// recovers, and that nothing is left.
 import type { RequestState } from '../coordinator/messages.ts';
 import { now } from '../process/child.ts';
 import { isAlive } from '../process/machine.ts';
@@ -8,7 +10,7 @@ import { times } from './table.ts';
 import type { Watch } from './watch.ts';
 
 /** Extra time in ms, because the observation itself keeps the machine busy. Reported limits do not include it. */
-const lateLook = 3_000;
+const slackMs = 3_000;
 /** Time after which a guardian has ended, after its coordinator. If nodes do not answer, it first waits for their leases. */
 const guardianGone = 1.1 * times.lease + 5_000;
 
@@ -47,7 +49,7 @@ export async function judge(run: ChaosRun, watch: Watch, runner: ScenarioRunner)
   const seen: Broken[] = [];
   const check = (holds: boolean, what: Broken): void => void (holds || seen.push(what));
   const { blow } = runner;
-  const patience = foreignLoad.busy ? 5 * lateLook : lateLook;
+  const patience = foreignLoad.busy ? 5 * slackMs : slackMs;
 
   if (guardian !== undefined) {
     const ms = await timeOf(blow, 'there is a guardian again', () => lab.coordinator.guardians.length > 0, guardian);
@@ -55,7 +57,7 @@ export async function judge(run: ChaosRun, watch: Watch, runner: ScenarioRunner)
   }
   const alive = lab.coordinator.ending === undefined;
   seen.push(...(await callsEnd(run)));
-  if (dead === 'nobody') seen.push(...(await unhurt(run)));
+  if (dead === 'nobody') seen.push(...(await checkUnaffected(run)));
   if (alive && told !== undefined) seen.push(...(await endsBy(run, runner.backAt ?? blow, told)));
   if (dead === 'all' || dead === 'node') {
     const nodes = dead === 'all' ? [...lab.nodes.keys()] : [run.victim];
@@ -80,12 +82,12 @@ export async function judge(run: ChaosRun, watch: Watch, runner: ScenarioRunner)
   seen.push(...(await movesOn(run, blow)));
   lab.heal();
   seen.push(...(await canary(run, renewed === true)));
-  seen.push(...(await lastBlow(run, watch)));
+  seen.push(...(await killAndCheckLeftovers(run, watch)));
   return seen;
 }
 
 /** Nothing may have been killed, and rows must continue. */
-async function unhurt({ lab, requests }: ChaosRun): Promise<Broken[]> {
+async function checkUnaffected({ lab, requests }: ChaosRun): Promise<Broken[]> {
   const seen: Broken[] = [];
   const tick = requests.get('tick');
   const { rows = 0 } = (await tick?.state()) ?? {};
@@ -154,7 +156,7 @@ async function add(lab: ChaosRun['lab']): Promise<boolean> {
 /** Every request must have ended in time. */
 async function endsBy(run: ChaosRun, since: number, bound: number): Promise<Broken[]> {
   const all = async (): Promise<boolean> => (await statesOf(run)).every(([, { ended }]) => ended);
-  await until('all requests have ended', all, since + bound + lateLook - now()).catch(() => undefined);
+  await until('all requests have ended', all, since + bound + slackMs - now()).catch(() => undefined);
   return (await statesOf(run)).flatMap(([name, { ended, endedAt = Infinity }]) => {
     if (ended && endedAt - since <= bound) return [];
     const when = ended ? `after ${Math.round(endedAt - since)} ms` : 'not at all';
@@ -162,7 +164,7 @@ async function endsBy(run: ChaosRun, since: number, bound: number): Promise<Brok
   });
 }
 
-/** When all faults are over and all nodes are up, a request must succeed within two leases. */
+/** Checks that a request succeeds within two leases, once all faults are over and all nodes are up. */
 async function canary({ lab, incarnations }: ChaosRun, renewed: boolean): Promise<Broken[]> {
   const bound = 2 * times.lease;
   for (const { id, ending } of lab.nodes.values()) if (ending !== undefined) await lab.restartAgent(id);
@@ -183,8 +185,8 @@ async function canary({ lab, incarnations }: ChaosRun, renewed: boolean): Promis
   return renewed && same ? [broken('The coordinator was fenced, but continues under the same incarnation.')] : [];
 }
 
-/** In every scenario, only the nodes may remain after the coordinator was killed. */
-async function lastBlow(run: ChaosRun, watch: Watch): Promise<Broken[]> {
+/** Kills the coordinator, and checks that only the nodes remain. Every scenario ends with this. */
+async function killAndCheckLeftovers(run: ChaosRun, watch: Watch): Promise<Broken[]> {
   const { lab } = run;
   const bound = 1_000;
   if (lab.coordinators[0]?.ending === undefined) await statesOf(run);
@@ -197,7 +199,7 @@ async function lastBlow(run: ChaosRun, watch: Watch): Promise<Broken[]> {
     since,
     'nothing runs',
     () => watch.orphans([...lab.nodes.keys()]).length === 0,
-    bound + lateLook,
+    bound + slackMs,
   );
   let left: string[] = [];
   await until('nothing is left', () => (left = lab.leftovers()).length === 0, guardianGone).catch(() => undefined);
@@ -221,6 +223,6 @@ async function statesOf({ requests, states, lab }: ChaosRun): Promise<[string, R
 
 /** The time from `since` until a condition was true. Infinity: it was false after `bound` and some extra time. */
 async function timeOf(since: number, what: string, look: () => boolean, bound: number): Promise<number> {
-  const seen = await until(what, () => look() && now(), since + bound + lateLook - now()).catch(() => Infinity);
+  const seen = await until(what, () => look() && now(), since + bound + slackMs - now()).catch(() => Infinity);
   return Number(seen) - since;
 }

@@ -1,3 +1,4 @@
+// Checks whether this machine has the tools and privileges that a chaos scenario needs.
 import { hasLmdb, hasLogServer } from '../bank/log-server.ts';
 import { canMount } from '../process/disk.ts';
 import { hasLimits } from '../process/limits.ts';

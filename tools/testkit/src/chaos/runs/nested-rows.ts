@@ -1,3 +1,4 @@
+// The chaos scenarios with child jobs. `table.ts` includes them.
 import type { ErrorCode } from '@muster/rexi';
 import type { Scenario } from './scenario.ts';
 

@@ -1,3 +1,4 @@
+// Checks, as a step of a chaos scenario, that a node refuses a peer with an unsupported protocol version.
 import { subprotocol } from '@muster/rexi';
 import { once } from 'node:events';
 import { connect } from 'node:net';

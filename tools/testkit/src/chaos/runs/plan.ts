@@ -3,7 +3,8 @@ import type { RunRequest } from './run.ts';
 import type { Scenario } from './scenario.ts';
 
 /**
- * Chooses scenarios and their seeds. The result only depends on the seed. Each scenario comes once before any is repeated.
+ * Chooses the scenarios and seeds of `muster-chaos`, from `seed` alone. Each scenario comes once before any is
+ * repeated.
  */
 export function planOf(seed: number, runs: number, from: readonly Scenario[]): RunRequest[] {
   const random = new Random(seed);

@@ -1,3 +1,4 @@
+// The chaos scenarios in which jobs go through a queue while its parts fail.
 import type { QueueStrike, Scenario } from './scenario.ts';
 
 const same = { steps: [], expect: { dead: 'any', within: 0 } } as const;

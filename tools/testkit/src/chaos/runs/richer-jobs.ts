@@ -1,4 +1,5 @@
-// The same jobs, and some that need more modules and therefore make executors start more slowly.
+// The jobs of `jobs.ts`, plus jobs that use the object server and actors. Their imports slow the start of executors, so
+// only the scenarios that need them load this module.
 import { serverConnector } from '@muster/store/server';
 import type { Actor } from '@muster/actor';
 import type { JobContext } from '@muster/worker/jobs';

@@ -1,3 +1,4 @@
+// Runs a list of chaos scenarios, each with the runner of its workload.
 import type { RunRequest } from './run.ts';
 import type { RunReport } from './run-report.ts';
 import { runBank } from '../bank/run-bank.ts';

@@ -1,6 +1,6 @@
 import type { Story } from './story.ts';
 
-/** The result of one run. */
+/** The result of one run of a chaos scenario. */
 export interface RunReport {
   readonly scenario: string;
   /** What happens, and the expected result. */

@@ -5,7 +5,7 @@ import type { Random } from '../../simulation/random.ts';
 import type { Beating } from './heartbeat.ts';
 import type { Scenario } from './scenario.ts';
 
-/** The state that the steps, observers and checks of one run share. */
+/** The state that the steps, observers and checks of one chaos run share. */
 export interface ChaosRun {
   readonly lab: ChaosLab;
   readonly scenario: Scenario;

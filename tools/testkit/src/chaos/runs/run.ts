@@ -1,3 +1,5 @@
+// Runs one scenario of the chaos table: starts a lab and its jobs, injects the faults, checks the outcome, and reports.
+// It also has the types and the final step that the runners of the other workloads share.
 import { ClusterError, constants } from '@muster/rexi';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -111,7 +113,7 @@ export async function runScenario({ scenario, seed }: RunRequest): Promise<RunRe
     violations.push({ what: sentence(error), late: !hurt || error instanceof LateError });
   }
   watch.end();
-  if (hurt) violations.push(...broughtToRules(run, watch, runner));
+  if (hurt) violations.push(...checkRules(run, watch, runner));
   const story = storyOf(run, watch, runner.blow === 0 ? began : runner.blow, now());
   await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
   foreignLoad.end();
@@ -174,7 +176,7 @@ const timed: ReadonlySet<string> = new Set([
 ]);
 
 /** Checks the observations with the rules of the simulation. */
-function broughtToRules(run: ChaosRun, watch: Watch, runner: ScenarioRunner): Broken[] {
+function checkRules(run: ChaosRun, watch: Watch, runner: ScenarioRunner): Broken[] {
   const evidence = evidenceOf(run, watch, runner);
   return checkEvidence(evidence, constants({ ...times, ...run.scenario.constants })).map(({ rule, what }) => ({
     what: `${rule}: ${what}`,

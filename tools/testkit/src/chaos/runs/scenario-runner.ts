@@ -1,3 +1,4 @@
+// Injects the faults of a chaos scenario into its lab, step by step.
 import { setTimeout as pause } from 'node:timers/promises';
 import { descriptorsOf } from '../process/machine.ts';
 import { now } from '../process/child.ts';
@@ -9,7 +10,7 @@ import { comeAsOldPeer } from './old-peer.ts';
 import type { ChaosRun } from './run-state.ts';
 import type { Step, Victim } from './scenario.ts';
 
-/** Steps after which something must end. Without one, the first fault starts the clock. */
+/** Steps after which jobs must end. Clean-up is timed from the last one, or from the first fault if there is none. */
 const blows: ReadonlySet<Step['do']> = new Set(['kill', 'exit', 'close', 'abort', 'drain']);
 const hurts: ReadonlySet<Step['do']> = new Set([
   ...blows,
@@ -76,18 +77,18 @@ export class ScenarioRunner {
       case 'wait':
         return pause(typeof step.ms === 'number' ? step.ms : random.between(...step.ms));
       case 'kill':
-        for (const whom of step.whom) this.#hurt(`kill-${whom}`, whom);
+        for (const whom of step.whom) this.#noteFaultOf(`kill-${whom}`, whom);
         await lab.killAll(...step.whom.map((whom) => this.#party(whom)));
-        return this.#did('kill', step.whom);
+        return this.#markFired('kill', step.whom);
       case 'stop':
       case 'continue':
         for (const whom of step.whom) {
           if (step.do === 'stop')
-            this.#hurt(whom === 'coordinator' ? 'stall-coordinator' : `stop-${whom}`, whom, Infinity);
-          else this.#over(whom);
+            this.#noteFaultOf(whom === 'coordinator' ? 'stall-coordinator' : `stop-${whom}`, whom, Infinity);
+          else this.#endStopOf(whom);
           lab[step.do](this.#party(whom));
         }
-        return step.do === 'stop' ? this.#did('stop', step.whom) : undefined;
+        return step.do === 'stop' ? this.#markFired('stop', step.whom) : undefined;
       case 'link': {
         const fault: LinkFault = typeof step.fault === 'string' ? drawFault(random, step.fault) : step.fault;
         const nodes = step.to === 'one' ? [victim] : [...lab.nodes.keys()];
@@ -128,7 +129,7 @@ export class ScenarioRunner {
           return Math.abs(ahead - 1_000 * step.by) < 5_000;
         };
         await until('the wall clock was set', told, 5_000);
-        return this.#did('clock', []);
+        return this.#markFired('clock', []);
       }
       case 'heal':
         this.#end(({ hits }) => hits.some((hit) => hit.startsWith('net ')));
@@ -141,38 +142,38 @@ export class ScenarioRunner {
         return;
       case 'abort':
         await Promise.all(Array.from(requests.values(), (request) => request.abort()));
-        return this.#did('abort', []);
+        return this.#markFired('abort', []);
       case 'exit':
-        this.#hurt('kill-coordinator', 'coordinator');
+        this.#noteFaultOf('kill-coordinator', 'coordinator');
         this.exitedAt = lab.timeline.note('coordinator', 'kill', 'casts, and calls process.exit');
         void lab.coordinator.tell('exitAfterCast', 'spin', args).catch(() => undefined);
         await lab.coordinator.gone('the coordinator');
-        return this.#did('exit', []);
+        return this.#markFired('exit', []);
       case 'close':
         this.closedAt = lab.timeline.note('coordinator', 'end', 'closes');
         await lab.coordinator.tell('close');
-        return this.#did('close', []);
+        return this.#markFired('close', []);
       case 'restart':
         await lab.restartAgent(victim);
         this.backAt = now();
-        return this.#did('restart', []);
+        return this.#markFired('restart', []);
       case 'reload':
         await lab.reload(victim);
-        return this.#did('reload', []);
+        return this.#markFired('reload', []);
       case 'drain':
         this.#note('drain', [victim, `x ${victim}`], Infinity);
         lab.drain(victim);
-        return this.#did('drain', []);
+        return this.#markFired('drain', []);
       case 'calls':
         await lab.coordinator.load(step.every, maxCalls, 'work', { ms: 20, bytes: 100 });
-        return this.#did('calls', []);
+        return this.#markFired('calls', []);
       case 'old-peer':
         await comeAsOldPeer(lab.proxy(victim).port);
-        return this.#did('old peer', []);
+        return this.#markFired('old peer', []);
       case 'fill':
         this.#note('fill', [victim], Infinity);
         lab.fillDisk(victim);
-        return this.#did('fill', []);
+        return this.#markFired('fill', []);
       case 'room':
         this.#end(({ kind }) => kind === 'fill');
         return lab.makeRoom(victim);
@@ -180,12 +181,12 @@ export class ScenarioRunner {
         const files = step.more === undefined ? Infinity : (descriptorsOf(lab.node(victim).pid) ?? 0) + step.more;
         this.#note('files', [victim], Infinity);
         lab.limit(victim, { files });
-        return this.#did('files', []);
+        return this.#markFired('files', []);
       }
     }
   }
 
-  #hurt(kind: string, whom: Victim, until = now()): void {
+  #noteFaultOf(kind: string, whom: Victim, until = now()): void {
     const { victim } = this.#run;
     const hits = {
       coordinator: 'c',
@@ -204,7 +205,7 @@ export class ScenarioRunner {
     this.faults.push({ kind, hits, at: now(), until });
   }
 
-  #over(whom: Victim): void {
+  #endStopOf(whom: Victim): void {
     const hit = whom === 'coordinator' ? 'c' : whom === 'guardian' ? 'g' : this.#run.victim;
     this.#end(({ hits, kind }) => hits.includes(hit) && /^st(all|op)-/.test(kind));
   }
@@ -214,7 +215,7 @@ export class ScenarioRunner {
       if (fault.until === Infinity && which(fault)) this.faults[i] = { ...fault, until: now() };
   }
 
-  #did(what: string, whom: readonly Victim[]): void {
+  #markFired(what: string, whom: readonly Victim[]): void {
     this.#done.add(whom.length === 0 ? what : `${what} ${whom.join('+')}`);
   }
 

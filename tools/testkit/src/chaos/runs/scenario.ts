@@ -1,3 +1,4 @@
+// The format of a chaos scenario: its steps, its expected results, and what it needs. `table.ts` has the scenarios.
 import type { Constants, ErrorCode } from '@muster/rexi';
 import type { Way } from '../process/namespaces.ts';
 import type { LinkFault, LinkFaultKind } from '../proxy/link-fault.ts';
@@ -70,7 +71,7 @@ export type Strike = 'producer' | 'consumer' | 'catalog' | 'unit' | 'node' | 'di
  */
 export type BankStrike = 'kill' | 'drain' | 'unlist' | 'roll-back' | 'partition';
 
-/** `queue`: its process. `node`: all processes of one. */
+/** The target of a fault around a queue. `queue`: the process of its actor. `node`: all processes of one node. */
 export type QueueVictim = 'agent' | 'runner' | 'executors' | 'queue' | 'node' | 'service' | 'database';
 
 /** A fault while jobs go through a queue. `owner`: the node that has the queue. */
@@ -90,9 +91,9 @@ export interface QueueRow {
   readonly planted?: 'forgetful' | 'hasty';
 }
 
-/** The expected results. Times are in ms after the step with `blow`, or after the first fault. */
+/** The expected results. Times are in ms after the last step that ends jobs, or else after the first fault. */
 export interface Expectation {
-  /** Whose jobs must be dead: `all`, those of the chosen `node`, or `none`. With `none`, all must be alive. */
+  /** Whose jobs must be dead: `all`, those of the chosen `node`, or `any` number. With `nobody`, all must be alive. */
   readonly dead: 'all' | 'node' | 'nobody' | 'any';
   /** Time limit until the last sign of life of a process, of a job's file, or in the node's job table. */
   readonly within: number;
@@ -100,7 +101,10 @@ export interface Expectation {
   readonly codes?: readonly ErrorCode[];
   /** An error code that at least one request must have. Otherwise, the fault had no effect. */
   readonly heard?: ErrorCode;
-  /** Time limit for that, at the latest after the chosen node is back. Only checked if the coordinator lives. */
+  /**
+   * Time limit until all requests have ended, from the restart of the chosen node if there is one. Only checked if the
+   * coordinator lives.
+   */
   readonly told?: number;
   /** Error codes of the calls from the step `calls`: each must occur, and no other may. */
   readonly calls?: readonly ErrorCode[];
@@ -108,7 +112,7 @@ export interface Expectation {
   readonly again?: number;
   /** Time limit until the actor of the chosen node answers from another one. */
   readonly moved?: number;
-  /** Whether there must be a new guardian by then. */
+  /** Time limit until there is a new guardian. */
   readonly guardian?: number;
   /** For a coordinator that was stopped or cut off: it must have continued under another incarnation. */
   readonly renewed?: boolean;

@@ -1,3 +1,4 @@
+// Collects the timeline ("story") of a chaos run from its lab, for the drawings in reports.
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import { now, type Child } from '../process/child.ts';
 import type { Span } from '../lab/timeline.ts';

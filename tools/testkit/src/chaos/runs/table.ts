@@ -1,3 +1,6 @@
+// The table of chaos scenarios for `muster-chaos`. Each entry names its faults, and the time in which jobs must end.
+// The entries cover, roughly in order: the coordinator, its guardian, nodes, workloads (from the `*-rows.ts` files),
+// links, and the limits of a machine.
 import { constants } from '@muster/rexi';
 import { bankRows } from './bank-rows.ts';
 import { batchRows } from './batch-rows.ts';

@@ -1,3 +1,4 @@
+// Observes the processes of a chaos run, and measures how long clean-up takes after a fault.
 import { now } from '../process/child.ts';
 import { changedAt, filesBelow, isAlive } from '../process/machine.ts';
 import type { Orphan } from '../lab/orphans.ts';
@@ -6,7 +7,7 @@ import type { GuardianEvidence } from './history.ts';
 import type { ChaosRun } from './run-state.ts';
 
 /** Interval between two checks in ms. */
-const looks = 10;
+const intervalMs = 10;
 
 /** Watches the machine during a run: which executors have died, and when there last was an orphan. */
 export class Watch {
@@ -17,8 +18,8 @@ export class Watch {
   /** Time from the fault to the last sign of life in ms, once it was measured. */
   cleanUp: number | undefined;
   /** When the latest check with orphans started. */
-  #seen = 0;
-  #over = false;
+  #orphansSeenAt = 0;
+  #isEnded = false;
   readonly #run: ChaosRun;
 
   constructor(run: ChaosRun) {
@@ -29,9 +30,9 @@ export class Watch {
     void this.#poll();
   }
 
-  /** Checks again. */
+  /** Stops polling, after one last check for deaths. */
   end(): void {
-    this.#over = true;
+    this.#isEnded = true;
     this.#lookForDeaths();
   }
 
@@ -45,7 +46,7 @@ export class Watch {
       const left = this.orphans(nodes);
       const beaten = this.#lastBeat(nodes);
       if (left.length === 0 && now() - beaten > 150) {
-        this.cleanUp = Math.max(0, Math.max(this.#seen, beaten) - since);
+        this.cleanUp = Math.max(0, Math.max(this.#orphansSeenAt, beaten) - since);
         return this.cleanUp;
       }
       if (now() > deadline) {
@@ -56,7 +57,7 @@ export class Watch {
           `Jobs are alive ${Math.round(now() - since)} ms after the fault: ${each.join('; ') || 'a file is still updated'}.`,
         );
       }
-      await pause(looks);
+      await pause(intervalMs);
     }
   }
 
@@ -64,7 +65,7 @@ export class Watch {
   orphans(nodes: readonly string[]): Orphan[] {
     const at = now();
     const left = this.#run.lab.orphans().filter(({ node }) => nodes.includes(node));
-    if (left.length > 0) this.#seen = at;
+    if (left.length > 0) this.#orphansSeenAt = at;
     return left;
   }
 
@@ -84,10 +85,10 @@ export class Watch {
   }
 
   async #poll(): Promise<void> {
-    for (let look = 0; !this.#over; look += 1) {
+    for (let look = 0; !this.#isEnded; look += 1) {
       if (look % 20 === 0) this.#lookForGuardians(now());
       this.#lookForDeaths();
-      await pause(looks);
+      await pause(intervalMs);
     }
   }
 

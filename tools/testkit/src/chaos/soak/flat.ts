@@ -1,3 +1,5 @@
+// Decides from the samples of a soak test whether the memory or the descriptors of a process grow.
+
 /** A sample of one process during a soak. */
 export interface Sample {
   /** ms since the start of the soak. */
@@ -19,13 +21,13 @@ export interface Course {
 }
 
 /** Minimum number of samples for a verdict. */
-const min = 9;
+const minSamples = 9;
 /** Share of the samples that is ignored as warming up, while code is compiled and heaps grow. */
 const warmUp = 1 / 4;
 /** Memory may grow by this amount and a tenth, because heaps vary. */
-const breath = 20 << 20;
+const memorySlack = 20 << 20;
 /** Descriptors may grow by this number, for connections that are being dialled again. */
-const dialling = 4;
+const descriptorSlack = 4;
 
 /** Whether the memory and descriptors of a process stayed constant. */
 export function courseOf(name: string, samples: readonly Sample[]): Course {
@@ -35,11 +37,11 @@ export function courseOf(name: string, samples: readonly Sample[]): Course {
   const of = (fact: 'memory' | 'descriptors'): readonly [number, number] => [median(first, fact), median(last, fact)];
   const [memory, descriptors] = [of('memory'), of('descriptors')];
   const verdict =
-    samples.length < min
+    samples.length < minSamples
       ? 'too young'
-      : memory[1] > memory[0] * 1.1 + breath
+      : memory[1] > memory[0] * 1.1 + memorySlack
         ? 'memory grows'
-        : descriptors[1] > descriptors[0] + dialling
+        : descriptors[1] > descriptors[0] + descriptorSlack
           ? 'descriptors grow'
           : 'flat';
   return { name, samples: samples.length, memory, descriptors, verdict };

@@ -1,3 +1,4 @@
+// The soak test (`muster-chaos --soak`): looks for leaks in a cluster that runs under steady load and faults.
 import { availableParallelism } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';

@@ -1,6 +1,7 @@
 /**
- * Faults and checks for background work, which no request waits for. A runner reaches its own node without a proxy, so the sweep
- * halts the runner instead of its traffic.
+ * Handles queued jobs for a chaos sweep (see `sweep.ts`): waits until the queues are idle, and kills a node between a
+ * job's end and its report. A runner reaches its own node without a proxy, so the sweep halts the runner's process
+ * instead of its traffic.
  */
 import { connect, type Cluster } from 'muster';
 import { noGuardian } from '@muster/coordinator';
@@ -11,13 +12,13 @@ import { childrenOf, signalAll } from '../process/machine.ts';
 import type { Deployment } from './deployment.ts';
 import { callerOf, runnersIn, runsSince, type JobRun } from './job-runs.ts';
 
-/** A job with a longer delay is no part of a trial, in ms. */
+/** A trial does not wait for a job that is delayed by more than this many ms. */
 const soon = 5_000;
 
 /** A runner that is halted for much longer loses its lease, in ms. */
 const longestHalt = 1_500;
 
-/** A job may be meant to end with its crash, as with one attempt. */
+/** The error codes of a crash. A job may rightly fail with one, for example if it has only one attempt. */
 const crashCodes: ReadonlySet<unknown> = new Set(['down', 'executor_lost', 'fenced', 'killed']);
 
 /** Waits until no job runs, is due or is still to be repeated, except `endless` ones. Resolves with the names of all that remain. */
@@ -52,7 +53,7 @@ export async function settle(
   }
 }
 
-/** A script takes its node with it. */
+/** Connects a client to inspect the queues. Undefined if no node is left, as after a script that ran its own. */
 function observerOf({ endpoints: { nodes, secretFile } }: Deployment): Promise<Cluster> | undefined {
   if (nodes.length === 0) return undefined;
   const observer = { nodes, minNodes: nodes.length, reminders: false, id: 'queues-sweep' };
@@ -60,8 +61,8 @@ function observerOf({ endpoints: { nodes, secretFile } }: Deployment): Promise<C
 }
 
 /**
- * Kills the node of a queued job when that has finished, but its queue does not know it. `length`: the ms that the job takes. `start` makes
- * it start. Undefined: no job was met at that moment.
+ * Kills the node of a queued job after the job has finished, but before its queue knows that. `length`: the job's
+ * duration in ms. `start` starts the job. Returns undefined if the kill missed that window.
  */
 export async function killWithResult(
   deployment: Deployment,
@@ -77,7 +78,7 @@ export async function killWithResult(
     const met = await start();
     if (met === undefined) return undefined;
     const node = lab.node(met.node);
-    // Such a node stands still by itself, and dies with its service.
+    // A node inside the service halts itself at the trap, and ends when the service is killed.
     const hasHalted = (): boolean => node.lines('halted').some(({ ref }) => ref === met.ref);
     if (deployment.isInside) return (await deployment.happens(hasHalted, length + timeout)) ? met : undefined;
     const end = (): number => node.lines('gone').find(({ ref }) => ref === met.ref)?.at ?? Infinity;

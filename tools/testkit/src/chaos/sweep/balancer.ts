@@ -1,7 +1,10 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Listening, Probe } from './probe.ts';
 
-/** Listens where the service wanted to, and gives each connection to the next of its copies. */
+/**
+ * A round-robin TCP balancer for a sweep with two copies of a service. It listens on the port that the service asked
+ * for.
+ */
 export class Balancer {
   /** The copies that get no new connections. */
   readonly leaving: Set<number> = new Set();

@@ -1,3 +1,9 @@
+// Starts, watches and stops the user's service and its nodes for a chaos sweep (see `sweep.ts`).
+//
+// The first start reveals what kind of service it is. If it calls `Cluster.local` or `Cluster.start`, it writes its
+// options to a file, and `open` starts over with matching nodes. `#learnHabits` then finds out whether it connects,
+// listens, or is a script that ends by itself. Variables redirect its state to scratch folders and schemas. The user's
+// load, check and reset run as `Task`s.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,10 +23,10 @@ import { ScratchDatabase } from './scratch-database.ts';
 import { endOf, Task, withVariables, type Action } from './task.ts';
 import { Traffic } from './traffic.ts';
 
-/** Short, since many trials wait for them, but long enough for a busy machine. */
+/** Short timeouts, since many trials wait for them, but long enough for a busy machine. */
 const settings = ['lease=2500', 'heartbeat=500', 'closedGrace=300'].flatMap((each) => ['--set', each]);
 
-/** For a service that has connected to open its port, or for one with a port to connect, in ms. */
+/** How long to wait for a connected service to open its port, or for a listening service to connect, in ms. */
 const secondSign = 5_000;
 
 /** The nodes that the service would have started, as `under-chaos.ts` of the package `muster` describes them. */
@@ -60,7 +66,7 @@ export class Deployment {
   readonly #list = join(this.#dir, 'nodes');
   /** The service has a temporary folder of its own, since nothing can clean up there after SIGKILL. */
   readonly #temporary = join(this.#dir, 'temporary');
-  /** In place of all folders with state. */
+  /** Replaces all folders in which the service keeps state. */
   readonly #data = join(this.#dir, 'data');
   readonly #began = String(Date.now());
   readonly #compileCache = { NODE_COMPILE_CACHE: join(this.#dir, 'compiled') };
@@ -72,7 +78,10 @@ export class Deployment {
   #listed: readonly string[] = [];
   #local: LocalNodes | undefined;
   #inside: InsideNodes | undefined;
-  /** Several processes of the service use its database, for which no folder can stand. So they share a node of the sweep. */
+  /**
+   * Whether several processes of the service use its database. A folder cannot replace it then, so they share a lab
+   * node.
+   */
   #sharesState = false;
   #isOpen = false;
   #habits: ServiceTraits | undefined;
@@ -94,7 +103,7 @@ export class Deployment {
     return this.#local?.isEmbedded === true;
   }
 
-  /** Whether it also keeps its real node. */
+  /** Whether it uses `Cluster.start` and runs its real node, instead of a node of the lab. */
   get isInside(): boolean {
     return this.isEmbedded && !this.#options.args?.length && !this.#sharesState;
   }
@@ -104,7 +113,7 @@ export class Deployment {
     return this.isInside && this.#namesDatabase && this.database !== undefined;
   }
 
-  /** About options of the service that its nodes do not get. */
+  /** Warnings about options of the service that its nodes do not get. */
   get warnings(): readonly string[] {
     const all = this.#local?.warnings ?? [];
     return this.isInside ? all.filter((text) => text.includes('option work,')) : all;
@@ -116,7 +125,10 @@ export class Deployment {
     return [...this.#listed, ...own.flatMap((node) => (node.lines('ready').length > 0 ? node.id : []))];
   }
 
-  /** How commands reach the nodes: past the proxies, where no fault meets a connection. Each node inside a service has its own secret. */
+  /**
+   * The addresses and secret for commands. They bypass the proxies and their faults. A node inside a service has its
+   * own secret.
+   */
   get endpoints(): { readonly nodes: string[]; readonly secretFile: string } {
     if (!this.#isOpen) return { nodes: [], secretFile: '' };
     const { lab, listed, traffic } = this;
@@ -347,7 +359,7 @@ export class Deployment {
     }
   }
 
-  /** That takes seconds, and a second Ctrl-C would end it. */
+  /** Reports that clean-up has begun. It takes seconds, and a second Ctrl-C would interrupt it. */
   readonly #tellOfCleanUp = (): void => {
     const schemas = this.database ? ` and the schemas ${this.database.prefix}*` : '';
     this.#options.onProgress?.(`Please wait while the sweep removes ${this.#dir}${schemas}.`);
@@ -357,7 +369,7 @@ export class Deployment {
     return this.#local?.servers?.includes('postgres') === true;
   }
 
-  /** What may explain the end of the service. */
+  /** A hint that may explain why the service has ended. */
   get #advice(): string {
     if (this.balancer && !this.#namesDatabase)
       return '\nTwo copies can share state only in PostgreSQL. Give the service the option database, and the sweep --database URL.';
@@ -370,7 +382,7 @@ export class Deployment {
     return new Set(this.#inside?.of(this.service).map(({ pid }) => pid)).size > 1;
   }
 
-  /** Keeps a process from the real state. */
+  /** The variables that redirect a process from its real state to the sweep's scratch state. */
   #scratch(copy: number): NodeJS.ProcessEnv {
     return {
       MUSTER_CHAOS_DATA: this.#data,
@@ -379,7 +391,7 @@ export class Deployment {
     };
   }
 
-  /** So that the load meets both copies at once. */
+  /** Runs the load twice at once, so that it reaches both copies. */
   #beginTwice(load: Action): Task {
     const both = [this.begin(load), this.begin(load)];
     return this.begin(async ({ signal }) => {
@@ -413,7 +425,7 @@ export class Deployment {
     const hasListened = (): boolean => (listens ||= this.#listens());
     await this.until('the service connects or listens', () => this.#isConnected() || hasListened());
     const doesBoth = await this.happens(() => hasListened() && this.#isConnected(), secondSign);
-    // What runs jobs unasked may be a script, and only its end shows that.
+    // A service that runs jobs without a load may be a script, and only its exit shows that.
     if (load === undefined || this.traffic.jobs.size > 0) await this.happens(hasListened, this.timeout);
     this.isScript = !listens && this.service.ending !== undefined;
     if (this.isScript) this.#mustLive.clear();

@@ -24,7 +24,7 @@ export interface TapOptions {
 /** All that `Traffic` reads of a message. */
 const fields = ['incarnation', 'message', 'type', 'counter', 'counters', 'job', 'jobs', 'name', 'parts', 'stream'];
 
-/** For which the service stands still with the result of a trapped job, so that the sweep can kill it, in ms. */
+/** How long the service blocks before it delivers the result of a trapped job, so that the sweep can kill it, in ms. */
 const haltMs = 2_000;
 
 export async function openTap(options: TapOptions): Promise<Tap> {
@@ -33,7 +33,9 @@ export async function openTap(options: TapOptions): Promise<Tap> {
   return tap;
 }
 
-/** The `Tap` of `under-chaos.ts` in the package `muster`. */
+/**
+ * The hooks through which the node reports to the sweep. Implements `Tap` of `under-chaos.ts` in the package `muster`.
+ */
 class Tap {
   readonly #options: TapOptions;
   readonly #socket: Socket;
@@ -98,7 +100,10 @@ class Tap {
     if (this.#waiting.length === 0) this.#socket.unref();
   }
 
-  /** `caller`: the handle of the service, or the runner of its queues. Commands come over sockets. */
+  /**
+   * Routes the messages of an in-memory link through the sweep. Its caller is the service's handle or the runner of its
+   * queues. Commands use sockets, and are not watched.
+   */
   #watch(link: Link, { id, incarnation }: Pick<Link['peer'], 'id' | 'incarnation'>): Link {
     if (link.pass === undefined) return link;
     const handle = link.handle.bind(link);

@@ -1,4 +1,5 @@
-// The real nodes of `Cluster.start`. Each joins the lab as if the lab had started it. `inside-main.ts` has the other side.
+// Lets a chaos sweep treat the node inside a service (`Cluster.start`) like a node that its lab has started.
+// `inside-main.ts` runs in the service, and reports to this file over a unix socket.
 import type { Message } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import { EventEmitter } from 'node:events';
@@ -37,7 +38,7 @@ export class InsideNodes {
     writeFileSync(this.file, `require(${JSON.stringify(probe.file)}); module.exports = async () => ${code};`);
   }
 
-  /** Those that have not ended, also while they start. */
+  /** The nodes of this copy that have not ended, including those that are still starting. */
   of(copy: ServiceProcess | undefined): NodeProcess[] {
     return this.#lab.agents.filter(({ service, ending }) => service === copy?.pid && ending === undefined);
   }

@@ -1,3 +1,4 @@
+// The options of `chaosSweep`, their validation, and the command line that repeats a failed trial.
 import { postgresRules } from '@muster/backends/postgres';
 import { aFunction, anInteger, anObject, aSwitch, aText, checkOptions, type Rule, type Rules } from '@muster/base';
 import { isTaken } from './plan.ts';
@@ -102,7 +103,9 @@ export function checkSweep(options: ScriptOptions): void {
   checkOptions({ ...options, service: options?.service ?? null }, rules, { of: 'chaosSweep' });
 }
 
-/** How to repeat trials. No command can hold a function, and none should show an environment. */
+/**
+ * Says how to repeat trials: as a command, unless the options hold functions or an environment, which it must not show.
+ */
 export function repetitionOf(trials: readonly string[], options: ScriptOptions): string {
   const { service, jobs, load, check, reset, faults = {}, nodes, copies, timeout, args = [], env } = options;
   if ([jobs, load, check, reset, env, ...Object.values(faults)].some((value) => typeof (value ?? '') !== 'string'))

@@ -1,3 +1,4 @@
+// Plans the trials of a chaos sweep: which fault comes at which step of which job. It also parses the names of trials.
 import { badOptions, shown } from '@muster/base';
 import { Random } from '../../simulation/random.ts';
 
@@ -27,7 +28,9 @@ const faults = {
   'add-node': 'another node joins',
 } as const;
 
-/** What these mean for a node inside the service. With two copies, the service is the one that runs the job. */
+/**
+ * The descriptions of these faults for a node inside the service. With two copies, they hit the one that runs the job.
+ */
 const insideFaults: Readonly<Record<string, string>> = {
   'cut-off': 'the service is cut off from its database',
   'kill-both': 'all copies of the service are killed',
@@ -45,7 +48,7 @@ export const plainTrials = {
 export type PlainTrial = keyof typeof plainTrials;
 export type Step = keyof typeof steps;
 
-/** These faults are part of an ordinary day, and should cost no request. */
+/** Routine operations, which should make no request fail. */
 export const orderly: readonly string[] = ['sigterm', 'reload', 'rolling-restart', 'remove-node', 'add-node'];
 
 /** These faults end a job at once, so it can be halted at their exact moment. */

@@ -1,3 +1,5 @@
+// Instruments the user's service for a chaos sweep, with a preloaded script. The script logs the status of each HTTP
+// request, collects garbage on demand, and gives each copy of the service a free port.
 import { readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { isAlive } from '../process/machine.ts';
@@ -51,7 +53,7 @@ export class Probe {
     return this.#read<Listening>('ports').filter(({ pid }) => isAlive(pid));
   }
 
-  /** An object that only waits for its reference to be collected is no leak. */
+  /** Makes the service collect garbage, since an object that only waits for that is no leak. */
   collectGarbage(): void {
     utimesSync(this.file, new Date(), new Date());
   }

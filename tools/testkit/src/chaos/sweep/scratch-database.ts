@@ -1,3 +1,4 @@
+// Gives a chaos sweep temporary schemas in the user's PostgreSQL, and proxies that can cut a service off from it.
 import { loadClient } from '@muster/backends/postgres';
 import { messageOf } from '@muster/base';
 import { randomBytes } from 'node:crypto';
@@ -17,7 +18,7 @@ interface Client {
 
 /** The schemas of a sweep in the PostgreSQL that it was given. Each copy of the service reaches them through a proxy of its own. */
 export class ScratchDatabase {
-  /** None with TLS, whose certificate names the server, or with a unix socket. */
+  /** Empty with a unix socket, or with TLS, whose certificate names the server. */
   readonly proxies: Proxy[] = [];
   readonly prefix: string = `muster_chaos_${randomBytes(6).toString('hex')}_`;
   readonly #url: string;
@@ -43,7 +44,7 @@ export class ScratchDatabase {
     return JSON.stringify({ url, prefix: this.prefix });
   }
 
-  /** Holds all that this copy and the server tell each other, until `end` has settled. */
+  /** Holds all traffic between this copy and the server until `end` has settled. */
   async cut(copy: number, end: Promise<void>): Promise<void> {
     const proxy = this.proxies[copy] as Proxy;
     proxy.greet = (wire) => wire.hold();

@@ -46,12 +46,12 @@ export interface SweepResult {
   readonly skipped: readonly { readonly name: string; readonly why: string }[];
 }
 
-/** A suspicion must come up, or a fault miss its moment, this many times in a row. */
+/** The most attempts of a trial. It is repeated if it only raised suspicions, or if its fault missed its moment. */
 const attempts = 3;
 
 const repaired = 'warning: the check failed until the next load';
 
-/** For a job of more ms, a whole load after each of its kills would take most of the sweep. */
+/** Above this duration of a job in ms, a whole load after each of its kills would take most of the sweep's time. */
 const longJob = 2_000;
 
 /**
@@ -83,6 +83,10 @@ export async function chaosSweep(options: ScriptOptions): Promise<SweepResult> {
   return sweep.conclude();
 }
 
+/**
+ * Runs the trials in order. It measures the load without a fault, plans the trials from that, runs each as one or more
+ * `TrialRun`s, resets the deployment after a failure, and sums up the reports.
+ */
 class Sweep {
   readonly reports: TrialReport[] = [];
   readonly #deployment: Deployment;
@@ -91,7 +95,10 @@ class Sweep {
   readonly #chosen: readonly Partial<Trial>[];
   readonly #unwanted: readonly Partial<Trial>[];
   readonly #warnings: Set<string> = new Set();
-  /** By job, by fault of the user, and for the kills of the service: whether any of its trials has shown something. */
+  /**
+   * Whether any trial was really run for each job (`@job`), for each fault of the user, and for the kills of the
+   * service.
+   */
   readonly #wasTested: Map<string, boolean> = new Map();
   #baseline: Baseline = { jobs: [], queued: [], lengths: new Map(), span: 0, endless: [], failing: [] };
   /** The jobs that the load does not run. */
@@ -100,7 +107,7 @@ class Sweep {
   readonly #repaired: Map<string, string> = new Map();
   #isComplete = false;
   #mustReset = false;
-  /** The trials that have left it to the next one to show that the service recovers. */
+  /** The trials that rely on the next trial to show that the service recovers. */
   #unproven: string[] = [];
 
   constructor(deployment: Deployment, options: ScriptOptions) {
@@ -221,7 +228,7 @@ class Sweep {
       .filter((trial) => !this.#unwanted.some((pattern) => matches(trial, pattern)));
   }
 
-  /** New moments, by the latest times of the jobs, wherever over a quarter of the planned ones have missed. */
+  /** Plans more `mid-job` trials, from the latest durations, for each series in which over a quarter have missed. */
   #replacements(plan: readonly (Trial | PlainTrial)[]): Trial[] {
     const timed = plan.flatMap((trial) => (typeof trial === 'object' && trial.step === 'mid-job' ? trial : []));
     const skipped = new Set(this.#with('skipped').map(({ scenario }) => scenario));
@@ -232,7 +239,7 @@ class Sweep {
     });
   }
 
-  /** `place` is for the progress. */
+  /** Runs one trial and reports it. `place` is its number in the progress line. */
   async #run(trial: Trial | PlainTrial, place: string, next?: Trial | PlainTrial): Promise<void> {
     const isPlain = typeof trial === 'string';
     const [scenario, says] = isPlain
@@ -257,6 +264,7 @@ class Sweep {
     this.#options.signal?.throwIfAborted();
   }
 
+  /** Whether the next trial kills the service later in the same long job, and so shows that it has recovered. */
   #isFollowed({ fault, job = '', ms = Infinity }: Trial, next: Trial | PlainTrial | undefined): boolean {
     const goesFurther = typeof next === 'object' && matches(next, { fault, job }) && (next.ms ?? 0) > ms;
     return (
@@ -264,7 +272,9 @@ class Sweep {
     );
   }
 
-  /** The leftovers of one trial must not fail the next. */
+  /**
+   * Opens the deployment for a trial. Resets it after a failure, so that one trial's leftovers do not fail the next.
+   */
   async #prepare(trial: Trial | PlainTrial): Promise<void> {
     const deployment = this.#deployment;
     const hasOwnNodes = trial === 'local-nodes' && !deployment.isInside;
@@ -374,6 +384,7 @@ class Sweep {
     return [...new Set(failed.map(({ job, why }) => `The job ${String(job)} has failed: ${String(why)}`))].slice(-3);
   }
 
+  /** Returns why this trial cannot apply to this kind of service, or undefined if it can. */
   #obstacleOf({ step, fault }: Trial): string | undefined {
     const { isLocal, isEmbedded, isInside, isScript, hasDatabase, database, listed } = this.#deployment;
     if (isScript && (fault === 'client-leaves' || step === 'during-kill')) return 'a script has no client';

@@ -1,3 +1,4 @@
+// Runs the user's load, check, reset or fault for a chaos sweep, whether it is a shell command or a function.
 import { messageOf, orUndefined, untilAborted } from '@muster/base';
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';

@@ -1,3 +1,4 @@
+// Lets a chaos sweep pause the traffic between a service and its nodes at an exact step of a job.
 import { queuesAt } from '@muster/queue/client';
 import { formatRef, type Message } from '@muster/rexi';
 import { MessageReader } from '../proxy/message-reader.ts';
@@ -31,7 +32,7 @@ export class Traffic {
   readonly answered: Set<string> = new Set();
   /** The names of the queues that the nodes have. */
   queues: ReadonlySet<string> = new Set();
-  /** The latest node that has some. */
+  /** The node that most recently announced queues. */
   queueNode: string | undefined;
   /** The job at whose step the traffic was halted. */
   halted: CastJob | undefined;
@@ -154,7 +155,7 @@ export class Traffic {
   }
 }
 
-/** A kill counts also if it has crossed the job's end. */
+/** Records how a job has ended. A kill counts even if it has crossed the job's result on the wire. */
 function end(job: CastJob | undefined, how: 'finished' | 'killed'): void {
   if (job !== undefined && job.end !== 'killed') job.end = how;
 }

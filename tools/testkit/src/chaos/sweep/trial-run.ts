@@ -1,3 +1,6 @@
+// Runs one trial of a chaos sweep (see `sweep.ts`). `TrialRun.run` has four phases: `#reach` runs the load until a job
+// is at the trial's step, `#cause` injects the fault, `#judge` looks for leftovers, and `#check` runs the user's check.
+// `calm` and `measureWarm` measure the load without a fault, and `watchGrowth` looks for leaks.
 import { many } from '@muster/base/text';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -20,29 +23,29 @@ import { isMessage, isOfService, type CastJob } from './traffic.ts';
 /** Times in ms. Only failures wait for all of `cleanUp`, so it can allow for a busy machine. */
 const times = {
   cleanUp: 15_000,
-  /** For a process to act on a message. */
+  /** How long a process may take to act on a message. */
   reaction: 2_000,
-  /** For a job that has started to make its files and programs. */
+  /** How long a started job gets to create its files and programs. */
   headStart: 150,
   /** A job that is shorter gets no head start, since a timer could come after its end. */
   tiny: 10,
-  /** By which held messages come after the death of their sender. */
+  /** How long after the death of their sender held messages are delivered. */
   lateness: 200,
   /** A job that can end so soon needs no signal. */
   short: 250,
-  /** For which traffic may be held without the loss of a lease. */
+  /** How long traffic may be held without the loss of a lease. */
   hold: 1_000,
   betweenAttempts: 1_000,
   betweenLoads: 2_500,
-  /** After which a service has read the list of nodes again. */
+  /** The time after which a service has read the list of nodes again. */
   listRead: 5_500,
-  /** For a job that may not come at all, from a queue or its inbox. */
+  /** How long to wait for a job from a queue or its inbox, which may not come at all. */
   queue: 5_000,
-  /** For which a queue may wait for a lost node, by default. */
+  /** How long a queue may wait for a lost node, by default. */
   queueLease: 20_000,
   /** The same for a lost copy of a service. */
   copyLease: 50_000,
-  /** For which a copy is cut off from its database. The other one takes over meanwhile. */
+  /** How long a copy is cut off from its database. The other copy takes over meanwhile. */
   cut: 8_000,
 };
 
@@ -75,7 +78,7 @@ export class TrialRun {
   failedRequests: readonly string[] = [];
   /** Why the check fails, while there is still time for it to pass. */
   doubt: string | undefined;
-  /** What the verdict could not look at on this system. */
+  /** The checks that the lab could not make on this system. */
   unseen: readonly string[] = [];
   /** The job that was at the step, and the time of the fault. */
   met: CastJob | undefined;
@@ -240,7 +243,10 @@ export class TrialRun {
     await this.#check();
   }
 
-  /** Halts the job at its moment, since the sweep would be too late for a short one. The job must run during a fault of the user. */
+  /**
+   * Like `#reach`, but the node halts the job at its moment, since the sweep would be too late for a short job. During
+   * a fault of the user, the job is not halted.
+   */
   async #reachHalted(trial: Trial): Promise<CastJob | undefined> {
     const { step, fault, job = '', ms = this.#headStartOf(job) } = trial;
     const hasMoment = step === 'mid-job' || (step === 'after-start' && !this.#deployment.traffic.isForQueue(job));
@@ -447,7 +453,10 @@ export class TrialRun {
     traffic.release();
   }
 
-  /** The job's answers are held, so the service takes it for running, however short it is. */
+  /**
+   * Stops the client, and returns whether the job is killed. Its answers are held, so the service believes that it
+   * runs.
+   */
   #isKilledWithClient(job: CastJob): Promise<boolean> {
     this.#load.stop();
     return this.#deployment.happens(() => job.end === 'killed', times.reaction);
@@ -524,7 +533,7 @@ export class TrialRun {
     if (!(await this.#passesCheck(this.#deployment.timeout))) throw new ChaosError(String(this.doubt));
   }
 
-  /** Jobs that run or will be repeated may still change the data, for better or worse. */
+  /** Waits for background jobs, which may still change the data. Then runs the user's check for up to `patience` ms. */
   async #passesCheck(patience: number): Promise<boolean> {
     const deployment = this.#deployment;
     const { timeout } = deployment;
@@ -553,7 +562,10 @@ export class TrialRun {
     }
   }
 
-  /** Whether the moments of the warm job would all fall into the start-up of this run. It warms its process for the next attempt. */
+  /**
+   * Whether this is a slow first run in its process, whose start-up would contain all the moments planned for a warm
+   * run. It warms the process for the next attempt.
+   */
   #isCold({ job, pid, ref }: JobRun): boolean {
     if (this.isLast || !this.baseline.slowAtFirst?.includes(job)) return false;
     return runsSince(this.#deployment, 0).find((run) => run.job === job && run.pid === pid)?.ref === ref;
@@ -592,7 +604,9 @@ export class TrialRun {
   }
 }
 
-/** Orderly faults and clients meet the job's request instead, which is held open. */
+/**
+ * Whether the fault must hit a running job. Routine operations and leaving clients hit its request, which is held open.
+ */
 export function needsRunningJob({ step, fault, job }: Trial): boolean {
   const isDuringJob = step === 'after-start' || (step === 'mid-job' && job !== undefined) || fault === 'kill-job';
   return isDuringJob && fault !== 'client-leaves' && !orderly.includes(fault);

@@ -24,7 +24,7 @@ export async function read(ref: { get(): Promise<number> }): Promise<number> {
   return ref.get();
 }
 
-/** An effect outside of the cluster, which nothing keeps from happening twice. */
+/** An effect outside the cluster. Nothing prevents it from happening twice. */
 export async function note({ file, n }: { readonly file: string; readonly n: number }): Promise<void> {
   await appendFile(file, `${n}\n`);
   await pause(200);

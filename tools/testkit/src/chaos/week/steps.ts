@@ -1,3 +1,5 @@
+// The operations and faults of the "week" chaos test, which an operator applies to a cluster under load: deploy, roll
+// back, rotate keys, grow, shrink, replace a node, restore a backup, and migrate to PostgreSQL.
 import { replaceUnflushed } from '@muster/base/files';
 import { connect } from 'muster';
 import { deepStrictEqual, rejects } from 'node:assert';
@@ -23,7 +25,7 @@ interface Scene {
 interface Step {
   /** Callers may get errors. */
   readonly isFault?: boolean;
-  /** Whether there is anything to do in this week. Default: there is. */
+  /** Whether the step applies to this cluster. Default: it does. */
   fits?(weekCluster: WeekCluster): boolean;
   run(scene: Scene): Promise<void>;
 }
@@ -37,7 +39,7 @@ export const steps: Readonly<Record<string, Step>> = {
     run: ({ weekCluster }) => weekCluster.roll(weekCluster.second),
   },
 
-  /** Other jobs without a restart, and back. */
+  /** Reloads other jobs without a restart, and then the old ones. */
   release: {
     fits: (weekCluster) => !weekCluster.hasEarlierBuild,
     async run({ weekCluster, service }) {
@@ -64,7 +66,10 @@ export const steps: Readonly<Record<string, Step>> = {
     },
   },
 
-  /** From another authority, so the last reload only reaches nodes that show the new ones. */
+  /**
+   * Replaces all certificates with those of another authority. The last reload only reaches nodes that use the new
+   * ones.
+   */
   certificates: {
     fits: (weekCluster) => 'tls' in weekCluster.tlsOf('coordinator'),
     async run({ weekCluster, weekCluster: { lab } }) {
@@ -138,7 +143,7 @@ export const steps: Readonly<Record<string, Step>> = {
       renameSync(backup, dir);
       await weekCluster.start(id);
       if (weekCluster.store !== undefined) return;
-      // Callers meet the old copies before anybody has decided.
+      // Let callers hit the outdated state before the operator accepts it.
       await pause(5_000);
       await service.each((user) => user.isRefused(`accept ${id}`));
       await weekCluster.muster('actors', 'accept', id);
@@ -179,7 +184,7 @@ export const steps: Readonly<Record<string, Step>> = {
   },
 };
 
-/** A fault on a node without state would prove nothing. */
+/** Picks a node that has state, since a fault on any other would prove nothing. */
 function nodeWithState({ users }: Service): string {
   return String(users.get('account/0')?.node);
 }

@@ -1,3 +1,4 @@
+// A simulated user of the week-long chaos test, which keeps using one feature and reports errors and lost effects.
 import { AssertionError } from 'node:assert';
 import { setTimeout as pause } from 'node:timers/promises';
 import { now } from '../process/child.ts';
@@ -41,7 +42,7 @@ export class User {
     return this.#use.isPlain === true;
   }
 
-  /** Waits until it works, and compares all effects so far. */
+  /** Waits until a new operation succeeds, and compares all effects so far with what was acknowledged. */
   async audit(): Promise<void> {
     const [use, count, { acknowledged }] = [this.#use, this.#count, this.ledger];
     await this.#until('an answer', async () => {
@@ -58,12 +59,14 @@ export class User {
     });
   }
 
-  /** Whether its state is refused with these words of `muster actors`, which decide. Otherwise it must be readable. */
+  /**
+   * Whether reading its state fails with an error that suggests `muster actors <words>`. Otherwise it must be readable.
+   */
   async isRefused(words: string): Promise<boolean> {
     let isRefused = false;
     await this.#until('its state, or a refusal by name', async () => {
       await this.#use.effects?.().catch((error: unknown) => {
-        isRefused = told(error).includes(`muster actors ${words}`);
+        isRefused = describeError(error).includes(`muster actors ${words}`);
         if (!isRefused) throw error;
       });
       return true;
@@ -88,12 +91,12 @@ export class User {
       if (typeof answer === 'string') this.node = answer;
       this.ledger.acknowledged.add(n);
     } catch (error) {
-      this.#hear(error, mayFail);
+      this.#onError(error, mayFail);
     }
   }
 
   async #repeat(pace: number, work: () => Promise<unknown>): Promise<void> {
-    for (; !this.#stop.signal.aborted; await pause(pace)) await work().catch((error: unknown) => this.#hear(error));
+    for (; !this.#stop.signal.aborted; await pause(pace)) await work().catch((error: unknown) => this.#onError(error));
   }
 
   async #until(what: string, look: () => Promise<boolean>): Promise<void> {
@@ -102,7 +105,7 @@ export class User {
         await within(
           what,
           patience,
-          look().catch((error: unknown) => this.#hear(error)),
+          look().catch((error: unknown) => this.#onError(error)),
         )
       )
         return;
@@ -110,9 +113,9 @@ export class User {
   }
 
   /** `mayFail`: errors were allowed when the call began. */
-  #hear(error: unknown, mayFail = false): false {
+  #onError(error: unknown, mayFail = false): false {
     if (this.#stop.signal.aborted) return false;
-    this.#lastError = told(error);
+    this.#lastError = describeError(error);
     const { code = 'other' } = error as { readonly code?: string };
     this.errors.push(code);
     // A wrong answer is never allowed.
@@ -123,8 +126,8 @@ export class User {
 }
 
 /** An error with its code and its causes. */
-function told(error: unknown): string {
+function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = error.name, message, cause } = error as Error & { readonly code?: string };
-  return `${code}: ${message}${cause === undefined ? '' : ` (${told(cause)})`}`;
+  return `${code}: ${message}${cause === undefined ? '' : ` (${describeError(cause)})`}`;
 }

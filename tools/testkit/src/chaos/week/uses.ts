@@ -37,7 +37,10 @@ function effectsFile(dir: string): { readonly file: string; readonly noted: () =
   return { file, noted: () => readFileSync(file, 'utf8').split('\n').slice(0, -1).map(Number) };
 }
 
-/** Half of them are busy. The others are idle while nodes change, so no message helps them to move. The services take turns. */
+/**
+ * Twelve users of actors. Half are busy. The others are idle while nodes change, so no message helps them to move.
+ * Their calls rotate over the services.
+ */
 function actors(kind: 'cart' | 'account'): Record<string, Opener> {
   const opener =
     (key: number): Opener =>

@@ -1,3 +1,4 @@
+// Operates the nodes of the week-long chaos test: starts, drains, rolls and reloads them, and runs `muster` commands.
 import { replaceUnflushed } from '@muster/base/files';
 import { defaults, type TlsOptions } from '@muster/rexi';
 import { execFile } from 'node:child_process';
@@ -51,7 +52,10 @@ export class WeekCluster {
     return this.listed.some((id) => this.#earlier.has(id));
   }
 
-  /** Not through the proxies: they share the process of the service, whose pauses would then hold up every lease. */
+  /**
+   * Writes the list of nodes. It bypasses the proxies, which run in the service's process and would delay leases in its
+   * pauses.
+   */
   list(ids: readonly string[]): void {
     this.listed = ids;
     replaceUnflushed(this.listFile, ids.map((id) => `${this.lab.node(id).address}\n`).join(''), 0o600);
