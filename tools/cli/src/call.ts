@@ -66,14 +66,20 @@ async function* resultsOf(cluster: Cluster, job: string, args: unknown, options:
   }
 }
 
-/** The nodes know it of a generator. A function that returns one shows it only when it is called. */
+/**
+ * Whether the error says that the job yields rows. Nodes know that of a generator; a function that returns one shows it
+ * only when called.
+ */
 function saysRows(error: unknown): boolean {
   if (!(error instanceof ClusterError)) return false;
   const { code } = (error.cause ?? {}) as { readonly code?: unknown };
   return code === valueExpected || (error.code === 'bad_options' && error.text.includes('is a generator'));
 }
 
-/** JSON would throw for a bigint, and show a Map, a Set or an error as `{}`. */
+/**
+ * Formats a value as one line of JSON. Plain `JSON.stringify` would throw for a bigint, and show a Map, a Set or an
+ * error as `{}`.
+ */
 export function jsonLine(value: unknown): string {
   return JSON.stringify(value ?? null, function (this: Record<string, unknown>, key, made: unknown) {
     const part = this[key];

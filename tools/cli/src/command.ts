@@ -1,3 +1,6 @@
+// Defines what a command of `muster` is, and the terminal that it uses. Also has the parsers and the output helper that
+// several commands share.
+
 import {
   badUsage,
   badValue,
@@ -28,7 +31,7 @@ export interface Terminal {
   drained?(): Promise<unknown>;
   /** Prints a question, and resolves with the next line: empty if none comes. Absent: nobody is there to answer. */
   readonly ask?: ((question: string) => Promise<string>) | undefined;
-  /** Resolves after so many milliseconds, or when the command is to end; until then the program goes on. */
+  /** Resolves after `ms`, or when the command is to end; until then the program goes on. */
   pause(ms: number): Promise<void>;
   /** Aborted when the command is to end: Ctrl-C, SIGTERM, or nobody reads its output any more. */
   readonly end: AbortSignal;

@@ -1,3 +1,5 @@
+// `muster dashboard`: serves the page that shows the state of a cluster, or prints a line for its file of logins.
+
 import { readGiven } from '@muster/base/os';
 import { badUsage, choice, commaList, defined, group, option, toggle, type Given } from '@muster/base/cli';
 import type { Operator } from '@muster/coordinator';

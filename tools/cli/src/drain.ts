@@ -33,7 +33,7 @@ export const drain = command({
   },
 });
 
-/** After its jobs have ended, a node may need so long to send their last messages and to end its processes. */
+/** After its jobs have ended, a node may need this long to send their last messages and to end its processes. */
 const slack = defaults.write + 5_000;
 
 /** Reports what happens to a node. Returns whether it has ended. */

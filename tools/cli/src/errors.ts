@@ -44,7 +44,7 @@ export const errors = command({
   },
 });
 
-/** `all`: where its other attempts are looked for. */
+/** Formats one failure in full. `all`: the failures among which its other attempts are searched. */
 function detailLines(failure: Failure, all: readonly Failure[]): string[] {
   const { job, node, age, ref, code, message, trace, attempt, where, stack, causes = [], lines, args } = failure;
   const others = all.filter((other) => seriesOf(other) === seriesOf(failure) && other.ref !== ref);

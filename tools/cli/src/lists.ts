@@ -1,4 +1,6 @@
-/** Commands that ask every node one question and show the answers. */
+/**
+ * `muster nodes`, `muster sessions` and `muster config`: each sends one request to every node, and prints the answers.
+ */
 import type { Answers, Operator } from '@muster/coordinator';
 import { command, type Command } from './command.ts';
 import { looking, lookingFlags, printAnswers } from './looking.ts';

@@ -1,3 +1,5 @@
+// Finds the clusters that `Cluster.local` runs for this project, so that commands reach them without flags.
+
 import { projectOf } from '@muster/base/files';
 import { orUndefined } from '@muster/base';
 import { ownUser } from '@muster/base/files';

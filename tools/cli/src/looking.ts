@@ -1,4 +1,7 @@
-/** Shared by all commands that inspect a cluster: their options, their handle, and their messages about missing nodes. */
+/**
+ * Connects commands to a cluster: the flags for nodes, secret and TLS; `looking`, which connects as an observer or
+ * operator; `clusterOf`, which connects as a service; and the output for nodes that do not answer.
+ */
 import { orUndefined } from '@muster/base';
 import {
   badUsage,
@@ -150,7 +153,7 @@ function nameIn(cert: string): string | undefined {
 
 type Proof = Pick<OperateOptions, 'secret' | 'secretFile' | 'roleKey' | 'role'>;
 
-/** With the key of an operator one may look as well; with that of an observer nobody is an operator. */
+/** The credentials for a role, from --secret or --role-key. An operator's key may also observe, but not the reverse. */
 function proof(args: Arguments, role: OperatingRole): Proof {
   const [secretFile, keyFile] = [args.secret, args['role-key']];
   if (secretFile !== undefined && keyFile !== undefined)
@@ -163,14 +166,14 @@ function proof(args: Arguments, role: OperatingRole): Proof {
   return { secret: clusterSecret(secretFile, 'say --role-key'), secretFile, role };
 }
 
-/** @throws ClusterError `bad_options` where it is another key, or cannot be read. */
+/** Reads the cluster secret. @throws ClusterError `bad_options` if the file has a role's key, or cannot be read. */
 export function clusterSecret(file: string, advice = 'this command needs the secret'): string {
   const secret = readSecret(file);
   if (looksLikeRoleKey(secret)) throw badUsage(`In ${file} there is the key of a role, and not the secret: ${advice}.`);
   return secret;
 }
 
-/** Nodes tell it of what an operator has done. */
+/** The default id, `USER@HOST`, which nodes log with what an operator has done. */
 function ownName(role: OperatingRole): string {
   let user: string = role;
   try {

@@ -24,7 +24,7 @@ import { sql } from './sql.ts';
 import { topics } from './topics.ts';
 import { watch } from './watch.ts';
 
-// A command line from top to bottom:
+// Lists the commands of `muster`, and runs one command line. It passes through these files:
 //
 //   main            finds the command, prints its help, and turns its error into an exit code
 //   command.ts      reads the line with the command's table of flags. To add a flag, add a row to `flags` in the command's file
@@ -32,7 +32,8 @@ import { watch } from './watch.ts';
 //   looking.ts      has the flags that commands share to reach nodes, and connects with them
 //   whereabouts.ts  finds the nodes and the secret that the line leaves out
 //
-// Every other file or folder is named after its command, except `lists.ts` (nodes, sessions, config), `views.ts` (their tables) and `row-formats.ts` (sql).
+// Every other file or folder is named after its command, except `lists.ts` (nodes, sessions, config), `views.ts` (their
+// tables), `row-formats.ts` (sql), `rolling-reload.ts` (reload) and `local-clusters.ts` (finds local clusters).
 
 const groups: Readonly<Record<string, Readonly<Record<string, Command>>>> = {
   'Look into a cluster': { ps, nodes, sessions, errors, config, watch, dashboard },

@@ -4,7 +4,7 @@ import { command, milliseconds } from './command.ts';
 import { chosenNodes, looking, lookingFlags, printAnswers, timeoutFlag } from './looking.ts';
 import { reloadInTurn } from './rolling-reload.ts';
 
-/** Milliseconds for an answer: as long as a jobs module may take to load, and some. */
+/** Milliseconds for an answer: as long as a jobs module may take to load, plus a margin. */
 const timeoutMs = 35_000;
 
 /** `muster reload`: tells nodes to load their jobs module and certificates again. */

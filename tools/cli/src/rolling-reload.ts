@@ -1,3 +1,5 @@
+// `muster reload --rolling`: reloads one node at a time, and stops if a node's jobs begin to fail.
+
 import { ClusterError, pause, systemClock as clock } from '@muster/base';
 import type { Operator } from '@muster/coordinator';
 import type { NodeFacts } from '@muster/rexi';
@@ -9,7 +11,7 @@ interface Watch {
   readonly say: (line: string) => void;
 }
 
-/** So many failures of a job end the watch early. Fewer may look like chance by its end. */
+/** This many failures of a job end the watch early. Fewer may turn out to be chance by its end. */
 const clearFailures = 5;
 
 /** Reloads one node after the other, until one fails. It reloads none unless all can be watched. */

@@ -1,9 +1,9 @@
-// How `muster sql` prints rows. None of the formats holds all of them.
+// Formats the rows of `muster sql` as a table, CSV or JSON lines. No format keeps all rows in memory.
 import { many, printable, table } from '@muster/base/text';
 import { jsonLine } from './call.ts';
 
 type Row = Readonly<Record<string, unknown>>;
-/** They are known once the first read has returned. */
+/** Returns the columns, which are known once the first read has returned. */
 type Columns = () => readonly { readonly name: string; readonly type: string }[];
 
 /** Both return the text to print. */
@@ -12,7 +12,7 @@ interface Format {
   end(): string;
 }
 
-/** A table is aligned, and repeats its header, for so many rows at a time. */
+/** A table is aligned, and repeats its header, for this many rows at a time. */
 const tableRows = 1_000;
 
 const linesOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
@@ -22,7 +22,7 @@ function textOf(value: unknown): string {
   return typeof value === 'object' ? jsonOf(value) : String(value);
 }
 
-/** Counts are bigints, and scripts expect them as numbers. */
+/** Formats a value as JSON, with bigints as numbers: counts are bigints, and scripts expect numbers. */
 function jsonOf(value: unknown): string {
   if (typeof value === 'bigint') return String(value);
   if (Array.isArray(value)) return `[${value.map(jsonOf).join()}]`;

@@ -1,3 +1,5 @@
+// `muster sql`: runs one SELECT over the tables that the jobs module declares, and prints its rows.
+
 import { badUsage, byteSize, defined, option, repeated, toggle, type Given } from '@muster/base/cli';
 import { readInput } from '@muster/base/os';
 import { many, printable } from '@muster/base/text';
@@ -79,7 +81,10 @@ function statementOf({ words: [word, ...more], param }: Given<typeof flags>): Sq
   return param.length === 0 ? text : tag`${text}\n-- ${tag.join(param)}`;
 }
 
-/** Without a map, each node would count as a shard. A map that the nodes have stored replaces an older one. */
+/**
+ * Connects with a shard map, without which each node would count as a shard. A map that the nodes have stored replaces
+ * an older one.
+ */
 async function withShards(given: Given<typeof flags>): Promise<Cluster> {
   const args = locatedAtAnyCopy(given);
   const file = args.shards ?? localShardsFile(args.nodes?.split(',') ?? []);

@@ -1,3 +1,5 @@
+// Parses the subcommands of commands such as `muster queue` and `muster actors`, and checks their arguments and flags.
+
 import { badUsage } from '@muster/base/cli';
 
 /** One of the things that a command does, such as `retry` in `muster queue NAME retry ID`. */

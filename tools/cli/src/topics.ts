@@ -1,3 +1,6 @@
+// `muster topics`: shows the topics of event streams, removes groups, resends dead letters and moves topics of earlier
+// releases. It connects to the broker, not to nodes.
+
 import { ClusterError, isObject, messageOf } from '@muster/base';
 import { badUsage, group, needed, option, whole, type Given } from '@muster/base/cli';
 import { many, printable, table } from '@muster/base/text';

@@ -4,7 +4,7 @@ import type { Column } from '@muster/base/text';
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { FailureFacts, JobFacts, NodeFacts, OperationAnswers, SessionFacts } from '@muster/rexi';
 
-/** Something at a node. */
+/** An item with the name of its node. */
 type At<T> = T & { readonly node: string };
 
 const jobColumns: readonly Column<At<JobFacts>>[] = [
@@ -24,7 +24,7 @@ export function jobsOf({ answers }: Answers<OperationAnswers['node-jobs']>): At<
   return all.sort((a, b) => b.age - a.age);
 }
 
-/** At most so many lines of jobs, and how many more there are. */
+/** A table of at most `max` jobs, and a line that says how many more there are. */
 export function jobLines(found: Answers<OperationAnswers['node-jobs']>, max: number): string[] {
   const jobs = jobsOf(found);
   const unsaid = found.answers.reduce((sum, { value }) => sum + value.more, 0);
@@ -33,7 +33,7 @@ export function jobLines(found: Answers<OperationAnswers['node-jobs']>, max: num
   return [...table(jobColumns, jobs.slice(0, max)), ...(more > 0 ? [`and ${many(more, 'more job')}`] : [])];
 }
 
-/** Counts only nodes that answered: the others may have some. */
+/** The sentence for an empty list. It speaks only of the nodes that answered, since the others may have items. */
 export function nothing(sentence: string, { answers, failures }: Answers<unknown>): string {
   if (answers.length === 0) return 'No node answered.';
   return failures.length === 0 ? `${sentence}.` : `${sentence} on the nodes that answered.`;
@@ -66,7 +66,7 @@ function fact(of: (facts: NodeFacts) => number): (row: NodeRow) => string {
   return (row) => ('error' in row ? '' : of(row.value).toLocaleString('en'));
 }
 
-/** How many of the coordinators that have a session there ask others first. */
+/** How many coordinators with a session there have opened their circuit breaker, and so prefer other nodes. */
 function circuitsOf({ circuits, sessions }: NodeFacts): string {
   return circuits === 0 ? 'closed' : `${circuits} of ${sessions} open`;
 }
@@ -137,7 +137,7 @@ export function errorsOf({ answers }: Answers<readonly FailureFacts[]>): At<Fail
   return all.sort((a, b) => a.age - b.age);
 }
 
-/** How many failures a node tells. */
+/** The maximum number of failures that a node reports. */
 const keptFailures = 100;
 
 export function errorLines(found: Answers<readonly FailureFacts[]>): string[] {

@@ -1,7 +1,6 @@
 // Finds the nodes, the secret and the certificates for a command whose flags leave them out.
 
 /* oxlint-disable no-restricted-globals -- this shell reads the environment, and looks for a process */
-/** Finds the nodes, the secret and the certificates that a command line leaves out. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { badUsage } from '@muster/base/cli';
@@ -25,7 +24,7 @@ export function announceDev(nodes: readonly string[], secret: string | undefined
   };
 }
 
-/** A `muster dev` that was killed has left its file. */
+/** The `muster dev` that runs in this folder. Its PID is checked, since a killed one leaves its file behind. */
 function runningDev(): DevNodes | undefined {
   if (isInSweep()) return undefined;
   try {
@@ -47,7 +46,10 @@ function runningLocal(named: string | undefined): DevNodes | undefined {
 const choicesOf = (all: readonly DevNodes[]): string =>
   all.map(({ pid, nodes }) => `--nodes ${nodes.join()} (PID ${pid})`).join(', or ');
 
-/** Nobody knows the secret of a local cluster, and its ports change at each start. So a missing secret may well be a wrong address. */
+/**
+ * A hint for a missing secret. Users do not know the secret of a local cluster, and its ports change at each start, so
+ * the real mistake may be a wrong address.
+ */
 export function localAdvice(): string {
   const all = localClusters();
   return all.length === 0 ? '' : `; if you mean a service of this project, choose one that runs: ${choicesOf(all)}`;
@@ -60,8 +62,9 @@ type LocationFlag = 'nodes' | 'secret' | 'role-key' | 'through' | 'logs' | 'data
 type Locations = Partial<Record<LocationFlag, string | undefined>>;
 
 /**
- * The same arguments with `--nodes` and `--secret` from the environment, or else from `muster dev` or `Cluster.local`, whose secret goes with
- * their nodes, and with no others. `running`: null leaves both out. `--tls-ca` comes from `MUSTER_TLS_CA`, and so on, unless the nodes are `ws://`.
+ * Fills in `--nodes` and `--secret` from the environment, or else from `muster dev` or `Cluster.local`, whose secret is
+ * used only for their own nodes. With `running` null, neither of these two is consulted. `--tls-ca` comes from
+ * `MUSTER_TLS_CA`, and so on, unless the nodes are `ws://`.
  */
 export function located<Arguments extends Locations>(
   args: Arguments,
@@ -95,7 +98,10 @@ export function locatedAtAnyCopy<Arguments extends Locations>(args: Arguments): 
   return located(args, runningDev() ?? (areCopies ? first : undefined), asCoordinator(process.env));
 }
 
-/** These commands connect as a service does, which an operator's certificate does not allow. So they may have one of their own. */
+/**
+ * Prefers the coordinator's certificate from the environment. These commands connect as a service does, which an
+ * operator's certificate does not allow.
+ */
 function asCoordinator(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const cert = env['MUSTER_TLS_COORDINATOR_CERT'];
   return cert ? { ...env, MUSTER_TLS_CERT: cert, MUSTER_TLS_KEY: env['MUSTER_TLS_COORDINATOR_KEY'] } : env;

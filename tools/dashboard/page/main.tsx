@@ -45,7 +45,7 @@ const views: Readonly<Record<string, MenuItem>> = {
   tree: ['Parts', Tree],
 } satisfies Record<Exclude<ViewName, 'node'>, MenuItem>;
 
-/** Only a service that shows the page among its own knows them. */
+/** The views that work only if the page is mounted in a service. */
 const ofService = new Set(['requests', 'events', 'pipelines', 'runs']);
 
 function Menu({ view }: { readonly view: string }): JSX.Element {
@@ -78,7 +78,7 @@ function Page(): JSX.Element {
     seen === undefined ? '' : `${seen.level === 'good' || seen.level === 'note' ? '' : '⚠ '}${headline(seen)} – `;
   // The tab tells the state too.
   useEffect(() => void (document.title = `${view === 'overview' ? state : `${title} – `}Muster`), [title, state]);
-  // On narrow screens, it may be outside.
+  // On narrow screens, the current menu item may be out of view.
   useEffect(
     () => document.querySelector('nav [aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'center' }),
     [view],

@@ -1,3 +1,6 @@
+// Creates the dashboard as a request handler for a service's own HTTP server. It checks the options, puts the parts
+// together, and admits each request by its host and `may`.
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import {
   aFunction,
@@ -37,7 +40,7 @@ export interface Dashboard {
 
 const aUrl = { holds: (value: unknown) => typeof value === 'string' && URL.canParse(value), is: 'a URL' };
 
-/** It becomes a link in every browser. */
+/** Stricter than `aUrl`, since the value becomes a link in every visitor's browser. */
 const aWebPage: Rule = {
   holds: (value) => {
     const { protocol, username } = typeof value === 'string' && URL.canParse(value) ? new URL(value) : {};
@@ -120,7 +123,7 @@ export function dashboard(options: DashboardOptions): Dashboard {
     const mayStay = async (): Promise<boolean> => (await visitorOf(may, request))?.role === visitor.role;
     return router.answer({ ...ask, signal: AbortSignal.any([ask.signal, over.signal]) }, visitor, mayStay);
   };
-  // A service seldom waits for a page, so that a rejection would end it.
+  // The handlers never reject: a service seldom awaits them, and an unhandled rejection would end it.
   return {
     async node(request, response) {
       try {

@@ -1,3 +1,5 @@
+// The exports of the dashboard: a handler for a service's own server, a standalone server, and their types.
+
 export { dashboard } from './dashboard.ts';
 export type { Dashboard } from './dashboard.ts';
 export { loginLine } from './login/logins.ts';

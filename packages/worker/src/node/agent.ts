@@ -1,3 +1,11 @@
+// The agent of a node: it receives the messages of all links, and routes them by the role of the peer.
+//
+//   coordinator   session messages go to `Sessions`, job messages to `Jobs`
+//   guardian      renews or ends its coordinator's session, fences it, and kills its jobs
+//   operator      requests go to `answer`, one per tick; object messages go to `Objects`. A coordinator may send both
+//
+// `Sessions` returns effects, which `#perform` carries out. `Jobs` reaches the links through `#port`.
+
 import type {
   JobTraits,
   Clock,
@@ -80,9 +88,9 @@ export interface AgentOptions extends Pick<JobsOptions, 'holdings' | 'showJobDat
   readonly notesJobs?: boolean;
   /** Receives the log lines of the node and its jobs. Default: none. */
   readonly log?: Log;
-  /** Where the node counts. Default: its own. */
+  /** The registry for the node's metrics. Default: a new one. */
   readonly metrics?: Registry;
-  /** A link to a coordinator or guardian is silent, and may be cut. Default: nobody is told. */
+  /** Called when a link to a coordinator or guardian is silent, and may be cut. Default: none. */
   readonly quiet?: () => void;
   /** Called for each renewal of a lease, with its new end. Default: none. */
   readonly renewed?: (session: Session, leaseEnd: number) => void;
@@ -90,6 +98,7 @@ export interface AgentOptions extends Pick<JobsOptions, 'holdings' | 'showJobDat
   readonly polling?: Polling | undefined;
 }
 
+/** The agent's state of one link. */
 interface Conversation {
   readonly id: LinkId;
   readonly channel: Channel;
@@ -167,7 +176,7 @@ export class Agent {
     this.#sessions = new Sessions({
       constants,
       labels: this.labels,
-      defaults: 'start', // A node of 0.6 may have others.
+      defaults: 'start', // A node of 0.6 may have other defaults.
       began: clock.now(),
       jobs: () => jobsOf(executors),
     });
@@ -249,7 +258,7 @@ export class Agent {
     const jobs = jobsOf(this.#executors);
     for (const session of this.#sessions.all)
       if (session.state === 'open')
-        this.#send(session, { type: 'jobs-changed', jobs: this.#withMarks(jobs), ...this.#aboutJobs });
+        this.#send(session, { type: 'jobs-changed', jobs: this.#withExtensionEntries(jobs), ...this.#aboutJobs });
   }
 
   /** Ends all links and jobs. This takes at most K, or `saveMs` if extensions need that. */
@@ -367,7 +376,7 @@ export class Agent {
   /** Kills jobs of the session and confirms it if requested. */
   #kill(from: Conversation, session: Session | undefined, message: Kill, by?: 'guardian'): void {
     const { confirm } = message;
-    if (confirm !== 0) this.#checkOpen((from.kills += 1));
+    if (confirm !== 0) this.#checkOpenRequests((from.kills += 1));
     const gone = session === undefined ? Promise.resolve() : this.jobs.termination.kill(session, message, by);
     if (session !== undefined) this.#objects.killed(session, message.counters);
     if (confirm === 0) return;
@@ -377,7 +386,7 @@ export class Agent {
     });
   }
 
-  #checkOpen(questions: number): void {
+  #checkOpenRequests(questions: number): void {
     if (questions <= this.#constants.questions) return;
     throw new ProtocolError(CloseCode.badState, `The peer has more than ${this.#constants.questions} open requests.`);
   }
@@ -385,7 +394,7 @@ export class Agent {
   #guardian(from: Conversation, message: Message, now: number): void {
     const { incarnation, id } = from;
     if (message.type === 'guard') return this.#perform(this.#sessions.guard(incarnation, id, message.number, now));
-    if (message.type === 'heartbeat') return this.#takeTurns(incarnation);
+    if (message.type === 'heartbeat') return this.#staggerHeartbeats(incarnation);
     if (!this.#sessions.isGuardian(incarnation, id)) {
       throw new ProtocolError(CloseCode.badState, 'A guardian must send its number first.');
     }
@@ -397,10 +406,11 @@ export class Agent {
   }
 
   /**
-   * The guardian gets a timestamp now, and its coordinator the next one half an interval later. So the newest one that was
-   * echoed is never older than that, and a cut network has nearly a whole lease to come back.
+   * Staggers the heartbeats: the guardian gets a timestamp now, and its coordinator the next one half an interval
+   * later. So the newest echoed timestamp is never older than that, and a cut network has nearly a whole lease to
+   * recover.
    */
-  #takeTurns(incarnation: string): void {
+  #staggerHeartbeats(incarnation: string): void {
     const link = this.#sessions.open(incarnation)?.link;
     if (link !== undefined) this.#links.get(link)?.channel.beatBetween();
   }
@@ -424,7 +434,7 @@ export class Agent {
 
   #other(from: Conversation, message: Message): void {
     if (message.type !== 'request') return this.#objects.message(from.id, message);
-    this.#checkOpen(from.requests.push(message) + from.answering);
+    this.#checkOpenRequests(from.requests.push(message) + from.answering);
     if (from.requests.length === 1) this.#answerNext(from);
   }
 
@@ -468,7 +478,7 @@ export class Agent {
     if (session !== undefined) this.jobs.backpressure.drained(session);
   }
 
-  /** Only sessions survive their link. */
+  /** Handles a lost connection. Returns whether the link has a session, which may resume over a new one. */
   #broken(from: Conversation, end: LinkEnd): boolean {
     const { incarnation, id } = from;
     if (this.#sessions.current(incarnation, id) === undefined) return false;
@@ -530,7 +540,7 @@ export class Agent {
     this.#scheduleExpiry();
   }
 
-  #withMarks(jobs: readonly JobTraits[]): readonly JobTraits[] {
+  #withExtensionEntries(jobs: readonly JobTraits[]): readonly JobTraits[] {
     return [...jobs, ...this.jobs.extensions.flatMap((each) => each.announced?.() ?? [])];
   }
 
@@ -546,7 +556,7 @@ export class Agent {
       message.type === 'session-accepted'
         ? {
             ...message,
-            jobs: this.#withMarks(message.jobs),
+            jobs: this.#withExtensionEntries(message.jobs),
             ...(places.length > 0 && { places }),
             ...this.#aboutJobs,
           }
@@ -593,7 +603,7 @@ export class Agent {
     };
   }
 
-  /** `isWatched`: somebody receives all events. */
+  /** Builds the interface through which `Jobs` uses the agent. `isWatched`: a listener receives all events. */
   #port(isWatched: boolean): JobsPort {
     return {
       send: (session, message, left) => this.#send(session, message, left),

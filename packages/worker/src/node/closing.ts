@@ -9,22 +9,22 @@ export class Closing {
   isDeaf = false;
   readonly #jobs: Jobs;
   readonly #channels: () => readonly Channel[];
-  #over: Promise<void> | undefined;
-  #leftFor: string | undefined;
+  #closed: Promise<void> | undefined;
+  #leaveReason: string | undefined;
 
   constructor(jobs: Jobs, channels: () => readonly Channel[]) {
     this.#jobs = jobs;
     this.#channels = channels;
   }
 
-  /** May be called twice. */
+  /** Closes the agent. Further calls return the same promise. */
   run(reason: string, saveMs: number): Promise<void> {
-    return (this.#over ??= this.#run(reason, saveMs));
+    return (this.#closed ??= this.#run(reason, saveMs));
   }
 
-  /** The node may still listen. */
+  /** Called for each new link. The node may still listen while it closes, so such a link is closed too. */
   accepted(): void {
-    if (this.#leftFor !== undefined) this.#leave(this.#leftFor);
+    if (this.#leaveReason !== undefined) this.#leave(this.#leaveReason);
   }
 
   /** Guardians come last, because go-away tells them that nothing runs here any more. */
@@ -51,7 +51,7 @@ export class Closing {
   }
 
   #leave(reason: string): void {
-    this.#leftFor = reason;
+    this.#leaveReason = reason;
     for (const channel of this.#channels())
       if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
   }

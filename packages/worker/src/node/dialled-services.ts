@@ -3,11 +3,11 @@ import type { Log } from '../log/log.ts';
 
 type Report = Parameters<NonNullable<ServiceDialOptions['report']>>[0];
 
-/** The services that this node dials because they cannot dial it. Logs what changes. */
+/** Dials the services that cannot dial this node, and logs when one becomes reachable or unreachable. */
 export class DialledServices {
   readonly #dials: readonly ServiceDial[];
   readonly #log: Log;
-  /** The last trouble with each address. Empty: there is none. */
+  /** The last error message for each address. Empty: the address is reachable. */
   readonly #troubles: Map<string, string> = new Map();
 
   constructor(listener: Pick<Listener, 'dial'>, services: readonly string[], log: Log) {
@@ -16,7 +16,7 @@ export class DialledServices {
     this.#dials = services.flatMap((service) => listener.dial?.(service, { report }) ?? []);
   }
 
-  /** Links are silent: the services probably need others. */
+  /** Dials again without delay. Called when links are silent, since the services probably need new ones. */
   hurry(): void {
     for (const dial of this.#dials) dial.hurry();
   }

@@ -14,7 +14,7 @@ export interface DrainOptions {
   readonly log: Log;
 }
 
-/** The end of a drain that is kept for handing over, in ms; at most half of it. */
+/** The final part of a drain that is reserved for hand-overs, in ms. It is at most half of the drain. */
 const lateMs = 15_000;
 
 /** How long after the end of a drain a node still waits for state to be saved, in ms. */
@@ -52,7 +52,7 @@ export class Drain {
     return (this.#over ??= this.#run());
   }
 
-  /** The node closes, and its stores with it. A hand-over that fails from now on is no news. */
+  /** The node closes, and its stores with it. From now on, failed hand-overs are not logged. */
   cutShort(): void {
     this.#isCutShort = true;
   }
@@ -80,7 +80,7 @@ export class Drain {
     await this.#whenSaved();
   }
 
-  /** While the links are open, services ask this node before they go on with its state elsewhere. */
+  /** Waits for unsaved state. While the links are open, services ask this node before they use that state elsewhere. */
   async #whenSaved(): Promise<void> {
     const { clock, constants, jobs } = this.#options;
     for (const state of jobs.keptStates.filter((each) => each.isOwed())) {

@@ -9,15 +9,15 @@ import type { Session } from './sessions.ts';
  * muster/src/node/extensions.ts lists them.
  */
 export interface Extension {
-  /** Undefined: the job is none of its own. `entry` is undefined for a job that the node does not have. */
+  /** Returns the kind of a job that this extension handles, else undefined. `entry` is undefined for unknown jobs. */
   kindOf(entry: JobEntry | undefined, part: Uint8Array, cast?: Cast): JobKind | undefined;
-  /** A job that it answers itself, and that no jobs module declares. */
+  /** The entry of a job that the extension answers itself, and that no jobs module declares. */
   entryOf?(job: string): JobEntry | undefined;
   sessionEnded?(session: Session): void;
 
   /** The entries that a coordinator is sent beside the jobs of the module. */
   announced?(): readonly JobTraits[];
-  /** `read` returns the value of the request. */
+  /** Handlers of operator requests, by operation. `read` returns the value of the request. */
   readonly requests?: Partial<Record<OperationName, (peer: Peer, read: () => unknown) => unknown>>;
   readonly facts?: Partial<NodeFacts> | undefined;
   readonly parts?: readonly PartFacts[];
@@ -45,7 +45,7 @@ export interface KeptState extends HandOver {
   /** Whether another node would go on with outdated state. The node keeps its links meanwhile. */
   isOwed(): boolean;
   save(): Promise<unknown>;
-  /** The same when the node closes, so that nothing will be handed over any more. */
+  /** Like `save`, but the node closes, so nothing will be handed over any more. */
   close(): Promise<unknown>;
   /** The node waits no longer. */
   abandon(): void;

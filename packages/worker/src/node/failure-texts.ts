@@ -6,20 +6,23 @@ import type { FailureFacts } from '@muster/rexi';
 import { lineCodec } from '../log/line-codec.ts';
 import { maxShownArgs } from '../wire/report.ts';
 
-/** Characters, and the number of causes. */
+/** The maximum characters of each text. `causes` is the maximum number of causes. */
 const maxShown = { head: 1_000, stack: 4_000, cause: 1_000, causes: 5, line: 300, args: 1_000 };
 
-/** A copy, since a slice would keep the whole text in memory. It also has no half of a surrogate pair, which could not be sent. */
+/**
+ * Returns a copy of at most `max` characters, since a slice would keep the whole text in memory. The copy has no half
+ * of a surrogate pair, which could not be sent.
+ */
 export function clipped(text: string, max: number): string {
   return Buffer.from(text.length > max ? `${text.slice(0, max - 1)}…` : text).toString();
 }
 
-/** Undefined: there is none, or it has too many entries to be read here. */
+/** Unpacks a value. Returns undefined if it is empty, or has too many entries to be read here. */
 export function decoded(packed: Uint8Array | undefined): unknown {
   return packed === undefined || packed.length === 0 ? undefined : orUndefined(() => lineCodec.unpack(packed));
 }
 
-/** `showsData`: causes that are no errors may be shown, although they are values of the job. */
+/** Formats an error's origin, stack and causes. `showsData`: also show causes that are not errors, but job data. */
 export function errorTexts(error: unknown, showsData: boolean): Pick<FailureFacts, 'where' | 'stack' | 'causes'> {
   if (!(error instanceof Error)) return {};
   const found = new Set<unknown>([error]);
@@ -38,10 +41,10 @@ export function errorTexts(error: unknown, showsData: boolean): Pick<FailureFact
   return { ...(where !== undefined && { where }), stack, ...(causes.length > 0 && { causes }) };
 }
 
-/** They say nothing about a job, and are most of its stack. */
+/** Stack frames of Muster and `async_hooks`. They say nothing about a job, and are most of its stack. */
 const ownFrames = /\n {4}at [^\n]*?(?:[/\\]node_modules[/\\]muster[/\\]|node:async_hooks)[^\n]*/g;
 
-/** A long message leaves space for the frames. */
+/** Formats a stack in at most `max` characters. A long message is clipped to leave space for the frames. */
 function stackOf({ name, message, stack }: Error, max: number): string {
   const text = typeof stack === 'string' ? stack : '';
   const frames = text.indexOf('\n    at ');

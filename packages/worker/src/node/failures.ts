@@ -23,7 +23,7 @@ interface Group {
 /** Remembers the last 100 failures of a node, newest first, and the last 200 kinds of failures, for operators. */
 export class Failures {
   readonly #records: FailureRecord[] = [];
-  /** The latest last. */
+  /** Ordered by their last failure, oldest first. */
   readonly #groups: Map<string, Group> = new Map();
   /** Number of all failures since the start of the node. */
   count = 0;
@@ -39,7 +39,7 @@ export class Failures {
     return this.#records;
   }
 
-  /** The newest of those that `search` names, also among the last of each group. */
+  /** The newest failures that match `search`. The last failure of each group is searched too. */
   find(search: string): FailureRecord[] {
     const all = new Set([...this.#records, ...Array.from(this.#groups.values(), ({ last }) => last)]);
     const found = [...all].filter((record) => isFoundBy(record, search));
@@ -71,7 +71,7 @@ export class Failures {
   }
 }
 
-/** Numbers and ids would make a group of each failure. */
+/** Masks numbers and ids, which would otherwise put each failure into its own group. */
 function withoutNumbers(message: string): string {
   return clipped(message, 200).replaceAll(/\b[a-f]*\d[\da-f]*|\d+/gi, '#');
 }

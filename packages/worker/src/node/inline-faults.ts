@@ -16,7 +16,10 @@ export class InlineFaults {
     this.#options = options;
   }
 
-  /** One line for all, and one failure for each kind of job: there may be hundreds of them. */
+  /**
+   * Reports a blocked event loop. Logs one line, and records one failure per job name, as there may be hundreds of
+   * jobs.
+   */
   held({ ms, tasks }: LoopBlock): void {
     const time = Math.round(ms);
     const kinds = [...new Map(tasks.map((task) => [task.job, task])).values()];

@@ -10,7 +10,7 @@ import { formatObjectKey, StoreError } from '@muster/store';
 
 const pieceBytes = 2 ** 21;
 
-/** The id of a piece begins with its number, in so many digits. The rest is random, and names its file. */
+/** The id of a piece begins with its number, in this many digits. The rest is random, and names its file. */
 const digits = 5;
 
 const idOf = (name: string, piece: number): string => piece.toString(36).padStart(digits, '0') + name;
@@ -47,7 +47,10 @@ export class KeptFiles {
     return this.#files.size;
   }
 
-  /** Moves a file at once, so that no kill comes between, and returns its key. @throws StoreError `full` or `bad_key`, and leaves it then */
+  /**
+   * Takes over a file and returns its key. The move is synchronous, so that no kill comes between.
+   * @throws StoreError `full` or `bad_key`; the file then stays where it is.
+   */
   keep(from: string, { folder, at, budget, ...owner }: Keeping): string {
     const { size } = statSync(from);
     if (this.#bytes + size > budget)
@@ -63,7 +66,7 @@ export class KeptFiles {
     return key;
   }
 
-  /** Undefined: it is no piece of a file that can be read. */
+  /** Reads a piece of a file. Undefined: the name is not that of a readable piece. */
   read({ id }: ObjectName): Found | undefined {
     const file = this.#files.get(id.slice(digits));
     if (file === undefined) return undefined;
@@ -92,7 +95,7 @@ export class KeptFiles {
     }
   }
 
-  /** Without `counters`, all of the session. */
+  /** Deletes the files of these jobs. Without `counters`, deletes all files of the session. */
   drop(session: string, counters?: readonly number[]): void {
     for (const [name, file] of this.#files) {
       if (file.session !== session || counters?.includes(file.counter) === false) continue;

@@ -6,13 +6,16 @@ import type { BaseNodeOptions } from './options.ts';
 /** Holds the secrets and certificates of a node, and reports their state. */
 export class NodeKeys {
   readonly keyring: Keyring;
-  /** Every secret that it has had, to keep them from jobs. */
+  /** Every secret that the node has had, so that all can be hidden from jobs. */
   readonly secrets: string[] = [];
   readonly #options: BaseNodeOptions;
   readonly #log: Log;
   #unfollowEnds: (() => void) | undefined;
   #listener: Listener | undefined;
-  /** Once it may have links, which outlive their certificates, nothing must take it off the lists of services. */
+  /**
+   * Whether its certificates were ever valid. If so, it stays ready after they expire, since links outlive
+   * certificates.
+   */
   #wasValid = false;
 
   constructor(options: BaseNodeOptions, log: Log) {
@@ -43,7 +46,7 @@ export class NodeKeys {
   follow(listener: Listener, clock: Clock): () => void {
     this.#listener = listener;
     this.certificatesLoaded(clock);
-    const unfollow = this.keyring.follow((error) => this.#keep(error));
+    const unfollow = this.keyring.follow((error) => this.#logUnchanged(error));
     return () => (this.#unfollowEnds?.(), unfollow());
   }
 
@@ -54,16 +57,18 @@ export class NodeKeys {
     this.#unfollowEnds = followEnds(clock, () => this.ends, tell);
   }
 
-  /** A file that cannot be used fails no reload: it may have been removed after the start. */
+  /**
+   * Reads the secret's file again. An unusable file does not fail the reload: it may have been removed after the start.
+   */
   reload(): void {
     try {
       this.keyring.reload();
     } catch (error) {
-      this.#keep(error as Error);
+      this.#logUnchanged(error as Error);
     }
   }
 
-  #keep({ message: why, cause }: Error): void {
+  #logUnchanged({ message: why, cause }: Error): void {
     const isRemoved = (cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
     this.#log.write(isRemoved ? 'debug' : 'warn', 'the secrets stay as they are', { why });
   }

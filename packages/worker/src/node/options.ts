@@ -17,7 +17,7 @@ import type { Temporary } from './temporary.ts';
 export interface NodeRules {
   /** Executors that were started before the node, which closes them. Default: it starts its own. */
   readonly executors?: Executors;
-  /** Where it counts. Default: in a registry of its own. */
+  /** The registry for its metrics. Default: a new one. */
   readonly registry?: Registry;
   /** It ends when no executor starts any more, so that somebody restarts it. Default: yes. */
   readonly endsWithPool?: boolean;
@@ -41,7 +41,7 @@ export interface RunnerChild extends EventEmitter, Pick<ChildProcess, 'pid' | 'c
   send(message: ToRunner, sent: () => void): unknown;
 }
 
-/** The options of a node, but for the stores of its actors. */
+/** The options of a node, except for the stores of its actors. */
 export interface BaseNodeOptions {
   /** The node's name, unique in the cluster: 1 to 64 characters of A-Z a-z 0-9 . _ - */
   readonly id: string;
@@ -141,7 +141,7 @@ export interface BaseNodeOptions {
    * @internal
    */
   readonly savesAtClose?: boolean;
-  /** Its data directory does not last, and nobody has chosen that. @internal */
+  /** Set if the data directory is temporary, and the user did not choose that. @internal */
   readonly temporary?: Temporary;
   /** For tests and simulation. */
   readonly seams?: {

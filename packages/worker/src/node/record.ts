@@ -29,7 +29,7 @@ const logged: EventTexts = new Map([
   ['poisoned', ['warn', 'a job repeatedly killed its executors, and is refused with these arguments for a while']],
 ]);
 
-/** A line about an event of the node's history. */
+/** Logs an event of the node, if `texts` has a line for it. */
 export function recordEvent(log: Log, event: string, facts: Facts, texts: EventTexts = logged): void {
   const [level, sentence, code] = texts.get(event) ?? [];
   if (level === undefined || sentence === undefined || !log.has(level)) return;
@@ -65,7 +65,7 @@ function traceFacts(trace: Trace | undefined): Facts {
   return { trace: trace.traceparent, tracestate: trace.tracestate, correlationId: trace.correlationId };
 }
 
-/** Milliseconds for which the same refusal is not logged again: a client tries again and again. */
+/** For this many ms, the same refusal is not logged again, since a client keeps retrying. */
 const interval = 60_000;
 /** Refusals that are remembered. A scanner may come from many hosts. */
 const maxRemembered = 1_000;
@@ -83,7 +83,7 @@ export class Refusals {
 
   add({ reason, text: why, from }: Refusal): void {
     const now = this.#clock.now();
-    // Not by the sentence, which may quote another text of the client each time.
+    // The key omits the message, which may quote different text from the client each time.
     const key = `${reason} ${from}`;
     if (now - (this.#logged.get(key) ?? -Infinity) < interval) return;
     this.#logged.delete(key);

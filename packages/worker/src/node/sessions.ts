@@ -1,3 +1,7 @@
+// The node's side of the session protocol, as a pure state machine. `Sessions` keeps one record per incarnation of a
+// coordinator: its current session, its guardian and its fence. The agent calls a method for each event, and performs
+// the returned effects. Two heaps hold the deadlines: when a session expires, and when a record can be forgotten.
+
 import type { Constants, JobTraits, LinkEnd, Message, Role, Supports } from '@muster/rexi';
 import { CloseCode, graceAtEnd, maxListed } from '@muster/rexi';
 import type { SessionView } from '../contract/views.ts';
@@ -95,7 +99,7 @@ export interface SessionsOptions {
   /** Default: none. */
   readonly labels?: Labels | undefined;
   readonly defaults?: 'start' | undefined;
-  /** When the node was started. Default: nobody is told. */
+  /** When the node was started. Default: its age is not sent to coordinators. */
   readonly began?: number;
 }
 
@@ -152,7 +156,7 @@ export class Sessions {
     isDirect: boolean = false,
   ): SessionEffect[] {
     const effects = this.expire(now);
-    const one = this.#know(incarnation, now);
+    const one = this.#recordOf(incarnation, now);
     if (one.fenced !== undefined) return [...effects, ...refuse(link, number, 'fenced', 'the incarnation was fenced')];
     if (number <= one.highest) {
       return [...effects, ...refuse(link, number, 'stale', `session ${one.highest} has been seen`)];
@@ -174,13 +178,13 @@ export class Sessions {
     };
     one.session = session;
     if (older !== undefined) effects.push(...this.#end(one, older, 'down', 'newer session', now));
-    return this.#planned(one, [...effects, ...this.#accept(one, now)]);
+    return this.#scheduled(one, [...effects, ...this.#accept(one, now)]);
   }
 
   /** A coordinator resumes a session over a new link. The session must still be open. */
   resuming({ incarnation, link, session: number, read }: Resuming, now: number): SessionEffect[] {
     const effects = this.expire(now);
-    const one = this.#know(incarnation, now);
+    const one = this.#recordOf(incarnation, now);
     if (one.fenced !== undefined) return [...effects, ...refuse(link, number, 'fenced', 'the incarnation was fenced')];
     const { session } = one;
     if (session?.number !== number || session.state !== 'open' || session.link === undefined) {
@@ -191,7 +195,7 @@ export class Sessions {
     session.via = link;
     session.lostBy = undefined;
     one.closedSince = undefined;
-    return this.#planned(one, [...effects, { do: 'move', session, link, read }]);
+    return this.#scheduled(one, [...effects, { do: 'move', session, link, read }]);
   }
 
   /** When the lease of a session expires, as of now. */
@@ -199,7 +203,7 @@ export class Sessions {
     return session.isDirect === true ? Infinity : session.lastEcho + this.#constants.lease;
   }
 
-  /** A session ends so early that the grace of its jobs lies inside its lease. */
+  /** When a session expires: early enough that the grace period of its jobs ends within its lease. */
   #expiry(session: Session): number {
     return this.leaseEnd(session) - Math.min(graceAtEnd(this.#constants), maxGraceShare * this.#constants.lease);
   }
@@ -210,19 +214,19 @@ export class Sessions {
     const one = this.#incarnations.get(incarnation);
     if (one?.session?.number !== number || stamp > now) return effects;
     one.session.lastEcho = Math.max(one.session.lastEcho, stamp);
-    return this.#planned(one, effects);
+    return this.#scheduled(one, effects);
   }
 
   /** A guardian sends its number. */
   guard(incarnation: string, link: LinkId, number: number, now: number): SessionEffect[] {
-    const one = this.#know(incarnation, now);
+    const one = this.#recordOf(incarnation, now);
     const seen = one.guardian;
     if (seen !== undefined && number < seen.number) {
       return [close(link, CloseCode.staleGuardian, `guardian ${seen.number} has been seen`)];
     }
     one.guardian = { number, link, lostBy: undefined };
     one.closedSince = undefined;
-    this.#plan(one);
+    this.#schedule(one);
     if (seen?.link === undefined || seen.link === link) return [];
     return [close(seen.link, CloseCode.replaced, `guardian ${number} has taken over`)];
   }
@@ -234,14 +238,14 @@ export class Sessions {
 
   /** The guardian reports that the incarnation is dead. */
   fence(incarnation: string, link: LinkId, now: number): SessionEffect[] {
-    const one = this.#know(incarnation, now);
+    const one = this.#recordOf(incarnation, now);
     one.fenced = { until: now + this.#constants.fence };
     one.fencers.add(link);
     const effects = one.session === undefined ? [] : this.#end(one, one.session, 'fenced', 'fence', now);
-    return this.#planned(one, [...effects, ...this.#answerFence(one, [])]);
+    return this.#scheduled(one, [...effects, ...this.#answerFence(one, [])]);
   }
 
-  /** K has passed since a fence: it is answered with the jobs that still run. */
+  /** The kill timeout has passed since a fence. Answers the fence with the jobs that still run. */
   fenceOverdue(incarnation: string, left: readonly number[]): SessionEffect[] {
     const one = this.#incarnations.get(incarnation);
     return one === undefined || one.fencers.size === 0 ? [] : this.#sayFenced(one, left);
@@ -249,12 +253,12 @@ export class Sessions {
 
   /** The guardian reports that the coordinator has given up this session. */
   endedByGuardian(incarnation: string, link: LinkId, number: number, now: number): SessionEffect[] {
-    const one = this.#know(incarnation, now);
+    const one = this.#recordOf(incarnation, now);
     // If the session has not been opened yet, it must not be opened later.
     one.highest = Math.max(one.highest, number);
     const session = one.session;
     const effects = session?.number === number ? this.#end(one, session, 'down', 'guardian', now) : [];
-    return this.#planned(one, [...effects, { do: 'send', link, message: { type: 'ended', session: number } }]);
+    return this.#scheduled(one, [...effects, { do: 'send', link, message: { type: 'ended', session: number } }]);
   }
 
   /** A session's link broke, and it waits for another one. */
@@ -284,15 +288,15 @@ export class Sessions {
       end.lostBy = by;
     }
     one.closedSince = seemsDead(one) ? (one.closedSince ?? now) : undefined;
-    return this.#planned(one, []);
+    return this.#scheduled(one, []);
   }
 
   /** The last job of an ended session has ended. */
   jobsGone(session: Session, killed: number, now: number): SessionEffect[] {
-    const one = this.#know(session.incarnation, now);
+    const one = this.#recordOf(session.incarnation, now);
     one.dying.delete(session);
     one.killed += killed;
-    return this.#planned(one, [...this.#accept(one, now), ...this.#answerFence(one, [])]);
+    return this.#scheduled(one, [...this.#accept(one, now), ...this.#answerFence(one, [])]);
   }
 
   /** Ends everything that has expired. */
@@ -315,21 +319,21 @@ export class Sessions {
 
   #expireOne(one: Incarnation, now: number): SessionEffect[] {
     const { session } = one;
-    if (session === undefined) return this.#planned(one, []);
+    if (session === undefined) return this.#scheduled(one, []);
     const lost = now >= this.#expiry(session);
     const effects = lost
       ? this.#end(one, session, 'lease_lost', 'lease', session.lastEcho)
       : this.#end(one, session, 'down', 'closed links', one.closedSince ?? now);
-    return this.#planned(one, effects);
+    return this.#scheduled(one, effects);
   }
 
-  #planned(one: Incarnation, effects: SessionEffect[]): SessionEffect[] {
-    this.#plan(one);
+  #scheduled(one: Incarnation, effects: SessionEffect[]): SessionEffect[] {
+    this.#schedule(one);
     return effects;
   }
 
   /** Updates the expiry after a change. */
-  #plan(one: Incarnation): void {
+  #schedule(one: Incarnation): void {
     const { session, closedSince } = one;
     if (session === undefined) this.#endings.delete(one);
     else {
@@ -340,11 +344,11 @@ export class Sessions {
     else this.#forgettings.set(one, Math.max(one.fenced?.until ?? 0, one.seen + this.#constants.fence));
   }
 
-  #know(id: string, now: number): Incarnation {
+  #recordOf(id: string, now: number): Incarnation {
     const known = this.#incarnations.get(id);
     if (known !== undefined) {
       known.seen = now;
-      this.#plan(known);
+      this.#schedule(known);
       return known;
     }
     const fresh: Incarnation = {
@@ -360,7 +364,7 @@ export class Sessions {
       seen: now,
     };
     this.#incarnations.set(id, fresh);
-    this.#plan(fresh);
+    this.#schedule(fresh);
     return fresh;
   }
 

@@ -1,3 +1,5 @@
+// Tells users what the operating system lets a node find and measure, and warns of what it cannot.
+
 import { os } from '@muster/base/os';
 import { sampled } from '../contract/limits.ts';
 import { processes } from '../reaper/processes.ts';

@@ -1,3 +1,5 @@
+// Decides which state a node must refuse to store, because its data directory is temporary.
+
 import type { JobEntry } from '../contract/executor.ts';
 
 /** The behaviour of a node with a data directory that does not last. @internal */
@@ -8,7 +10,7 @@ export interface Temporary {
   readonly acceptsJobs?: boolean;
   /** The directory for `ctx.dataDir` and the shard map. It is made when it is needed. Default: the data directory. */
   readonly filesDir?: string | undefined;
-  /** The error for each use of those two. */
+  /** The error for each use of `ctx.dataDir` or the shard map. */
   readonly filesRefusal?: string | undefined;
 }
 

@@ -1,3 +1,13 @@
+// Assembles a worker node, and runs its start, reload, drain and close. `NodeTree` supervises these parts, in order:
+//
+//   health, metrics   optional HTTP servers
+//   executors         the pool
+//   lanes             `LaneWatch`, which takes failing lanes down
+//   objects           the object store
+//   sessions          the agent and the extensions
+//   listener          accepts links, and passes them to the agent
+//   services          optional: dials the services that cannot dial the node
+
 import { channel } from 'node:diagnostics_channel';
 import { messageOf, within } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Keyring, Link, Listener, Refusal, Transport } from '@muster/rexi';
@@ -93,7 +103,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
   readonly #transport: Transport;
   readonly #keys: NodeKeys;
   readonly #lanes: Lanes;
-  /** Undefined: its executors are no processes. */
+  /** Undefined: the executors are not processes, as in tests. */
   #warnOfLimits: (() => void) | undefined;
   readonly #limits: Limits;
   readonly #watch: LaneWatch;
@@ -121,10 +131,10 @@ export class NodeTree<Extensions extends readonly Extension[]> {
       clock,
       entropy,
       tookDown: (lane, why) => {
-        this.#tell('error', 'lane-down', 'a lane is down', { lane, why });
+        this.#report('error', 'lane-down', 'a lane is down', { lane, why });
         this.agent.jobs.termination.endLane(lane, why);
       },
-      cameUp: (lane) => this.#tell('info', 'lane-up', 'a lane takes jobs again', { lane }),
+      cameUp: (lane) => this.#report('info', 'lane-up', 'a lane takes jobs again', { lane }),
     });
     this.#registry.observed('muster_node_ready', () => Number(this.#health.ready));
     this.#registry.observed('muster_node_reload_failed', () => Number(this.#reloadFailure !== undefined));
@@ -207,7 +217,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     this.#isClosing = true;
     const leaving = this.#leave();
     if (leaving !== undefined) await leaving;
-    // It listens meanwhile: a service that finds the port closed goes on elsewhere.
+    // The node keeps listening while it saves state: a service that finds the port closed continues on another node.
     if (this.agent.jobs.keptStates.some((state) => state.isOwed()))
       await within(this.#closeAgent(), { ms: this.constants.kill, clock: this.#clock });
     await this.#supervisor.close();
@@ -238,7 +248,7 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     this.log.write('info', 'the node takes casts', { address, jobs, cgroups, memoryCgroups });
   }
 
-  #tell(level: 'info' | 'error', event: string, sentence: string, facts: Record<string, unknown>): void {
+  #report(level: 'info' | 'error', event: string, sentence: string, facts: Record<string, unknown>): void {
     this.#options.note?.(event, facts);
     this.log.write(level, sentence, facts);
   }
@@ -330,7 +340,10 @@ export class NodeTree<Extensions extends readonly Extension[]> {
     return { ended: watch.lost, stop: () => (watch.end(), executors.close()) };
   }
 
-  /** Loads the code of the later parts while the first executor starts. If that fails, its first use says so. */
+  /**
+   * Loads the code of the later parts while the first executor starts. If that fails, the first use of that code
+   * reports the error.
+   */
   #loadRest(): void {
     import('./agent.ts').then(this.#assembly.meanwhile).catch(() => undefined);
     prepareTransport('listen');
@@ -522,7 +535,10 @@ function failureOf(end: SupervisorEnd): ClusterError | undefined {
   return cause instanceof ClusterError ? cause : errorOf(end);
 }
 
-/** On a single processor, polling would only delay whom it waits for. A virtual clock stands still meanwhile. */
+/**
+ * On a single processor, polling would only delay the process that the agent waits for. A virtual clock would stand
+ * still.
+ */
 function mayPoll({ polling = true, seams }: BaseNodeOptions): boolean {
   return polling && capacity.shared > 1 && seams?.clock === undefined;
 }

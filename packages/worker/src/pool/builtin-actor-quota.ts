@@ -27,7 +27,7 @@ export class BuiltinActorQuota {
     if (this.#entries.delete(entry)) this.#assign();
   }
 
-  /** It has become idle, or busy. */
+  /** The executor has become idle or busy. */
   changed(entry: PoolEntry): void {
     if (this.#entries.size > uncounted && this.#entries.has(entry)) this.#assign();
   }

@@ -1,11 +1,13 @@
+// Derives a node's default numbers of executors and threads from the available processors, memory and process ids.
+
 import type { Resources } from './resources.ts';
 import { resources } from './resources.ts';
 
 const mebi = 2 ** 20;
 
-/** The agent and its reaper. */
+/** The resources that the agent and its reaper need. */
 const ofNode = { memory: 128 * mebi, pids: 64 };
-/** An executor with a small job. */
+/** The resources that an executor with a small job needs. */
 const ofExecutor = { memory: 64 * mebi, pids: 16 };
 const maxExecutors = 64;
 /** Node's default. */
@@ -35,8 +37,8 @@ export function capacityOf({ cpus, memory, pids }: Resources): Capacity {
 }
 
 /**
- * For an executor that cannot see its small container. V8 would size its young objects for the whole machine, and keep 32 MiB of garbage.
- * The limit of the old ones stays, since a job may need it.
+ * V8 flags for an executor that cannot see its small container. V8 would size its young generation for the whole
+ * machine, and keep 32 MiB of garbage. The old generation keeps its limit, since a job may need it.
  */
 export function youngSpaceFlags(memory: number, nodeOptions: string = ''): string[] {
   const mebibytes = Math.ceil(memory / 2 ** 28);

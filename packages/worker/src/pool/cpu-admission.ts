@@ -11,7 +11,7 @@ import type { Waiter, Waiters } from './waiters.ts';
 /** No process is worth starting for less than this part of a processor. */
 const slack = 0.3;
 
-/** Time between two polls in ms: at most while jobs wait, and while none does. */
+/** Time between two polls in ms: the maximum while jobs wait (`pressed`), and the interval while none does (`calm`). */
 const pauseMs = { pressed: 100, calm: 250 };
 
 const { pollMs, reportMs } = tuning;
@@ -20,15 +20,15 @@ export interface CpuAdmissionOptions {
   readonly clock: Clock;
   readonly processors: number;
   readonly cpuShares?: CpuShares | undefined;
-  /** So many functions run at once for each processor, however little they need. Default: no limit. */
+  /** The maximum number of running functions per processor, however little they need. Default: no limit. */
   readonly maxWaitingPerProcessor?: number | undefined;
   readonly waiters: Waiters;
   readonly warn: (line: string) => void;
   /** Waiting jobs may get executors now, or spares are missing. */
   readonly changed: () => void;
-  /** No job should wait inside this executor. */
+  /** This executor's job is slow: no prefetched job should stay queued behind it. */
   readonly stuck: (entry: PoolEntry) => void;
-  /** It is time to tell the waiting jobs' callers why they hear nothing. */
+  /** Tells callers that their jobs are still queued, and why. */
   readonly report: () => void;
 }
 
@@ -55,7 +55,7 @@ export class CpuAdmission {
   readonly #usages: Map<PoolEntry, JobCpuUsage> = new Map();
   #next: { readonly at: number; readonly timer: Timer } | undefined;
   /** Whether jobs have waited since the last poll. */
-  #isPressed = false;
+  #hasWaitingJobs = false;
   #canPrefetch = false;
   #hasHinted = false;
   #reportedAt = -Infinity;
@@ -94,23 +94,23 @@ export class CpuAdmission {
 
   /** Whether running jobs need all processors, and this request's flow has its share. */
   areProcessorsTaken(waiter: Waiter): boolean {
-    return this.#usages.size > 0 && this.#delays(waiter, this.#use(), this.#use(waiter.flow));
+    return this.#usages.size > 0 && this.#delays(waiter, this.#cpuUse(), this.#cpuUse(waiter.flow));
   }
 
   /** Whether a waiting request justifies a new process. */
   get isUnserved(): boolean {
-    const all = this.#use();
+    const all = this.#cpuUse();
     for (const [flow, [first]] of this.#options.waiters.flows)
-      if (!this.#delays(first as Waiter, all, this.#use(flow))) return true;
+      if (!this.#delays(first as Waiter, all, this.#cpuUse(flow))) return true;
     return false;
   }
 
   /** The waiting requests that justify a new process. */
   get unserved(): PoolRequest[] {
-    const all = this.#use();
+    const all = this.#cpuUse();
     const requests: PoolRequest[] = [];
     for (const [flow, waiters] of this.#options.waiters.flows) {
-      const own = this.#use(flow);
+      const own = this.#cpuUse(flow);
       for (const waiter of waiters) {
         if (this.#delays(waiter, all, own)) break;
         const { request, name, job } = waiter;
@@ -124,23 +124,23 @@ export class CpuAdmission {
 
   /** The waiting requests for which no process starts, because the processors are taken. */
   get delayed(): PoolRequest[] {
-    if (this.#use().functions >= this.#maxFunctions) return [];
+    if (this.#cpuUse().functions >= this.#maxFunctions) return [];
     const unserved = new Set(this.unserved);
     return this.#options.waiters.requests.filter((request) => !unserved.has(request));
   }
 
-  /** Number of further executors for the jobs that wait inside others, beyond those for the pool's queue. */
+  /** How many more executors the prefetched jobs could use, beyond those for the pool's queue. */
   get lacking(): number {
     const prefetched = this.#prefetched;
     if (prefetched === 0) return 0;
-    const freeCapacity = Math.ceil(this.processors - slack - this.#use().processors);
+    const freeCapacity = Math.ceil(this.processors - slack - this.#cpuUse().processors);
     return Math.max(0, Math.min(prefetched, freeCapacity - this.unserved.length));
   }
 
   /** A job has begun to wait. */
   pressed(): void {
-    if (!this.#isPressed) this.#pollIn(pollMs.min);
-    this.#isPressed = true;
+    if (!this.#hasWaitingJobs) this.#pollIn(pollMs.min);
+    this.#hasWaitingJobs = true;
   }
 
   began(entry: PoolEntry, waiter: Waiter): void {
@@ -150,8 +150,8 @@ export class CpuAdmission {
     const now = clock.now();
     const usage = new JobCpuUsage(entry, waiter, this.#statsOf(name), now);
     this.#usages.set(entry, usage);
-    cpuShares?.announce(this.#use().processors, now);
-    this.#pollIn(this.#isPressed ? usage.pollAt - now : pauseMs.calm, now);
+    cpuShares?.announce(this.#cpuUse().processors, now);
+    this.#pollIn(this.#hasWaitingJobs ? usage.pollAt - now : pauseMs.calm, now);
   }
 
   timed(entry: PoolEntry, fit: ReuseReport): void {
@@ -183,8 +183,8 @@ export class CpuAdmission {
     return true;
   }
 
-  /** Of one flow, or of all. */
-  #use(flow?: string): CpuUse {
+  /** Sums the processor need of one flow's running jobs, or of all running jobs. */
+  #cpuUse(flow?: string): CpuUse {
     const use = { processors: 0, functions: 0 };
     for (const usage of this.#usages.values())
       if (flow === undefined || usage.waiter.flow === flow) add(use, usage.need, usage.endsAlone && !usage.isOverdue);
@@ -233,18 +233,18 @@ export class CpuAdmission {
     this.#next = undefined;
     const now = clock.now();
     const usages = [...this.#usages.values()];
-    this.#isPressed = waiters.size > 0 || this.#prefetched > 0;
-    const freeCapacity = this.processors - this.#use().processors;
+    this.#hasWaitingJobs = waiters.size > 0 || this.#prefetched > 0;
+    const freeCapacity = this.processors - this.#cpuUse().processors;
     const aged = usages.filter((usage) => usage.age(now));
-    if (this.#isPressed) {
+    if (this.#hasWaitingJobs) {
       for (const usage of usages) if (usage.pollAt <= now) this.#pollJob(usage, usages, now);
       for (const { entry, isStuck } of usages) if (isStuck) stuck(entry);
-      this.processors = cpuShares?.claim(this.#use().processors, now) ?? this.processors;
+      this.processors = cpuShares?.claim(this.#cpuUse().processors, now) ?? this.processors;
       this.#pollIn(Math.max(pollMs.min, Math.min(pauseMs.pressed, ...usages.map(({ pollAt }) => pollAt - now))), now);
     } else if (usages.some(({ isBrief }) => isBrief)) this.#pollIn(pauseMs.calm, now);
     this.#reportIfDue(now);
     // Memory may have become free too.
-    if (aged.length > 0 || this.processors - this.#use().processors > freeCapacity || this.isUnserved) changed();
+    if (aged.length > 0 || this.processors - this.#cpuUse().processors > freeCapacity || this.isUnserved) changed();
   }
 
   /** Jobs that have only just begun to wait need no report. */

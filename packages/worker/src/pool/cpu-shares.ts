@@ -1,3 +1,5 @@
+// Divides a machine's processors among the nodes of `Cluster.local`, which publish their needs in a shared file.
+
 import { constants, openSync, readSync, writeSync } from 'node:fs';
 import { orUndefined } from '@muster/base';
 
@@ -16,11 +18,11 @@ export interface LocalNodes {
 export interface Board {
   /** Says how many processors this node needs. */
   write(need: number): void;
-  /** The sum of the needs that the others have published within so many ms. */
+  /** The sum of the needs that the others have published within `withinMs`. */
   read(withinMs: number): number;
 }
 
-/** Time between two announcements, and for which one holds, in ms. */
+/** Time between two announcements, and how long an announcement is valid, in ms. */
 const everyMs = 50;
 const holdsMs = 250;
 
@@ -62,7 +64,10 @@ export class CpuShares {
   }
 }
 
-/** A file with two numbers for each node: when it has written, and what. Without the file, each node keeps to its part. */
+/**
+ * Opens the shared file, which has two numbers per node: the time of its last write, and its need. Without the file,
+ * each node keeps to its equal part.
+ */
 export function boardIn({ file, count, index }: LocalNodes): Board {
   const fd = orUndefined(() => openSync(file, constants.O_RDWR | constants.O_CREAT, 0o600));
   const numbers = new Float64Array(2 * count);

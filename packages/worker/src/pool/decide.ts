@@ -1,3 +1,7 @@
+// The pool's scheduling rules: whether a request for an executor takes one, waits, or is refused. `decide` is pure. It
+// dispatches by occasion to `place` (a new request), `serve` and `unblock` (a waiting one). `findEntry` picks the
+// executor, and `choose` decides between waiting and refusing if there is none.
+
 import type { PoolRequest } from './requests.ts';
 import { executorsFor, isExclusive, isForActor, isThrottled } from './requests.ts';
 import type { Entry, Limits } from './entries.ts';

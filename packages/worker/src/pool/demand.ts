@@ -122,7 +122,10 @@ export class Demand {
     return this.#budget?.mustShrink(() => this.#functions(spawnKey).length > 1) === true;
   }
 
-  /** A spare that should end, since jobs wait for memory and cannot use it. The kernel would take a larger one that works. */
+  /**
+   * A spare that should end, since jobs wait for memory and cannot use it. Otherwise the kernel would kill a larger,
+   * busy executor.
+   */
   spareTooMuch(): PoolEntry | undefined {
     if (this.#budget?.isTight !== true || this.#settings.memory?.keepsSpares === true) return undefined;
     if (!this.#waiters.requests.some(isThrottled)) return undefined;

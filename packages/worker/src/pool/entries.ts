@@ -1,3 +1,6 @@
+// The state of an executor as the pool's rules see it (`Entry`), and pure queries over such entries: which are idle,
+// will be free, count towards the maximum, or can end.
+
 import type { Verdict } from '../wire/messages.ts';
 import type { PoolRequest } from './requests.ts';
 
@@ -52,7 +55,7 @@ export interface Entry {
   suspended: number;
   /** Its users are idle, and give it back on request. */
   readonly offered: boolean;
-  /** They were asked to. Default: no. */
+  /** Its users were asked to give it back. Default: no. */
   readonly returning?: boolean;
   /** See `ActorRequest`. Undefined: its latest request was not for an actor. */
   readonly willOffer?: (() => boolean) | undefined;
@@ -68,8 +71,9 @@ export interface Limits {
 }
 
 /**
- * Number of executors that may start beyond the maximum. Calls get one while actors that cannot be stopped have all others, or leave them to shared jobs, which
- * may never end either. A built-in actor, whose executor will not count anyway, gets one to start in, unless another will be free.
+ * Number of executors that may start beyond the maximum. Calls get one if all others are held by actors that cannot be
+ * stopped, or by such actors and shared jobs, which may never end either. A built-in actor, whose executor will not
+ * count anyway, gets one to start in, unless another will be free.
  */
 export function extraCapacity(entries: Iterable<Entry>, waiting: readonly PoolRequest[], limits: Limits): number {
   const all = [...entries];

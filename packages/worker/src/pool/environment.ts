@@ -1,3 +1,6 @@
+// Builds the environment of executors from the node's: removes secrets and debugger ports, and makes the paths of
+// preloaded modules absolute.
+
 import { resolve, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { looksLikeRoleKey, secretsIn } from '@muster/rexi';
@@ -32,7 +35,7 @@ export function preloadsPackage(options: readonly string[]): boolean {
 
 /**
  * Makes paths in options of Node absolute. They are relative to the node's directory, and programs that jobs start with the same options
- * run in another one. `spell` writes a path as its place needs it.
+ * run in another one. `spell` formats a path, for example with quotes.
  */
 export function withAbsolutePaths(
   options: readonly string[],
@@ -52,13 +55,13 @@ function quoted(path: string): string {
   return /[ "]/.test(path) ? `"${path.replaceAll(/["\\]/g, '\\$&')}"` : path;
 }
 
-/** Node loads what `NODE_OPTIONS` requires before anything else. */
+/** Makes `path` the first preloaded module. Node loads what `NODE_OPTIONS` requires before anything else. */
 export function withFirstPreload(env: NodeJS.ProcessEnv, path: string | undefined): NodeJS.ProcessEnv {
   if (path === undefined) return env;
   return { ...env, NODE_OPTIONS: `--require ${JSON.stringify(path)} ${env['NODE_OPTIONS'] ?? ''}` };
 }
 
-/** Windows ignores case, and spells `Path` so. */
+/** Windows ignores the case of names, and spells `PATH` as `Path`. */
 function isSameVariable(one: string, other: string): boolean {
   return one === other || (sep !== '/' && one.toUpperCase() === other.toUpperCase());
 }

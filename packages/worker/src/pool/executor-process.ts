@@ -62,13 +62,23 @@ const maxOutputMs = 200;
  */
 const maxExitMs = 3_000;
 
-/** An executor is killed if so many checks, this many ms apart, find it in one timer of an ended job. One may be early, if the agent stalls. */
+/**
+ * An executor is killed if `count` checks, `ms` apart, find it in the same timer of an ended job. One check may be
+ * early, if the agent stalls.
+ */
 const strayChecks = { count: 3, ms: 1_000 };
 
 /** The exit code of a Node that aborts on Windows, which has no signal for that. */
 const aborted = 134;
 
-/** The agent's handle on one executor process. It sends tasks over the socket, dispatches their events, and kills the process. */
+/**
+ * The agent's handle on one executor process. It sends tasks over the socket, dispatches their events, and kills the
+ * process.
+ *
+ * `#watch` follows the process until nothing of it is left, and then reports its tasks as lost. `#handle` passes
+ * messages about a task to that task's `ExecutorEvents`, and those about the process to the pool's `ExecutorListener`.
+ * `retire` asks the process to exit; `kill` ends its whole process tree.
+ */
 export class ExecutorProcess implements PooledExecutor {
   readonly id: number;
   readonly exclusiveRefs: ExclusiveRefs = new ExclusiveRefs();
@@ -223,7 +233,10 @@ export class ExecutorProcess implements PooledExecutor {
     this.#send({ type: 'drained', task });
   }
 
-  /** Idle actors do not count beside others. While actors are evicted, some are always ending, and new ones would start ever more processes. */
+  /**
+   * Number of aborted tasks. Evicted idle actors do not count while other tasks run: during evictions some actors are
+   * always ending, and new ones would start ever more processes.
+   */
   get aborted(): number {
     if (this.#aborted.size === 0 || this.leaving) return this.#aborted.size;
     return [...this.#aborted.values()].filter((reason) => reason !== 'idle').length;

@@ -1,3 +1,5 @@
+// Starts and ends the pool's executor processes, and loads new versions of the jobs module.
+
 import { messageOf } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { changedMeanwhile, copiesFail } from '../imprint/imprint.ts';
@@ -47,7 +49,10 @@ const slowLoadMs = 5_000;
 /** Delay before starting a spare executor, in ms. By then, executors that were just killed have ended. */
 const spareDelayMs = 25;
 
-/** The same for the first spares. A service that has waited for the node connects and calls now, and needs the processors. */
+/**
+ * The delay for the first spares. A service that has waited for the node connects and calls now, and needs the
+ * processors.
+ */
 const firstSpareDelayMs = 250;
 
 /**
@@ -246,7 +251,9 @@ export class ExecutorSpawner<E extends PooledExecutor> {
     else this.#failed(error, entry);
   }
 
-  /** The module is not to blame: a node in a service stands still while that is blocked. */
+  /**
+   * Retries the load. The module is not at fault: a node inside a service stands still while the service is blocked.
+   */
   #loadAgain(error: Error): void {
     this.#restarts.failed(error, this.#options.clock.now());
     const entry = this.#start(this.#options.demand.defaultSpawnKey, true);
@@ -317,7 +324,10 @@ export class ExecutorSpawner<E extends PooledExecutor> {
   }
 }
 
-/** The node's owner must notice that new executors run other code from now on, so that warning has a code. */
+/**
+ * The log fields of a pool warning. The warning that new executors run changed code gets a code, so that the node's
+ * owner notices it.
+ */
 export function factsOfWarning(line: string): { readonly code?: string } {
   return line.includes(copiesFail) ? { code: 'MUSTER_COPIES' } : {};
 }

@@ -1,4 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell manages the memory of its process */
+// Returns freed memory of the agent's process to the system, so that executors in a small container can use it.
+
 import { orUndefined } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { getHeapStatistics } from 'node:v8';
@@ -7,23 +9,24 @@ import { resources } from './resources.ts';
 /** Time between two polls in ms. */
 const pollMs = { large: 100, small: 500 };
 
-/** To collect a larger heap would stop the process for too long. */
+/** Collecting a larger heap would pause the process for too long. */
 const maxHeapBytes = 256 * 2 ** 20;
 
 /**
- * V8 collects dead buffers late, such as the bodies of requests, and glibc then keeps their memory, which executors may need. So while this
- * process has over half of the container, it collects whenever its buffers have grown by much, and returns what was freed. The returned function stops that.
+ * Starts polling, and returns a function that stops it. V8 collects dead buffers late, such as the bodies of requests,
+ * and glibc then keeps their memory. So while this process uses over half of the container's memory, it collects
+ * garbage whenever its buffers have grown much, and returns what was freed.
  */
 export function returnFreedMemory(clock: Clock, addon: string): () => void {
   let limit: number | undefined;
   let free: ((collects: boolean) => void) | undefined;
-  /** The lowest sizes since the last time, in bytes. */
+  /** The lowest sizes since memory was last returned, in bytes. */
   const lowest = { buffers: 0, rss: 0 };
   let hasCollected = false;
   const poll = (): void => {
     limit ??= resources().memory;
     const began = clock.now();
-    // That needs a descriptor, which the process may lack.
+    // Reading the RSS needs a file descriptor, which the process may lack.
     const rss = orUndefined(() => process.memoryUsage.rss()) ?? lowest.rss;
     const { external_memory: buffers, used_heap_size: heap } = getHeapStatistics();
     lowest.buffers = Math.min(lowest.buffers, buffers);
@@ -38,14 +41,14 @@ export function returnFreedMemory(clock: Clock, addon: string): () => void {
       if (collects) lowest.buffers = buffers;
     }
     hasCollected = collects;
-    // It takes at most a quarter of the time.
+    // Polling takes at most a quarter of the time.
     timer = clock.after(Math.max(isLarge ? pollMs.large : pollMs.small, 3 * (clock.now() - began)), poll);
   };
   let timer = clock.after(pollMs.small, poll);
   return () => timer.cancel();
 }
 
-/** Where no addon may be loaded, the result does nothing. */
+/** Loads the addon's `freeMemory`. If the addon cannot be loaded, returns a function that does nothing. */
 function loadFree(addon: string): (collects: boolean) => void {
   const exports = { freeMemory: (_collects: boolean): void => undefined };
   orUndefined(() => process.dlopen({ exports }, addon));

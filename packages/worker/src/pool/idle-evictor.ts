@@ -6,7 +6,7 @@ import { unneeded } from './entries.ts';
 /** How long an unneeded executor stays, in ms, because it may be needed again. */
 const idleTime = 5_000;
 
-/** The same while timers or requests of its jobs are still to end. */
+/** Replaces `idleTime` while timers or requests of the executor's jobs are unfinished. */
 const unfinishedTime = 60_000;
 
 /** How often memory is measured while executors stay only for their values of `ctx.local`, in ms. */
@@ -40,8 +40,9 @@ export class IdleEvictor {
   }
 
   /**
-   * The executor is about to become a spare. If there were none too many beside it, those were needed until now. Otherwise a pool whose
-   * jobs come every second would end its spares between two of them, and start new ones for the next.
+   * The executor is about to become a spare. If the other spares were not surplus until now, their idle time restarts.
+   * Otherwise a pool whose jobs come every second would end its spares between two jobs, and start new ones for the
+   * next.
    */
   returning({ spawnKey }: PoolEntry): void {
     const { clock, entries, spares } = this.#options;

@@ -1,4 +1,7 @@
 /* oxlint-disable no-restricted-imports -- the shell of the executor processes */
+// Claims a data directory for a starting node: locks it with a scratch directory, and kills the processes that earlier
+// incarnations have left. Also finds the running node that owns a directory.
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';

@@ -1,3 +1,5 @@
+// Estimates the processor need of one running exclusive job, for `CpuAdmission`.
+
 import type { ProcessorTimes } from '../reaper/processes.ts';
 import type { ReuseReport } from '../wire/messages.ts';
 import type { JobStats } from './job-stats.ts';
@@ -7,15 +9,16 @@ import type { Waiter } from './waiters.ts';
 
 const { pollMs, sampleMs, firstSamples } = tuning;
 
-/** Where the system does not say what runs, a job is judged by its processor time in so many ms. */
+/** Where the system does not report what is runnable, a job is judged by its processor time over this many ms. */
 const coarseMs = 100;
 
 /** About how long the start of an executor takes on a busy node, in ms. */
 const startMs = 250;
 
 /**
- * A job is long after so much processor time, unless its name always takes longer. On a busy machine it may get none, so real time counts
- * too: `latest` in any case, and `stalled` beside a long job during which no other one has ended, since they may spin for each other.
+ * A job is long after `computed` ms of processor time, unless jobs of its name always take longer. On a busy machine it
+ * may get none, so real time counts too: `latest` in any case, and `stalled` beside a long job during which no other
+ * job has ended, since they may spin for each other.
  */
 const longMs = { computed: 400, latest: 5_000, stalled: 100 };
 
@@ -26,7 +29,7 @@ const overdueMs = 1_000;
 export interface Peers {
   /** Whether one is `stalled`. */
   readonly isStalled: boolean;
-  /** Whether only few are long, so that one which is far longer than usual is an exception. */
+  /** Whether only few are long, so that a job which takes far longer than usual is an exception. */
   readonly areFewLong: boolean;
 }
 
@@ -73,7 +76,7 @@ export class JobCpuUsage {
     this.#before = entry.executor?.times?.();
   }
 
-  /** Number of processors. */
+  /** How many processors the job needs now, from 0 to 1. */
   get need(): number {
     if (this.isLong || this.entry.suspended > 0 || this.isAsleep) return 0;
     return this.#seen?.sleeps === 0 ? 1 : this.stats.share;

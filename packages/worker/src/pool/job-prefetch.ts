@@ -83,7 +83,9 @@ export class JobPrefetch {
     }
   }
 
-  /** The job of this executor is over, and none was sent behind it. Returns the one that may have it at once. */
+  /**
+   * The job of this executor has ended, and none was prefetched. Returns the waiter that may have the executor at once.
+   */
   successor(entry: PoolEntry): Waiter | undefined {
     const flow = this.#leaders.get(entry)?.flow;
     if (flow === undefined) return undefined;
@@ -145,7 +147,10 @@ export class JobPrefetch {
     return stats !== undefined && !stats.isSampling && this.#options.waiters.flows.size === 1;
   }
 
-  /** How many may wait in an executor with this one. Of steady jobs, one for each executor stays in the pool, since a recall costs more than it saves. */
+  /**
+   * How many jobs may wait in an executor, including this one. Of steady jobs, one per executor stays in the pool,
+   * since a recall costs more than it saves.
+   */
   #depthFor(waiter: Waiter, queued: number): number {
     if (waiter.pace === 'short') return Infinity;
     return queued > this.#leaders.size && this.#isUnchanged(waiter) ? (waiter.stats?.depth ?? 0) : 0;

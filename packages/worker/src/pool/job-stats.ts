@@ -8,7 +8,7 @@ const points = { min: -8, first: 12, max: 24, slow: 2, stuck: 12 };
 /** The weight of the latest value in an average. */
 const weight = 0.25;
 
-/** No job is free: the agent and the service work for it too. */
+/** The lowest share of a processor. No job is free: the agent and the service work for it too. */
 const minShare = 0.01;
 
 /** `untried`: it may be short, but has yet to show that. */
@@ -61,7 +61,7 @@ export class JobStats {
     return this.ends === 0 ? 0 : Math.min(...this.#latestMs);
   }
 
-  /** `hasWaited`: more processes would have used its time, so all of it counts. */
+  /** Records a run's duration. `hasWaited`: more processes could have used its time, so all of that time counts. */
   ran(ms: number, hasWaited: boolean, transferMs: number = 0): void {
     this.#latestMs[this.ends % 64] = ms;
     this.ends += 1;
@@ -71,7 +71,10 @@ export class JobStats {
     else this.#earn(ms <= quickMs ? 1 : -points.slow);
   }
 
-  /** A run of `ms` has computed for a part of that time, and waited for a processor for another. Quick ones gain nothing from more processes. */
+  /**
+   * Records a sample: a run of `ms` computed for `computedMs`, and waited `waitedMs` for a processor. The rest counts
+   * as sleep, except in quick runs, which gain nothing from more processes.
+   */
   measured(ms: number, computedMs: number, waitedMs: number): void {
     const sleptMs = ms <= quickMs ? 0 : Math.max(0, ms - computedMs - waitedMs);
     // Time that the host of a virtual machine takes away looks like sleep. So a name that computes must sleep twice within a few samples.

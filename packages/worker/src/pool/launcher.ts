@@ -1,3 +1,5 @@
+// Starts the processes of a pool's executors for `ExecutorSpawner`, and cleans up after them.
+
 import { mkdir, rmdir } from 'node:fs/promises';
 import { getPriority } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -47,15 +49,15 @@ export interface LaunchOptions extends ReuseOptions {
   /** The lease in ms. If an agent is silent for this time, the reaper ends its executors. Default: 5,000. */
   readonly lease?: number;
   /**
-   * Called while the agent waits for the first executor to load the jobs. A service has little left to load, so it waits for its reaper:
-   * with two processors, three starts at once would delay the executor's.
+   * Called while the agent waits for the first executor to load the jobs. Inside a service, which has little left to
+   * load, the call waits for the reaper: with two processors, three starts at once would delay the executor.
    */
   readonly meanwhile?: () => void;
   /** The output of jobs goes to standard error, because standard output is for machines. @internal */
   readonly keepsStdout?: boolean;
   /** The value of `ctx.dataDir`. Default: `dataDir`. @internal */
   readonly filesDir?: string | undefined;
-  /** The error when a job asks for that. @internal */
+  /** The error when a job reads `ctx.dataDir`. @internal */
   readonly filesRefusal?: string | undefined;
   /** The node runs inside a service. Its `dataDir` is then temporary, and is removed when the service ends. @internal */
   readonly service?: ServiceOptions;
@@ -79,7 +81,10 @@ export interface ServiceOptions {
   readonly suspension?: ActorSuspension | undefined;
 }
 
-/** Executors of plain actors stand still while the copy's lease has lapsed. Usually no other copy takes over, and a kill would lose their state. @internal */
+/**
+ * Suspends the executors of plain actors while the copy's lease has lapsed. Usually no other copy takes over, and a
+ * kill would lose their state. @internal
+ */
 export interface ActorSuspension {
   readonly concerns: (task: RunMessage) => boolean;
   /** The listener learns for how many more ms the lease holds. */
@@ -92,7 +97,10 @@ interface Tools {
   readonly warn: (line: string) => void;
 }
 
-/** The compile cache is emptied after so many starts. Node keeps an entry for each URL, and each release or executor may import others. */
+/**
+ * The compile cache is emptied after this many starts. Node keeps an entry for each URL, and each release or executor
+ * may import others.
+ */
 const startsPerCache = 64;
 
 /** Bounds the length of a warning and the number of their keys, since user code can write to an executor's socket. */
@@ -149,7 +157,10 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     service?.suspension?.onRenewal((ms) => this.#reaper().renewed(ms));
   }
 
-  /** It starts behind the first executor, which takes longer and gets no jobs module before the reaper watches it. */
+  /**
+   * Starts the reaper on first use. That is after the first executor, which takes longer, and which gets no jobs module
+   * before the reaper watches it.
+   */
   #reaper(): Reaper {
     return (this.#startedReaper ??= startReaper(this.#reaperOptions));
   }
@@ -171,7 +182,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const { directory = startDefaults.directory } = this.#options;
     const id = (this.#ids += 1);
     const compiled = join(this.#incarnation.scratch, 'compiled');
-    // If this fails, the next time has more to remove.
+    // If this fails, the next removal gets the rest.
     if (id % startsPerCache === 0) await this.#remove(compiled).catch(() => undefined);
     const cwd = this.#dir(id);
     await this.#serially(() => mkdir(cwd, { recursive: true }));
@@ -188,7 +199,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       workIn: directory,
       stdout: keepsStdout === true ? 2 : 1,
       addon: this.#addon,
-      // The node waits for the first executor, which would only lose time by filling it.
+      // The node waits for the first executor, which would only lose time by filling the compile cache.
       compiled: id === 1 ? undefined : compiled,
       env: { names, secrets },
       execArgv: [...young, ...execArgv],
@@ -288,8 +299,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   }
 
   /**
-   * A disk that stalls holds each thread that changes it. So this is neither the main thread, which keeps the leases, nor more than
-   * one of Node's four others, which new connections and the log need.
+   * Runs changes of the disk one at a time. A stalled disk blocks each thread that writes to it. So this uses only one
+   * of Node's four worker threads, which new connections and the log need, and never the main thread, which keeps the
+   * leases.
    */
   #serially<T>(change: () => Promise<T>): Promise<T> {
     const done = this.#lastOnDisk.then(change);

@@ -14,7 +14,10 @@ export interface Memory {
   of(entry: PoolEntry): number | undefined;
 }
 
-/** The pool fills this part of the limit, since jobs need memory while they run. Up to `full`, it serves those that cannot wait for long. */
+/**
+ * The parts of the limit that the pool may fill. `normal` leaves space for running jobs to grow; `full` is for requests
+ * that cannot wait for long.
+ */
 const marks = { normal: 0.75, full: 0.9 };
 
 /** A job's size decays by this factor with the next measurement, which may fall between its peaks. */
@@ -42,7 +45,7 @@ export class MemoryBudget {
   readonly #sizes: Map<string, number> = new Map();
   /** The size of each executor, and the job under which it last grew. Memory that a process has taken mostly stays. */
   readonly #seen: WeakMap<PoolEntry, { readonly size: number; readonly job: string }> = new WeakMap();
-  /** The size of one that has only loaded the jobs. */
+  /** The size of an executor that has only loaded the jobs. */
   #smallest = 2 ** 20;
   #reading: Reading | undefined;
 
@@ -72,7 +75,7 @@ export class MemoryBudget {
     return reading !== undefined && reading.used + reading.growth + reading.largest > marks.full * this.#memory.limit;
   }
 
-  /** Whether this job may run in this spare, which may have to grow for it. That is not measured anew. */
+  /** Whether this job may run in this spare, which may have to grow for it. Uses the last measurement. */
   allows(name: string, entry: PoolEntry, isUrgent: () => boolean): boolean {
     const reading = this.#reading;
     const lacking = (this.#sizes.get(name) ?? 0) - (this.#seen.get(entry)?.size ?? this.#smallest);

@@ -1,4 +1,7 @@
 /* oxlint-disable no-restricted-globals -- executors inherit the flags of this process */
+// Selects the Node flags that executors inherit from the agent's process: those that load code, add an API or raise a
+// limit.
+
 import { spawnSync } from 'node:child_process';
 
 /** Flags that make Node load a module first. */
@@ -68,7 +71,10 @@ export function inheritedFlags(variables: NodeJS.ProcessEnv = process.env): stri
   return [...loading, ...permissiveFlags(others, () => defaultHeap(variables), halfOfContainer)];
 }
 
-/** In MiB. It depends on the version of Node and on the container, so only another process can tell. */
+/**
+ * V8's default heap limit in MiB. It depends on the version of Node and the container, so only another process can
+ * tell.
+ */
 function defaultHeap(variables: NodeJS.ProcessEnv): number {
   const sizes = wordsOf(variables['NODE_OPTIONS']).filter((word) => word.includes('size='));
   const env = { ...variables, NODE_OPTIONS: sizes.join(' ') };

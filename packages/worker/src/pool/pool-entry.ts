@@ -1,3 +1,6 @@
+// The pool's record of an executor (`PoolEntry`), and the interfaces through which the pool starts executors, controls
+// them and hears their events.
+
 import type { Executor, Isolation, JobEntry, SpawnLimits, ExecutorProcess } from '../contract/executor.ts';
 import type { ProcessorTimes } from '../reaper/processes.ts';
 import type { Entry } from './entries.ts';
@@ -39,7 +42,7 @@ export interface ExecutorListener {
   /** `unkept`: why the module's files could not be copied, if that was requested. */
   loaded(jobs: readonly JobEntry[], unkept?: string): void;
   broken(message: string, stack: string): void;
-  /** `next`: the prefetched job that begins with this report. */
+  /** The executor reports whether it can be reused. `next`: the prefetched job that begins with this report. */
   fit(verdict: Verdict, why: string, next?: Waiter): void;
   /** How long its job took. This comes before `fit`. */
   timed(fit: ReuseReport): void;
@@ -49,7 +52,7 @@ export interface ExecutorListener {
   returned(waiters: readonly Waiter[]): void;
   /** These jobs were prefetched. The executor is gone, and its output does not tell whether they have run. */
   lost(waiters: readonly Waiter[], cause: string): void;
-  /** Stores, logs and streams of its jobs have counted something. Code of users may have sent this. */
+  /** Reports the growth of the metrics of its jobs' stores, logs and streams. User code may have forged this. */
   counted?(growth: string): void;
   /** The executor accepts no more tasks, because it was killed or died. Called once. */
   ending(cause: string, killed: boolean): void;
@@ -86,7 +89,7 @@ export class PoolEntry implements Entry {
   acceptsJobs = true;
   isReplaced = false;
   isBuiltin = false;
-  /** It is to be replaced as soon as fewer others are. */
+  /** It will be replaced as soon as fewer other executors are being replaced. */
   awaitsReplacement = false;
   hasRunJobs = false;
   /** It has leaked work, so it gets a short exit timeout. */
@@ -102,7 +105,7 @@ export class PoolEntry implements Entry {
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;
-  /** The reason that came with it. */
+  /** The reason for `verdict`. */
   why = '';
   /** Callbacks for when nothing of its last job is left. */
   awaited: (() => void)[] | undefined;
@@ -113,7 +116,7 @@ export class PoolEntry implements Entry {
   /** Callbacks of idle users, which give the executor back on request. */
   readonly offers: Set<() => void> = new Set();
   willOffer: Entry['willOffer'];
-  /** These callbacks were called. */
+  /** The callbacks in `offers` were called. */
   returning = false;
   executor: PooledExecutor | undefined;
   /** When its process was started. Only valid while it has one. */
@@ -156,7 +159,7 @@ export function isUsedSpare({ state, hasRunJobs }: PoolEntry): boolean {
   return hasRunJobs && (state.is === 'spare' || state.is === 'settling');
 }
 
-/** The process of a slot. Undefined: it does not exist yet. */
+/** The entry's process, as reports show it. Undefined: it does not exist yet. */
 export function processOf(entry: PoolEntry): ExecutorProcess | undefined {
   const { executor, since } = entry;
   return (

@@ -1,3 +1,5 @@
+// The options of the pool, and the functions that turn them into settings with defaults.
+
 import type { Registry } from '@muster/metrics';
 import type { Clock } from '@muster/rexi';
 import { startDefaults } from '@muster/rexi';
@@ -21,7 +23,10 @@ export interface PoolOptions extends LaunchOptions {
   readonly spares?: number;
   /** The nodes with which this one shares its machine. @internal */
   readonly localNodes?: LocalNodes | undefined;
-  /** Unless `limits.executors` is given, so many functions run at once for each processor, however little they compute. @internal */
+  /**
+   * Unless `limits.executors` is given, this many functions run at once for each processor, however little they
+   * compute. @internal
+   */
   readonly maxWaitingPerProcessor?: number | undefined;
   /** The default spawn limits of executors. Default: no limits. */
   readonly spawnLimits?: SpawnLimits;
@@ -40,7 +45,7 @@ export interface PoolSettings extends Pick<ReuseOptions, 'leftovers'> {
   readonly node: string;
   readonly limits: Limits;
   readonly spares: number;
-  /** So many executors compute, and keep the normal priority. */
+  /** The number of computing executors that keep the normal priority. */
   readonly processors: number;
   /** Executors that start at the same time. Default: what the machine allows. */
   readonly starts?: number;

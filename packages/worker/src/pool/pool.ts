@@ -1,3 +1,12 @@
+// The pool of a node's executors. A request passes through these steps:
+//
+//   acquire, request   ask `decide`, and take an executor, wait in `Waiters` or are refused
+//   #serve             gives free executors to waiting requests
+//   release            an exclusive executor settles: it becomes a spare if its job left nothing behind, or ends
+//
+// `CpuAdmission` and `Demand` bound the pool's growth, `JobPrefetch` queues short jobs inside busy executors,
+// `Suspensions` handles jobs that wait for children, and `IdleEvictor` ends surplus executors.
+
 import { onAbort } from '@muster/base';
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
@@ -40,7 +49,7 @@ import type { Verdict } from '../wire/messages.ts';
 /** How long an executor may take after its job until it is idle, in ms. Then it is replaced. */
 const settleTimeoutMs = 1_000;
 
-/** A stream without a shard may be a feed, which never ends. Other streams wait for its executor for so many ms. */
+/** A stream without a shard may be a feed, which never ends. Other streams wait for its executor for this many ms. */
 const feedMs = 3_000;
 
 /** For a request that does not wait. */
@@ -180,7 +189,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   acquire(wanted: ExecutorRequest, getSignal?: () => AbortSignal): Executor | Promise<Executor> {
-    const request = this.#complete(wanted);
+    const request = this.#toPoolRequest(wanted);
     if (!this.#admits(request)) return Promise.reject(this.#spawner.unavailable('The node is closing.'));
     const measured = request.kind === 'generator' ? this.#waiterFor(request, noReceiver) : undefined;
     const decision = this.#decide(request, 'arrival', measured);
@@ -231,7 +240,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   }
 
   /** Adds the facts that only the pool knows. */
-  #complete(request: ExecutorRequest): PoolRequest {
+  #toPoolRequest(request: ExecutorRequest): PoolRequest {
     const spawnLimits = 'spawnLimits' in request ? request.spawnLimits : undefined;
     const spawnKey = spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(spawnLimits);
     if (request.kind === 'shared') {
@@ -462,7 +471,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     else if (kind === 'generator') {
       if (request.isFinite) entry.warmFor = request.name;
       if (request.isRead) entry.state = { is: 'exclusive', parks: true, isRead: true };
-      else this.#awaitEnd(entry);
+      else this.#markAsNewStream(entry);
     } else if (state.is === 'shared') state.tasks += 1;
     else entry.state = { is: 'shared', incarnation, tasks: 1, retired: false };
     if (kind === 'builtin') this.#builtins.add(entry);
@@ -470,7 +479,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return executor;
   }
 
-  #awaitEnd(entry: PoolEntry): void {
+  #markAsNewStream(entry: PoolEntry): void {
     const state = (entry.state = { is: 'exclusive', parks: true, isNew: true });
     this.#settings.clock.after(feedMs, () => {
       if (entry.state !== state) return;
@@ -560,7 +569,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#mayExceed &&=
       freeCapacityOf(this.#entries, limits) + extraCapacity(this.#entries, this.#waiters.requests, limits) < 0;
     if (!this.#mayExceed) return;
-    // The newest, since the others have loaded more.
+    // Ends the newest one, since the others have loaded more.
     const unused = [...this.#entries].findLast((entry) => entry.state.is === 'spare' || isIdle(entry));
     if (unused !== undefined) this.#evict(unused);
   }
@@ -604,9 +613,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#makeSpare(entry);
   }
 
-  /** Executors could not load the parts of Muster that they have not used yet. New ones start from the kept files. */
+  /**
+   * Another build of Muster was installed, so running executors can no longer load its unused parts. Replaces them with
+   * executors that start from the kept files.
+   */
   #leaveInstalledBuild(): void {
-    // Those of queues and runs never end, so they would leave no capacity to replace the others.
+    // The executors of built-in actors stay: they never end, so they would leave no capacity to replace the others.
     const old = [...this.#entries].filter(({ isBuiltin }) => !isBuiltin);
     this.#stopReusing(old);
     for (const entry of old) if (entry.state.is === 'shared') this.#replace(entry);
@@ -641,7 +653,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#replacements.add(why);
   }
 
-  /** Its other jobs may run for hours, and new ones must not be refused for that long. So there may be twice as many executors. */
+  /**
+   * Stops counting a spoiled shared executor, since its other jobs may run for hours, and new jobs must not be refused
+   * for that long. So there may be twice as many executors.
+   */
   #replace(entry: PoolEntry): void {
     const replaced = [...this.#entries].filter(({ isReplaced }) => isReplaced).length;
     entry.awaitsReplacement = !entry.isReplaced && replaced >= this.#settings.limits.executors;
@@ -669,7 +684,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (!isWatched) this.#watchSettling(entry, settleTimeoutMs);
   }
 
-  /** One timer serves all jobs of a second. */
+  /** Ends an executor that does not settle in time. One timer serves all of its jobs within a second. */
   #watchSettling(entry: PoolEntry, ms: number): void {
     const { clock } = this.#settings;
     clock.after(ms, () => {

@@ -1,10 +1,12 @@
+// Keeps a service's preloaded modules from listening on the service's own ports when they run again in executors.
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * The service's preloads run in its executors too. One that listens, as an exporter of metrics does, would find its port taken and crash
- * them all. So servers that no job owns get a free port of loopback. Threads run the preloads again, and programs that jobs start must not
- * run this.
+ * The source of a module that executors preload first. A preload of the service that listens, as an exporter of metrics
+ * does, would find its port taken and crash every executor. So servers that no job owns get a free loopback port.
+ * Threads run the preloads again; programs that jobs start must not run this module.
  */
 const program = String.raw`
 const { subscribe, unsubscribe } = require('node:diagnostics_channel');

@@ -5,7 +5,10 @@ import type { PoolEntry } from './pool-entry.ts';
 /** Time between polls in ms. They are rare while no job begins or computes, and where each of them starts a program. */
 const pollMs = { often: 100, rarely: 1_000 };
 
-/** Where the system does not say whether a process is runnable, it computes if it uses so much processor time between polls. */
+/**
+ * Where the system does not say whether a process is runnable, it computes if it uses this much processor time between
+ * polls.
+ */
 const computingSeconds = 0.03;
 
 /**

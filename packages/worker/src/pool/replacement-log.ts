@@ -1,4 +1,6 @@
-/** User code can write to an executor's socket, and so invent reasons. */
+// Logs why executors are replaced, with advice on how to fix the job.
+
+/** The maximum number of remembered reasons. User code can write to an executor's socket, and so invent them. */
 const maxKeys = 1_000;
 
 /** How a reason begins if jobs have left or changed something. */

@@ -1,3 +1,5 @@
+// The pool's form of a request for an executor, and predicates over its kinds.
+
 import type {
   ActorRequest,
   BuiltinRequest,

@@ -1,3 +1,5 @@
+// Finds how many processors, how much memory and how many processes a node may use, within the limits of its cgroups.
+
 import { existsSync, readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { orUndefined } from '@muster/base';

@@ -7,7 +7,7 @@ const maxDelayMs = 10_000;
 /** After this number of consecutive failures, waiting jobs are refused. */
 const maxFailures = 3;
 
-/** Tracks failed starts of executors. */
+/** Counts failed starts of executors, and computes the backoff before the next start. */
 export class Restarts {
   #failures = 0;
   #until = -Infinity;

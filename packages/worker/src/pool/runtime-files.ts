@@ -62,7 +62,7 @@ export class RuntimeFiles {
     const now = this.#clock.now();
     if (this.#wasReplaced || this.#kept === undefined || now - this.#polledAt < pollMs) return false;
     this.#polledAt = now;
-    // While the file is away or half written, the same build may come back, and executors that have loaded their packages can go on.
+    // While the file is missing or half written, the same build may come back, and running executors can continue.
     this.#wasReplaced = !this.#beginning.startsWith(installedBeginning());
     return this.#wasReplaced;
   }

@@ -1,3 +1,5 @@
+// Creates the connected socket pairs over which the agent talks to its executors.
+
 import { readSync } from 'node:fs';
 import { createServer, Socket } from 'node:net';
 import { readMemory } from '@muster/base';
@@ -16,7 +18,10 @@ export interface SocketPair {
   readonly drain: () => boolean;
 }
 
-/** Node destroys a socket when a write fails, with all that is unread. But the last messages of an executor say which jobs have begun. */
+/**
+ * A socket that reads its remaining bytes before it is destroyed. Node would drop them when a write fails, but the last
+ * messages of an executor say which jobs have begun.
+ */
 class DrainingSocket extends Socket {
   receive: (bytes: Buffer) => void = () => undefined;
   #wasDrained = false;
@@ -64,7 +69,9 @@ export class SocketPairs {
   /** For all sockets, since each chunk is handled before the next one is read. */
   readonly #memory: Buffer = readMemory(262_144);
   readonly #listening: Promise<HeldName>;
-  /** By the token with which each one begins, because any process of this machine could connect. */
+  /**
+   * The expected connections, by the token that each sends first, because any process of this machine could connect.
+   */
   readonly #expected: Map<string, (far: Socket) => void> = new Map();
 
   constructor() {

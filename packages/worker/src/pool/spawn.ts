@@ -1,3 +1,5 @@
+// Spawns one executor process, with its command line, environment, limits and sockets.
+
 import type { ChildProcess } from 'node:child_process';
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -106,13 +108,13 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     stdio: ['ignore', wanted.stdout, 2, pair?.far ?? 'overlapped', 'pipe', 'pipe'],
     ...processes.leading,
   });
-  pair?.far.destroy(); // It has its own.
+  pair?.far.destroy(); // The child has its own copy.
   return new Promise((resolve, reject) => {
     child.on('error', reject);
     const { pid } = child;
     if (pid === undefined) return;
     const watchdogPipe = child.stdio[4] as Socket;
-    // The types know of five.
+    // The types declare only five descriptors.
     const requestSocket = (child.stdio as unknown as Socket[])[5] as Socket;
     const socket = pair?.near ?? (child.stdio[3] as Socket);
     const receive: Spawned['receive'] = (take) =>
@@ -131,7 +133,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
   });
 }
 
-/** It must come after the other options, since the last one wins. */
+/** The flag for the heap limit. It must come after the other options, since the last one wins. */
 function heapLimit({ heap }: SpawnLimits): string[] {
   return heap === undefined ? [] : [`--max-old-space-size=${Math.ceil(heap / 2 ** 20)}`];
 }
@@ -155,7 +157,7 @@ function hasShell(): boolean {
 function commandOf(args: readonly string[], { files }: SpawnLimits): [string, ...string[]] {
   const node: [string, ...string[]] = [process.execPath, ...args];
   if (files === undefined || !hasShell()) return node;
-  // A limit below it would be an error where there is one already.
+  // Errors are ignored: `ulimit` fails if a lower limit is already set.
   return [shell, '-c', 'ulimit -n "$0" 2>/dev/null; exec "$@"', String(files + spareDescriptors), ...node];
 }
 
@@ -173,7 +175,7 @@ function ignoreData(pipe: Socket): void {
     .resume();
 }
 
-/** Undefined: it has been removed. */
+/** The working directory. Undefined: it has been removed. */
 export function currentDirectory(): string | undefined {
   try {
     return process.cwd();

@@ -19,7 +19,7 @@ export class StarvationGuard {
     return this.#clock.now() < this.#until && this.#calls.some(({ isWaiting }) => isWaiting);
   }
 
-  /** An actor has gone before these. */
+  /** An actor has overtaken these waiters. */
   passed(waiters: Iterable<Waiter>): void {
     this.#calls = [...waiters].filter(({ request }) => !isForActor(request));
     this.#until = Infinity;

@@ -1,3 +1,5 @@
+// The queue of requests that wait for an executor of the pool.
+
 import { FairJobQueue } from './fair-job-queue.ts';
 import type { PendingJob, Executor, Ticket } from '../contract/executor.ts';
 import type { JobStats, Pace } from './job-stats.ts';
@@ -18,7 +20,10 @@ export class Waiter implements Ticket {
   readonly receiver: PendingJob | Pick<PendingJob, 'granted' | 'refused'>;
   /** Undefined: it has come through `acquire`. */
   readonly job: PendingJob | undefined;
-  /** Requests with the same text here wait for each other, see `CpuAdmission`. Empty: it waits for no job. */
+  /**
+   * The key of its flow: requests with the same key wait for each other, see `CpuAdmission`. Empty: it waits for no
+   * job.
+   */
   flow = '';
   pace: Pace = 'long';
   /** The statistics of a long job that may be prefetched. */

@@ -65,7 +65,7 @@ export function groupOf(pid: number | 'self', controller?: string): string | und
   }
 }
 
-/** Finds the same in what the kernel says of mounts and groups; undefined where there is no such hierarchy. */
+/** Like `groupOf`, from the texts of `mountinfo` and `cgroup` in /proc. Undefined: there is no such hierarchy. */
 export function ownGroup(mounts: string, groups: string, controller?: string): string | undefined {
   const [group, mounted] =
     controller === undefined

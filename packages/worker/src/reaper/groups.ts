@@ -38,7 +38,7 @@ export class Groups {
     return new Groups(parents, basename(scratch).replace(/^executors/, 'muster'));
   }
 
-  /** Node takes its container's memory from its own group, and that of an executor has no limit. */
+  /** Whether executors cannot see their container's memory limit. Node reads it from its own group, which has none. */
   get hidesMemoryLimit(): boolean {
     return this.#memory !== undefined;
   }
@@ -80,7 +80,7 @@ const [maxAttempts, pauseMs] = [50, 10];
 export async function removeGroups({ group, memory }: ExecutorGroups, clock: Clock): Promise<void> {
   // A job object of Windows has a name, and no path.
   let left = [...new Set([group, memory])].filter((one) => one?.startsWith('/'));
-  for (let look = 0; look < maxAttempts; look += 1) {
+  for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
     left = left.filter((one) => one !== undefined && !removeGroup(one));
     if (left.length === 0) return;
     await new Promise<void>((resolve) => void clock.after(pauseMs, resolve));

@@ -30,7 +30,7 @@ if (addon !== undefined) processes.useAddon?.(addon);
 const treeKiller = processes.killer(clock);
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
 let state: ReaperState = newReaper(clock.now());
-let looking: NodeJS.Timeout | undefined;
+let tickTimer: NodeJS.Timeout | undefined;
 let hasEnded = false;
 let graceMs = 0;
 
@@ -63,12 +63,16 @@ async function finish(effect: Extract<ReaperEffect, { readonly do: 'reap' }>): P
   const { dirs, trees } = effect;
   if (hasEnded && trees.length > 0) await whenEnded(trees, clock.now() + graceMs);
   await kill(effect);
-  // The quick way first, since nothing else is left to do. The next start of the node tries again, and says what stays.
+  // Tries the quick `rm` first, since nothing else is left to do. The node's next start retries, and reports what
+  // stays.
   await Promise.allSettled(dirs.map((dir) => rm(dir, { recursive: true, force: true }).catch(() => removeTree(dir))));
   process.exit(0);
 }
 
-/** Most executors are idle, and end at once. A reader of the service's output also waits for this process. */
+/**
+ * Waits until the trees have ended, or until `until`. It polls, since most executors are idle and end at once, and a
+ * reader of the service's output also waits for this process.
+ */
 async function whenEnded(trees: readonly WatchedTree[], until: number): Promise<void> {
   while (clock.now() < until && !haveEnded(trees))
     await new Promise((go) => void setTimeout(go, Math.min(until - clock.now(), Math.max(5, processes.viewPauseMs))));
@@ -87,8 +91,8 @@ function handleMessage(word: ToReaper): void {
   handle({ type: 'message', message: word, now: clock.now() });
   if (word.type !== 'hello') return;
   graceMs = word.graceMs ?? 0;
-  clearInterval(looking);
-  looking = setInterval(() => handle({ type: 'tick', now: clock.now() }), interval(word.lease));
+  clearInterval(tickTimer);
+  tickTimer = setInterval(() => handle({ type: 'tick', now: clock.now() }), interval(word.lease));
 }
 
 function closed(): void {

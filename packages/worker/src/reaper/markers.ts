@@ -1,5 +1,5 @@
 /** The environment variable that identifies all descendants of an executor. */
 export const markerName = 'MUSTER_EXECUTOR';
 
-/** The same for a reaper. */
+/** The environment variable that identifies a reaper. */
 export const reaperMarkerName = 'MUSTER_REAPER';

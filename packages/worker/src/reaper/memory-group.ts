@@ -1,17 +1,19 @@
+// Sets and lifts the memory limit of an executor's cgroup (v1 or v2), and tells whether the kernel has killed for it.
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-/** How a version of cgroups calls what is needed of it. */
+/** The file names and formats of one version of cgroups. */
 interface Dialect {
   readonly limit: string;
   /** The value that means no limit there. */
   readonly none: string;
-  /** A file, and what keeps the kernel from swapping a group out instead of holding it to its limit. */
+  /** The file and value that keep the kernel from swapping the group out instead of enforcing its limit. */
   readonly unswapped: readonly [file: string, value: string];
   /** How often the limit of the group itself was met. */
   readonly met: Count;
-  /** How many of its processes the kernel has ended for want of memory, its machine's included. */
+  /** How many of its processes the kernel has killed for lack of memory, in the group or on the whole machine. */
   readonly killed: Count;
   /** Bytes of files in memory that its processes have written, also those that have ended. */
   readonly files: Count;
@@ -46,9 +48,9 @@ export class MemoryGroup {
   /** Bytes of files in memory that were there when the limit was set: an earlier job has left them, as in /dev/shm. */
   #left = 0;
   /** The last value that was written to the kernel; empty: none yet. */
-  #told = '';
-  #telling = false;
-  /** Processes that it had ended when the limit was set. */
+  #written = '';
+  #isWriting = false;
+  /** How many processes the kernel had killed when the limit was set. */
   #killed = 0;
 
   private constructor(dir: string, dialect: Dialect) {
@@ -67,7 +69,7 @@ export class MemoryGroup {
     return this.#maxBytes;
   }
 
-  /** Whether the kernel has ended one of them for the limit that is set. */
+  /** Whether the kernel has killed one of its processes for the current limit. */
   get starved(): boolean {
     return this.#maxBytes !== undefined && this.#count('killed') > this.#killed && this.#count('met') > 0;
   }
@@ -76,32 +78,37 @@ export class MemoryGroup {
     this.#killed = this.#count('killed');
     this.#left = this.#count('files');
     this.#maxBytes = maxBytes;
-    void this.#tell();
+    void this.#writeLimit();
   }
 
-  /** They may have as much as they like. At once, which costs the kernel nothing: the next job may begin in this very tick. */
+  /**
+   * Removes the limit. The write is synchronous, since the next job may begin in this tick, and costs the kernel
+   * nothing.
+   */
   lift(): void {
     if (this.#maxBytes === undefined) return;
     this.#maxBytes = undefined;
-    if (this.#telling) return; // A write in flight would arrive later, so this one follows it.
-    this.#told = this.#text;
+    if (this.#isWriting) return; // A write in flight would arrive later, so this one follows it.
+    this.#written = this.#text;
     try {
-      writeFileSync(join(this.#dir, this.#dialect.limit), this.#told);
+      writeFileSync(join(this.#dir, this.#dialect.limit), this.#written);
     } catch {
       // It is gone.
     }
   }
 
-  /** Beside the agent's own work, since the kernel may have to write files back first; and only what still holds by then. */
-  async #tell(): Promise<void> {
-    if (this.#telling) return;
-    this.#telling = true;
-    if (this.#told === '') await this.#write(...this.#dialect.unswapped);
-    for (let next = this.#text; next !== this.#told; next = this.#text) {
-      this.#told = next;
+  /**
+   * Writes the limit asynchronously, since the kernel may have to write files back first. Outdated values are skipped.
+   */
+  async #writeLimit(): Promise<void> {
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    if (this.#written === '') await this.#write(...this.#dialect.unswapped);
+    for (let next = this.#text; next !== this.#written; next = this.#text) {
+      this.#written = next;
       await this.#write(this.#dialect.limit, next);
     }
-    this.#telling = false;
+    this.#isWriting = false;
   }
 
   get #text(): string {

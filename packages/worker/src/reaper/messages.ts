@@ -1,3 +1,5 @@
+// The messages between an agent and its reaper.
+
 import type { ProcessTree } from './processes.ts';
 
 /**
@@ -23,11 +25,11 @@ export type ToReaper =
       readonly isLeased?: boolean | undefined;
       readonly isSuspendable?: boolean | undefined;
     }
-  /** No other copy can take over for so long. Then suspendable trees stand still, until the next such message. */
+  /** No other copy can take over for `ms`. After that, suspendable trees are suspended until the next such message. */
   | { readonly type: 'renewed'; readonly ms: number }
   /** Follows a renewal, since a new reaper does not know what the one before it has suspended. */
   | { readonly type: 'continue' }
-  /** Another directory that goes when the agent has ended. */
+  /** Another directory to remove when the agent has ended. */
   | { readonly type: 'tidy'; readonly dir: string }
   | { readonly type: 'forget'; readonly pid: number }
   | { readonly type: 'beat' };

@@ -1,2 +1,3 @@
-// The build makes this a part of the worker, so that a reaper and an executor open no file more for it.
+// Re-exports the process functions, so that the build bundles them with the worker, and a reaper or executor need not
+// open another file for them.
 export * from '@muster/base/processes';

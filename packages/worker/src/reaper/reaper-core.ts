@@ -1,3 +1,6 @@
+// The decisions of the reaper as a pure state machine: which process trees to kill or suspend when its agent dies,
+// falls silent or loses its lease. `main.ts` performs the effects.
+
 import type { ProcessTree } from './processes.ts';
 import type { FromReaper, ToReaper } from './messages.ts';
 
@@ -7,13 +10,13 @@ export interface WatchedTree {
   readonly dir: string;
   /** Another copy of the service may take its work over. */
   readonly isLeased?: boolean | undefined;
-  /** The same, but it has a state that a kill would lose. */
+  /** Like `isLeased`, but it has state that a kill would lose, so it is suspended instead. */
   readonly isSuspendable?: boolean | undefined;
 }
 
 /** The state of a reaper. Times are ms of its own monotonic clock. */
 export interface ReaperState extends Watch {
-  /** L. Infinity until the agent's `hello`; nothing is watched before that. */
+  /** The lease in ms. Infinity until the agent's `hello`; nothing is watched before that. */
   readonly lease: number;
   /** See `hello`. */
   readonly patience?: number | undefined;
@@ -66,7 +69,7 @@ interface Watch {
 }
 
 /**
- * How long the other side was silent in ms, if more than `most`, otherwise 0. Silence counts only while this process
+ * How long the other side was silent in ms, if more than `max`, otherwise 0. Silence counts only while this process
  * was running: a late check is skipped, and waiting messages are read before the next one. `every` is the check
  * interval.
  */

@@ -1,3 +1,6 @@
+// The agent's side of the reaper: starts its process, tells it which executors to watch, sends heartbeats, and restarts
+// it if it dies or hangs.
+
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -19,11 +22,11 @@ export interface ReaperOptions {
   readonly patience?: number | undefined;
   /** For such an agent too, see `hello`. */
   readonly graceMs?: number | undefined;
-  /** Identifies the process, see `Life`. */
+  /** Identifies the process, see `Incarnation`. */
   readonly mark: string;
   /** Removed when the agent has ended. */
   readonly scratch: string;
-  /** Resolves with another such directory, if there comes to be one. */
+  /** Resolves with a second directory to remove, if the service creates one. */
   readonly lock?: Promise<string> | undefined;
   /** The path of the addon that it needs to kill, see `loadJobObjects`. */
   readonly addon?: string | undefined;
@@ -46,7 +49,7 @@ export interface Reaper {
   setLeased(pid: number, isLeased: boolean): void;
   /** Whether a watched process stands still while the copy's lease has lapsed, from now on. */
   setSuspendable(pid: number, isSuspendable: boolean): void;
-  /** The copy's lease holds for so many more ms. */
+  /** The copy's lease holds for another `ms`. */
   renewed(ms: number): void;
   /** The process and its descendants have ended. */
   forget(pid: number): void;

@@ -5,7 +5,8 @@ import { sep } from 'node:path';
 type Schedule = <T>(call: () => Promise<T>) => Promise<T>;
 
 /**
- * Removes what jobs have left, also read-only folders. Follows no link. It makes one call at a time: Node's `rm` begins with all
+ * Removes a directory tree that jobs have left, including read-only folders. Follows no link. It makes one call at a
+ * time: Node's `rm` begins with all
  * entries at once, which blocks its process for seconds if there are very many.
  */
 export async function removeTree(dir: string, schedule: Schedule = (call) => call()): Promise<void> {
@@ -21,6 +22,7 @@ export async function removeTree(dir: string, schedule: Schedule = (call) => cal
     await attempt(() => rmdir(path));
   };
   await remove(Buffer.from(dir));
-  // Says why something is left, or outlasts it: on Windows, a process that still ends keeps its working directory.
+  // `rm` throws the reason if something is left, and retries: on Windows, an ending process keeps its working
+  // directory.
   await rm(dir, { recursive: true, force: true, maxRetries: 10 });
 }

@@ -1,3 +1,5 @@
+// The restart rules of a supervisor: how many restarts it allows, and how long it waits before each.
+
 import { backoffDelay } from '@muster/base';
 import type { Entropy } from '@muster/rexi';
 import type { Backoff, SupervisorRules } from './spec.ts';

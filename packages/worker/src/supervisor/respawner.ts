@@ -15,7 +15,7 @@ interface RespawnerOptions<Process> {
   readonly checkMs: number;
   /** Undefined: no process is needed now. An error counts as a death. */
   readonly spawn: () => Process | undefined;
-  /** Whether a process that was silent for so long must be killed. */
+  /** Whether a process that was silent for this long must be killed. */
   readonly isHung: (silentMs: number) => boolean;
   /** Called for each end that a restart follows. */
   readonly died: (why: string) => void;
@@ -70,7 +70,10 @@ export class Respawner<Process extends Spawned> {
     await this.current?.ended;
   }
 
-  /** It counts its checks instead of reading the clock, so that a parent that was stopped itself blames nobody. */
+  /**
+   * Checks regularly whether the process hangs. It counts checks instead of reading the clock, so that a pause of the
+   * parent does not count as silence.
+   */
   #watch(): void {
     const { clock, checkMs, isHung } = this.#options;
     this.#timer = clock.after(checkMs, () => {

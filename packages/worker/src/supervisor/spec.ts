@@ -1,3 +1,5 @@
+// The public types of supervisors: their rules, the specs of children, and the events and results that they report.
+
 /** When a child is restarted: always, only after a failure, or never. */
 export type RestartPolicy = 'permanent' | 'transient' | 'temporary';
 

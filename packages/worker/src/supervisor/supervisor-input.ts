@@ -1,3 +1,5 @@
+// The inputs that `SupervisorCore` handles, and the effects that it returns to its shell.
+
 import type { ChildSpec, Exit, SupervisorEnd, SupervisorEvent } from './spec.ts';
 
 /** An event for a supervisor. `run` is the number from the effect `start`. Events of ended runs are ignored. */

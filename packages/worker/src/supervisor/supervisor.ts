@@ -1,3 +1,6 @@
+// The `Supervisor` that users get: it calls the children's `start` and `stop`, feeds the results to `SupervisorCore`,
+// and performs the effects that come back.
+
 import { CallerContext } from '@muster/base';
 import type { Clock, Entropy, Timer } from '@muster/rexi';
 import { ClusterError, holdProcess, systemClock, systemEntropy } from '@muster/rexi';
@@ -8,7 +11,9 @@ import type { SupervisorInput, SupervisorEffect } from './supervisor-input.ts';
 import type { ChildCount, ChildInfo, ChildSpec, SupervisorEnd, SupervisorEvent, SupervisorRules } from './spec.ts';
 import { SupervisorCore } from './supervisor-core.ts';
 
-/** Keeps the process alive while it is taken: the clock's timers do not, and between two starts nothing else may. */
+/**
+ * Keeps the process alive while it is set. The clock's timers do not, and between two starts there may be nothing else.
+ */
 class KeepAlive {
   #release: (() => void) | undefined;
 

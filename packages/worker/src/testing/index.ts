@@ -1,4 +1,4 @@
-// The parts of a node around its agent.
+// Exports the parts of a node that simulations and tests use. First, the supervision of lanes.
 export { laneIntensity, laneRules, LaneWatch } from '../node/lanes/lane-watch.ts';
 
 // The decisions of a reaper, for simulations.

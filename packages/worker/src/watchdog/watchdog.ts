@@ -1,3 +1,5 @@
+// Starts an executor's watchdog, which kills the executor and its descendants when the agent has ended.
+
 import { Worker } from 'node:worker_threads';
 import { addon } from '../native/load-addon.ts';
 import type { ProcessTree } from '../reaper/processes.ts';
@@ -9,7 +11,7 @@ export interface Watchdog {
   readonly watching: Promise<void>;
   /** Kills this process and all of its descendants. */
   readonly killProcess: () => void;
-  /** From now on, it waits so many ms after the end of the agent. A job object of Windows does not. */
+  /** From now on, the watchdog waits `ms` after the agent's end before it kills. A job object of Windows does not. */
   readonly setGrace: (ms: number) => void;
 }
 

@@ -33,7 +33,7 @@ export const text: Field<string> = {
 
 const names = new StringCache();
 
-/** A text that comes again and again. */
+/** A string that recurs, such as a job's name. Decoded strings are cached. */
 export const name: Field<string> = {
   ...text,
   read(fields) {
@@ -87,7 +87,7 @@ export function oneOf<const T extends string>(...values: readonly T[]): Field<T>
   };
 }
 
-/** None of its strings can be empty. */
+/** A trace context. An empty string stands for an absent part. */
 export const trace: Field<Trace> = {
   says: 'three texts',
   write(outbox, { traceparent = '', tracestate = '', correlationId = '' }) {

@@ -1,3 +1,5 @@
+// Splits the bytes that an agent or executor reads from its socket into frames. `outbox.ts` writes them.
+
 import { largeMemory, Reader, spoil } from '@muster/rexi';
 
 /** The peer has sent an invalid frame. */
@@ -19,7 +21,7 @@ export const maxObjectBytes: number = maxFrameBytes - 65_536;
 /** A frame up to this size gets its memory when its length is known. Memory for larger ones grows with what arrives. */
 const maxReserved = 2 ** 20;
 
-/** The most that a frame of passing data may have. */
+/** The maximum size of a frame of the type `Passing.type`, which is read into reused memory. */
 const maxPassing = 65_536 + 64;
 
 /** Shorter chunks are copied whole, because they consist of many small frames. */
@@ -130,7 +132,7 @@ export class Inbox {
   }
 }
 
-/** For small chunks, `Buffer.concat` takes longer than the copy. */
+/** Concatenates two buffers. For small chunks, `Buffer.concat` takes longer than this copy. */
 function joined(head: Buffer, chunk: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(head.length + chunk.length);
   if (head.length > 0) bytes.set(head);

@@ -1,3 +1,7 @@
+// Encodes and decodes the messages between agent and executor (`messages.ts`). The tables `toExecutor` and
+// `fromExecutor` give each message's binary layout. `codecsFor` builds codecs from them, without the messages and
+// fields that the other side lacks the capability for.
+
 import type { Field, Reader } from '@muster/rexi';
 import { bytes, flag, malformed, optional, rest, tagged, u32, u48 } from '@muster/rexi';
 import { f64, lines, name, oneOf, text, texts, trace, traced } from './fields.ts';

@@ -2,7 +2,7 @@
  * All messages between agent and executor over fd 3. Their binary layout is in message-codec.ts. `task` is the agent's
  * number (48 bits), times are in ms, payloads are packed values.
  *
- * To add a field or a message, define a capability in capabilities.ts and mark its layout with it. Existing ones never
+ * To add a field or a message, define a capability below and mark its layout with it. Existing ones never
  * change.
  */
 
@@ -96,7 +96,7 @@ export interface Init {
   readonly imprint: string;
   /** Whether to load the current version of the module and take that imprint. */
   readonly anew: boolean;
-  /** The capabilities of the agent, see capabilities.ts. */
+  /** The capabilities of the agent, see `capabilities`. */
   readonly understands?: readonly string[] | undefined;
   /** These three are the `ReuseOptions`. */
   readonly keepsLeftovers?: boolean | undefined;
@@ -194,7 +194,7 @@ export interface Hold {
   readonly type: 'hold';
 }
 
-/** The second half: the agent has taken back so many tasks from the end of the line. */
+/** The second half of a recall: the agent has taken back the last `count` prefetched tasks. */
 export interface Drop {
   readonly type: 'drop';
   readonly count: number;
@@ -234,7 +234,7 @@ export interface Loaded {
   /** Why no imprint could be taken. Empty: no error. */
   readonly unkept: string;
   readonly release?: string | undefined;
-  /** The capabilities of the executor, see capabilities.ts. */
+  /** The capabilities of the executor, see `capabilities`. */
   readonly understands?: readonly string[] | undefined;
 }
 

@@ -1,3 +1,5 @@
+// Packs, limits and validates notices: the pings, progress values and log lines that a job sends while it runs.
+
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError, guard, valueLimits } from '@muster/rexi';
 import { InvalidMessage } from './inbox.ts';
@@ -38,7 +40,7 @@ export function droppedLine(codec: ValueCodec, dropped: number): Uint8Array {
 
 /**
  * Packs a progress value. Also returns the keys of its objects.
- * @throws ClusterError `not_serializable`; `limit` above `progressBytes`.
+ * @throws ClusterError `not_serializable`; `limit` above `maxProgressBytes`.
  */
 export function packProgress(
   codec: ValueCodec,
@@ -55,7 +57,8 @@ export function packProgress(
 }
 
 /**
- * A line that is too long is truncated, because logging must never end a job. The field `clipped` is its original size,
+ * Packs a log line. A line that is too long is truncated, because logging must never end a job. The field `clipped` is
+ * its original size,
  * or true if it is too large to be packed and measured.
  */
 export function packLine(codec: ValueCodec, message: string, fields?: Readonly<Record<string, unknown>>): Uint8Array {

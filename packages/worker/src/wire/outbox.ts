@@ -1,3 +1,5 @@
+// Writes the frames that an agent or executor sends, batched per tick and into reused memory. `inbox.ts` reads them.
+
 import type { FieldWriter } from '@muster/rexi';
 import { largeMemory, spoil } from '@muster/rexi';
 

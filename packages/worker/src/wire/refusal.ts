@@ -1,3 +1,5 @@
+// Packs the error with which the agent answers a job's request, and restores it in the executor.
+
 import { messageOf } from '@muster/base';
 import type { ErrorCode } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';

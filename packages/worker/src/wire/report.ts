@@ -1,3 +1,5 @@
+// The reports with which an executor tells its node of failures that the end of a task does not show.
+
 /**
  * - `own`: the task is Muster's own traffic.
  * - `began`: it is the attempt `number` of the checkpoint `series`.

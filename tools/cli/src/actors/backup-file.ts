@@ -23,7 +23,10 @@ const [format, version] = ['muster actors', 1];
 /** Characters that are written at a time. */
 const chunkLength = 1 << 20;
 
-/** An earlier file stays until this one is whole and flushed. Resolves with the number of actors. */
+/**
+ * Writes a backup, and resolves with the number of actors. An earlier file stays until this one is complete and
+ * flushed.
+ */
 export async function writeBackup(path: string, logs: AsyncIterable<ActorLog>): Promise<number> {
   const draft = `${path}.partial`;
   const file = await open(draft, 'wx', 0o600).catch((cause: NodeJS.ErrnoException) => {
@@ -90,7 +93,10 @@ export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
   if (state !== 'whole') throw damaged;
 }
 
-/** Newer versions of Node's `readLines` also end a line at U+2028 and U+2029, which JSON leaves as they are. */
+/**
+ * Splits text at newlines. Newer versions of Node's `readLines` also split at U+2028 and U+2029, which JSON leaves
+ * unescaped.
+ */
 async function* linesOf(chunks: AsyncIterable<string>): AsyncGenerator<string> {
   let rest = '';
   for await (const chunk of chunks) {

@@ -1,4 +1,8 @@
-/** The actions about what actors have stored. */
+/**
+ * The subcommands of `muster actors` that work on what actors have stored: `list`, `show`, `failed`, `repeat`,
+ * `discard`, `export` and `import`. Those that only read take a running cluster (--nodes) or a log store (--logs) as
+ * their `Source`.
+ */
 import { ClusterError } from '@muster/base';
 import { badUsage, needed } from '@muster/base/cli';
 import { many, printable, table } from '@muster/base/text';
@@ -111,7 +115,7 @@ function chosenBy([actor = '', word = '']: readonly string[]): { actor: string; 
   return { actor, number: word === 'all' ? undefined : Number(word) };
 }
 
-/** Resolves with how many failures the order concerns. */
+/** Repeats or discards failed messages. Resolves with the number of failures that the command applied to. */
 async function resolveFailed(cluster: Cluster, actor: string, order: FailedMessageCommand): Promise<number> {
   const { kind, key } = partsOf(actor);
   const answer = await cluster.actor(kind, key).call('$wake', { failed: order });
@@ -170,7 +174,7 @@ export const exportLogs: Action = {
 
 async function* logsOf(source: Source, chosen: readonly string[], terminal: Terminal): AsyncGenerator<ActorLog> {
   for (const actor of chosen.length > 0 ? [] : ((await source.snapshots?.()) ?? [])) {
-    expectGoing(terminal);
+    throwIfEnded(terminal);
     const entries = await source.read(actor);
     if (entries.length > 0) yield { actor, entries };
   }
@@ -188,7 +192,10 @@ async function* logsOf(source: Source, chosen: readonly string[], terminal: Term
     }
 }
 
-/** An empty backup must not replace a good one. @throws ClusterError `unavailable` */
+/**
+ * Passes the logs on, and throws if there are none: an empty backup must not replace a good one. @throws ClusterError
+ * `unavailable`
+ */
 async function* nonEmpty(
   logs: AsyncIterable<ActorLog>,
   chosen: readonly string[],
@@ -227,12 +234,12 @@ export const importLogs: Action = {
     return withStore(args, 'write', async (stored) => {
       const same = new Set<string>();
       for await (const log of readBackup(path))
-        if (isChosen(log.actor) && (await isThere(stored, log))) same.add(log.actor);
+        if (isChosen(log.actor) && (await isAlreadyStored(stored, log))) same.add(log.actor);
       let count = 0;
       await stored.importing(hash.digest('hex'), async () => {
         for await (const { actor, entries } of readBackup(path)) {
           if (!isChosen(actor) || same.has(actor)) continue;
-          expectGoing(terminal);
+          throwIfEnded(terminal);
           await stored.write(actor, entries);
           count += 1;
         }
@@ -244,8 +251,11 @@ export const importLogs: Action = {
   },
 };
 
-/** An import never replaces a state. @throws ClusterError `unavailable` */
-async function isThere(stored: StoredActors, { actor, entries }: ActorLog): Promise<boolean> {
+/**
+ * Whether the store already has exactly this log. An import never replaces a state. @throws ClusterError `unavailable`
+ * if it has another one
+ */
+async function isAlreadyStored(stored: StoredActors, { actor, entries }: ActorLog): Promise<boolean> {
   const there = await stored.read(actor);
   if (there.length === 0) return false;
   const isSame =
@@ -262,19 +272,19 @@ async function existing(source: Source, actor: string): Promise<Uint8Array[]> {
   throw new ClusterError('unavailable', `Actor ${printable(actor)} has recorded nothing, or was deleted.`);
 }
 
-/** Each once. `words`: kinds and actors; none: all. */
+/** Yields the name of each selected actor once. `words`: kinds and actors; without any, all actors. */
 async function* namesOf(source: Source, words: readonly string[], terminal: Terminal): AsyncGenerator<string> {
   for (const word of words.length > 0 ? new Set(words) : [undefined]) {
     const isActor = word?.includes('/') === true;
     if (isActor && words.includes(partsOf(word).kind)) continue;
     for await (const actor of isActor ? [word] : source.names(word)) {
-      expectGoing(terminal);
+      throwIfEnded(terminal);
       yield actor;
     }
   }
 }
 
-function expectGoing({ end }: Terminal): void {
+function throwIfEnded({ end }: Terminal): void {
   if (end.aborted) throw new ClusterError('cancelled', 'It was stopped before its end.');
 }
 

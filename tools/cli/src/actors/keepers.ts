@@ -1,4 +1,6 @@
-/** The actions about nodes and their logs. */
+/**
+ * The subcommands of `muster actors` that manage which nodes hold logs: `nodes`, `rebalance`, `give-up` and `accept`.
+ */
 import { many, printable, table } from '@muster/base/text';
 import { RosterAdmin } from '@muster/actor';
 import { clusterOf } from '../looking.ts';

@@ -45,7 +45,9 @@ export const move: Action = {
   },
 };
 
-/** A URL may have a password, before its host or among its parameters. */
+/**
+ * A store's name for output. A URL is shown without its password, which may be before its host or among its parameters.
+ */
 export function shownStore(word: string): string {
   if (!isPostgresUrl(word)) return word;
   const url = URL.parse(word);
@@ -57,7 +59,7 @@ function labelOf(word: string): string {
   return isPostgresUrl(word) ? shownStore(word) : resolve(word);
 }
 
-/** `word`: as for `--logs`. */
+/** Opens a log store. `word`: as for `--logs`. */
 export async function openStore(word: string, isSource: boolean): Promise<LogStore> {
   const config = isStoreFile(logsPlace(word, 'logs')) ? readStoreFile('logs', word) : logStoreAt(word);
   const { kind, directory } = config as { readonly kind: string; readonly directory?: unknown };
@@ -77,7 +79,9 @@ async function logsOfService(dataDir: string): Promise<string[]> {
   return nodes.map((node) => join(node, 'logs')).filter((logs) => existsSync(join(logs, 'logs.mdb')));
 }
 
-/** A node opens its logs only when it needs them. */
+/**
+ * Throws if the node runs. The store's lock would not show that, since a node opens its logs only when it needs them.
+ */
 async function expectStopped(dataDir: string, named: string): Promise<void> {
   const pid = await ownerOf(dataDir);
   if (pid !== undefined) throw badUsage(`The node of ${named} runs as process ${pid}. Stop it first.`);

@@ -1,3 +1,6 @@
+// `muster batches`: shows the progress of a pipeline, retries rows that were set aside, and removes partitions and
+// checkpoints.
+
 import { ClusterError, isObject, systemClock, wallClock } from '@muster/base';
 import { badUsage, group, nonEmptyText, option, type Given } from '@muster/base/cli';
 import { duration, many, printable, table } from '@muster/base/text';

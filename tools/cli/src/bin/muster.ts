@@ -15,7 +15,8 @@ const end = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'])
   reserveSignal(signal, () => {
     end.abort();
-    // A second one kills this process, unless it is a copy: npm passes on what the terminal has sent to both.
+    // A second signal kills this process, unless it is a duplicate: npm forwards the signal that the terminal sent to
+    // both.
     void sleep(500, undefined, { ref: false }).then(() => releaseSignal(signal));
   });
 reserveSignal('SIGHUP', () => end.abort());
@@ -25,8 +26,9 @@ if (process.listenerCount('SIGUSR2') === 0) reserveSignal('SIGUSR2', () => end.a
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => end.abort());
 
 /**
- * Where both outputs go elsewhere, the terminal can still be written to, except on Windows. Standard input comes second, since it may be
- * open only for reading. Once `process.stdin` exists, it takes only a part of a long text.
+ * Writes a question to the terminal, even if both outputs are redirected (except on Windows). Standard input is tried
+ * after /dev/tty, since it may be open only for reading. Once `process.stdin` exists, it takes only a part of a long
+ * text.
  */
 function show(text: string): void {
   const screen = [process.stdout, process.stderr].find(({ isTTY }) => isTTY);

@@ -1,4 +1,7 @@
 /* oxlint-disable no-restricted-globals -- a command may read the date */
+// `muster certs`: creates a private certificate authority in a directory, and issues certificates for nodes, services
+// and operators.
+
 import { makeDirectory, readSecretFile, replaceUnflushed } from '@muster/base/files';
 import { table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
@@ -10,7 +13,7 @@ import { command } from '../command.ts';
 import type { CertsOptions } from './options.ts';
 import { flags, optionsOf } from './options.ts';
 
-/** Its library takes longer to load than most commands take to run. */
+/** Loaded on demand, since its library takes longer to load than most commands take to run. */
 const loadAuthority = () => import('@muster/rexi/certificates');
 
 const day = 86_400_000;

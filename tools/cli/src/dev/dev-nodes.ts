@@ -1,3 +1,5 @@
+// The nodes of `muster dev`, which run inside the command's process.
+
 import { printable } from '@muster/base/text';
 import { ClusterError, systemClock, within } from '@muster/base';
 import type { Log } from '@muster/worker';
@@ -86,7 +88,10 @@ export class DevNodes {
     return this.#lifecycle.close();
   }
 
-  /** Hardly waits for a module that is being tried. A node that still starts then must end with this process. */
+  /**
+   * Waits briefly for a load in progress, and stops the nodes. A node that is still starting then ends with this
+   * process.
+   */
   async #stopLateNodes(): Promise<void> {
     this.#hasStopped = true;
     if (this.#loading) await within(this.#loading, { ms: lastStartMs, clock: systemClock }).catch(() => undefined);
@@ -117,7 +122,7 @@ function devSettings({ jobs, debugging, directory, leftovers, logs, constants }:
   const options = { jobs, directory, leftovers, logs };
   const execArgv = [...inheritedFlags(), '--enable-source-maps'];
   if (debugging === undefined) return settingsOf(options, { execArgv, constants });
-  // Somebody at a breakpoint takes their time: in the jobs module, or in a job that reads the rows of another one.
+  // A developer may stay at a breakpoint for long: in the jobs module, or in a job that reads the rows of another job.
   return settingsOf(options, {
     execArgv: [...execArgv, debugging],
     loadTimeout: day,
@@ -155,7 +160,9 @@ function placesOf(
   });
 }
 
-/** Passes on what jobs log, and warnings of the node. Its errors are told by those who asked for what has failed. */
+/**
+ * Prints what jobs log, and the node's warnings. The node's errors are printed by the code whose request has failed.
+ */
 function logOf(id: string, tell: (text: string) => void): Log {
   return nodeLog('info', (level, message, facts) => {
     const { job, fields } = facts;

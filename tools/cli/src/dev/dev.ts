@@ -85,7 +85,7 @@ export const dev = command({
     let withdraw: (() => void) | undefined;
     const started = async (): Promise<string> => {
       page = await openPage(nodes.addresses, secret);
-      // Others cannot read it from a pipe or descriptor of this process.
+      // Other commands cannot read the secret from a pipe or descriptor of this process.
       const isOwn = secretFile === '-' || isPipe(secretFile) || descriptorIn(secretFile) !== undefined;
       const shared = isOwn ? undefined : secretFile;
       withdraw = await announce(nodes, shared);
@@ -135,7 +135,10 @@ async function develop(
   }
 }
 
-/** The previous run may still take last snapshots there. Undefined: the command is to end. */
+/**
+ * Waits for the data directory, where the previous run may still take its last snapshots. Undefined: the command is to
+ * end.
+ */
 async function waitFor(directory: Promise<string>, terminal: Terminal): Promise<string | undefined> {
   const over = within(directory, { signal: terminal.end });
   const isSlow = !(await isDoneWithin(over, { ms: 1_000, clock: systemClock }));
@@ -147,7 +150,9 @@ function logsAt(place: string): NonNullable<NodeOptions['logs']> {
   return isPostgresUrl(place) ? logStoreAt(place) : readStoreFile('logs', place);
 }
 
-/** It is apart from that of `Cluster.start`, so that both can run. Undefined: it cannot be written. */
+/**
+ * The default data folder. It is not that of `Cluster.start`, so that both can run. Undefined: it cannot be written.
+ */
 function defaultFolder(): Promise<string | undefined> {
   return makeOwnFolder().then(
     () => resolve('.muster', 'dev'),
@@ -167,14 +172,17 @@ async function inspect(port: number, jobs: string): Promise<Inspector> {
   return (await import('./inspector.ts')).openInspector(port, `muster dev ${shortPath(jobs)}`);
 }
 
-/** Git ignores it. */
+/** Creates the folder `.muster`, which Git ignores. */
 async function makeOwnFolder(): Promise<void> {
   const ignored = join('.muster', '.gitignore');
   await makeDirectory('.muster');
   if (!existsSync(ignored)) writeFileSync(ignored, '*\n');
 }
 
-/** In a folder that cannot be written, the nodes run all the same, and commands must name them. */
+/**
+ * Lets other commands find these nodes. If the folder cannot be written, the nodes still run, but commands must name
+ * them.
+ */
 function announce({ addresses }: DevNodes, secretFile: string | undefined): Promise<(() => void) | undefined> {
   return makeOwnFolder()
     .then(() => announceDev(addresses, secretFile && resolve(secretFile)))

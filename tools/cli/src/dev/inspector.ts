@@ -23,7 +23,7 @@ export interface Inspector {
  */
 export async function openInspector(port: number, title: string): Promise<Inspector> {
   const address = `127.0.0.1:${port}`;
-  // A web page can open a WebSocket to this machine, but cannot read where to.
+  // The paths are random: a web page can open a WebSocket to this machine, but cannot read the list of targets.
   const [id, ofExecutors] = [randomUUID(), randomUUID()];
   const pages = pagesOf(address, id, title);
   const target = new InspectorMultiplexer(systemClock);
@@ -65,7 +65,7 @@ export async function openInspector(port: number, title: string): Promise<Inspec
   };
 }
 
-/** Under another name, a web page has made that name point to this machine. */
+/** Whether the Host header is a loopback name. Any other name means that a web page has rebound it to this machine. */
 function isLocal({ headers }: IncomingMessage): boolean {
   return /^(?:localhost|127\.0\.0\.1|\[::1\])(?::\d+)?$/i.test(headers.host ?? '');
 }

@@ -1,6 +1,5 @@
 // Formats the errors of jobs and of their module for the terminal of `muster dev`.
 
-/** How errors are shown to somebody who writes jobs: with file and line, in a form that editors and terminals can open. */
 import { orUndefined } from '@muster/base';
 import { isOfQueue } from '@muster/rexi';
 import { relative, resolve } from 'node:path';

@@ -1,3 +1,6 @@
+// `muster queue`: shows the queues of background jobs, and adds, retries, cancels and removes their jobs. Each entry of
+// `subcommands` is one action on a queue's handle.
+
 import { ClusterError, MusterError, wallClock } from '@muster/base';
 import { badUsage, choice, group, option, whole, type Given } from '@muster/base/cli';
 import { many, printable } from '@muster/base/text';
@@ -177,7 +180,10 @@ export const queue = command({
   },
 });
 
-/** `connect` waits for one node only, and another may have other queues. */
+/**
+ * Waits until all nodes are connected or have failed. `connect` waits for one node only, and others may have other
+ * queues.
+ */
 async function untilHeard(cluster: Cluster, terminal: Terminal): Promise<void> {
   const isEarly = (): boolean => cluster.nodes().some(({ state }) => state === 'dialling' || state === 'opening');
   for (let left = 150; left > 0 && isEarly(); left -= 1) await terminal.pause(20);

@@ -34,7 +34,7 @@ export function withPlaces<Line extends NodeFlags>(args: Line): Line {
   return placed as Line;
 }
 
-/** Those of these options that were given, as words of a command. */
+/** The listed options that were given, as command-line arguments. */
 export function wordsOf<Name extends string>(
   args: Record<NoInfer<Name>, string | undefined>,
   names: readonly Name[],
@@ -67,8 +67,8 @@ const timeoutMs = 30_000;
 const pollMs = 100;
 
 /**
- * Connects for as long as the work takes. Without `jobs`, runs can only be looked at, also on the node of another command. If that
- * one ends first, the work starts again.
+ * Connects to the nodes for as long as `work` takes. Without `jobs`, runs can only be read, which may use the node of
+ * another command. If that command ends first, `work` starts again.
  * @throws ClusterError
  */
 export async function withNodes<T>(
@@ -117,7 +117,7 @@ async function onNodes<T>(
     let done: Done<T>;
     if (pid === undefined) done = await alone(dir, jobs, terminal, work);
     else if (jobs === undefined && found !== undefined) {
-      done = await asGuest(dir, found, work);
+      done = await onSharedNode(dir, found, work);
       began = systemClock.now();
     }
     if (done !== undefined) return done.value;
@@ -127,7 +127,7 @@ async function onNodes<T>(
 /** Undefined: another command came in between. */
 type Done<T> = { readonly value: T } | undefined;
 
-async function asGuest<T>(dir: string, found: Found, work: (cluster: Cluster) => Promise<T>): Promise<Done<T>> {
+async function onSharedNode<T>(dir: string, found: Found, work: (cluster: Cluster) => Promise<T>): Promise<Done<T>> {
   const isThere = async (): Promise<boolean> => find(dir, await ownerOf(nodeIn(dir)))?.secret === found.secret;
   const over = new AbortController();
   try {
@@ -197,14 +197,20 @@ async function alone<T>(
   }
 }
 
-/** A checkpoint may commit, stash or publish all of the project. A directory that was there may have files of the user. */
+/**
+ * Creates the data directory, and has Git ignore it, since a checkpoint may commit, stash or publish the whole project.
+ * A directory that existed is not ignored, unless it is `.muster`: it may have files of the user.
+ */
 function makeOwn(dir: string): void {
   const isOwn = mkdirSync(dir, { recursive: true, mode: 0o700 }) !== undefined || basename(dir) === '.muster';
   const ignored = join(dir, '.gitignore');
   if (isOwn && !existsSync(ignored)) writeFileSync(ignored, '*\n');
 }
 
-/** `pid`: of the process that has the directory. The file may be that of a killed one, also with the same id. */
+/**
+ * Reads the file of the command that runs the node. `pid`: the directory's owner. The file may be that of a killed
+ * command, even one with the same PID.
+ */
 function find(dir: string, pid: number | undefined): Found | undefined {
   try {
     const facts: unknown = JSON.parse(readFileSync(fileIn(dir), 'utf8'));

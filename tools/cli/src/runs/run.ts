@@ -1,3 +1,7 @@
+// `muster run`: executes a workflow that a module defines, or continues it. It loads the definition, connects to nodes
+// (`nodes.ts`), and checks that the module and directory match the stored run. Then it amends the run, prints its plan,
+// or executes it and shows its progress. The arguments are stored with the run, for `muster runs resume`.
+
 import { messageOf, MusterError, orUndefined } from '@muster/base';
 import {
   badUsage,
@@ -118,7 +122,9 @@ export const run = command({
   },
 });
 
-/** Of two equal options the last one counts, and these look as if they added up. */
+/**
+ * A flag that may be given only once. Otherwise the last value would count, although users expect the values to add up.
+ */
 function once(value: 'CHECKPOINT' | 'A,B', help: string): Flag<string | undefined> {
   const flag = option(value, help);
   const advice = value === 'A,B' ? 'put commas between the names' : 'name one checkpoint in each command';
@@ -134,7 +140,7 @@ export function waitingOn(terminal: Terminal, run: string): WaitOptions {
   return { signal: terminal.end, onWait: (message) => terminal.err(`muster: ${run}: ${message}\n`) };
 }
 
-/** The run's own record takes precedence over the list, which may have been unavailable. */
+/** Finds a run's entry. Its own record takes precedence over the list of runs, which may have been unavailable. */
 export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun | undefined> {
   const { listRuns, Run } = await import('@muster/workflow');
   const { listed, status } = await new Run(cluster, { run }).overview();
@@ -143,18 +149,24 @@ export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun 
   return listed ?? (await listRuns(cluster)).find(({ name }) => name === run);
 }
 
-/** A program may have given its run any words. */
+/** Parses the command that is stored with a run. A program may have stored any words, which then count as none. */
 export function commandOf({ command = [] }: Pick<ListedRun, 'command'> = {}): Arguments {
   return orUndefined(() => readFlags(command, flags, { takesPositionals: true })) ?? readFlags([], flags);
 }
 
-/** A command that only corrects a run leaves it what it was started with. Otherwise `resume` would find all of it changed. */
+/**
+ * Fills in the arguments with which the run was started, for a command that only corrects it. Otherwise `resume` would
+ * find all of it changed.
+ */
 function withEarlier(given: Arguments, earlier: Arguments): Arguments {
   const { args = earlier.args, secrets = earlier.secrets, changed = earlier.changed } = given;
   return { ...given, args, secrets, changed };
 }
 
-/** Elsewhere, a relative path names another folder, and a snapshot would replace that one. A directory that is gone has moved. */
+/**
+ * Refuses to continue a run in another directory, where a snapshot would replace the wrong folder. If the old directory
+ * is gone, the run counts as moved.
+ */
 function checkDirectory(args: Arguments, earlier: Arguments, directory: string): void {
   const last = earlier.directory;
   if (args.directory !== undefined || last === undefined || !existsSync(last)) return;
@@ -164,7 +176,10 @@ function checkDirectory(args: Arguments, earlier: Arguments, directory: string):
     );
 }
 
-/** Two modules may export their runs under one name, such as `default`. A module that is gone has moved, if its steps are here. */
+/**
+ * Refuses a run of another module: two modules may export their runs under one name, such as `default`. A module that
+ * is gone counts as moved, if its steps are here.
+ */
 async function checkModule(engine: Engine, path: string, { words: [other = path] }: Arguments): Promise<void> {
   if (other === path) return;
   const { undo, steps } = await engine.plan({ changed: 'again' });
@@ -236,7 +251,7 @@ function amendmentOf(args: Arguments): { readonly does: 'accept' | 'markDone'; r
   return { does: first === 'accept' ? 'accept' : 'markDone', name: needed(args, first) };
 }
 
-/** The variables that `--secrets` names. Unless they are `needed`, those that are not set are left out. */
+/** The variables that `--secrets` names. Unless they `areNeeded`, those that are not set are left out. */
 export function secretsOf(args: Arguments, areNeeded: boolean): Record<string, string> {
   const names = (args.secrets ?? '').split(',').map((name) => name.trim());
   // A value that was given instead of a name may be the secret itself.
@@ -254,7 +269,7 @@ export function secretsOf(args: Arguments, areNeeded: boolean): Record<string, s
   return Object.fromEntries(set);
 }
 
-/** Returns its absolute path. */
+/** Changes the working directory, and returns its absolute path. */
 function enter(directory: string): string {
   const path = resolve(directory);
   try {

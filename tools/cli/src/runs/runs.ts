@@ -1,3 +1,5 @@
+// `muster runs`: lists workflows, and watches, pauses, resumes, cancels and removes them, or prints their logs.
+
 import { ClusterError, systemClock, within, type Clock } from '@muster/base';
 import { badUsage, group, option, toggle, type Given } from '@muster/base/cli';
 import { table } from '@muster/base/text';
@@ -145,7 +147,7 @@ const ownSubcommands = command({
   },
 });
 
-/** An earlier `--changed again` has asked to undo the changes that there were then, not later ones. */
+/** Removes `--changed again`, which applied to the changes at that time, not to later ones. */
 function withoutRepetition(words: readonly string[]): readonly string[] {
   const at = words.findIndex((word, index) => word === '--changed' && words[index + 1] === 'again');
   return at === -1 ? words : words.toSpliced(at, 2);
@@ -161,7 +163,10 @@ export const runs: Command = {
 /** Milliseconds for which a command that is to end still waits for its answer. */
 const lastMs = 2_000;
 
-/** The owner of a run may not answer for a long time. @throws ClusterError `cancelled` */
+/**
+ * Waits for `work`, but only `lastMs` after `end`: the owner of a run may not answer for a long time. @throws
+ * ClusterError `cancelled`
+ */
 export async function unlessEnded<T>(work: Promise<T>, end: AbortSignal, clock: Clock = systemClock): Promise<T> {
   const text = 'The command was ended before the owner of the run answered. Check its node, and the store of its log.';
   const giveUp = (): never => {
@@ -170,7 +175,7 @@ export async function unlessEnded<T>(work: Promise<T>, end: AbortSignal, clock: 
   return await within(work, { signal: end }, () => within(work, { ms: lastMs, clock }, giveUp));
 }
 
-/** A subcommand waits for nodes that are gone. Says so once each time. */
+/** Prints one message each time that all nodes become unreachable, since the subcommand then waits for them. */
 export function tellOfOutages(cluster: Pick<Cluster, 'on' | 'nodes'>, terminal: Pick<Terminal, 'err'>): void {
   let isTold = false;
   cluster.on('node', ({ state }) => {

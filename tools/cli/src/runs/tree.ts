@@ -1,4 +1,4 @@
-/** A run as people see it: a bar for the whole, and one for each checkpoint. */
+/** Formats a workflow run for the terminal: its progress bars, its log lines, and a region that is redrawn in place. */
 import { printable, shortened } from '@muster/base/text';
 import { stripVTControlCharacters } from 'node:util';
 import type { Overview, RunLine, StepView } from '@muster/workflow';
@@ -10,7 +10,7 @@ function bar(percent: number): string {
   return `[${'#'.repeat(full)}${'.'.repeat(width - full)}] ${String(Math.floor(percent)).padStart(3)} %`;
 }
 
-/** `status`: as it is known, since a run without a process says `running` for ever. */
+/** The status to show. A run whose process has died says `running` for ever, and is shown as `interrupted`. */
 export function statusOf({ status, isHeld }: Pick<Overview, 'status' | 'isHeld'>): string {
   return status === 'running' && !isHeld ? 'interrupted' : status;
 }

@@ -1,6 +1,6 @@
-/** Colours for canvases, which cannot read those of the style sheet. Red is only for failures. */
+/** The colours and font of the page's canvases, which cannot read the style sheet. Red is only for failures. */
 
-/** That of all texts in canvases. */
+/** The font of all text in canvases. */
 export const font = '12px system-ui, sans-serif';
 
 /** Colours of jobs on light and on dark ground. The first ones are the easiest to tell apart. */
@@ -31,7 +31,7 @@ export interface Palette {
 
 const taken: Map<string, number> = new Map();
 
-/** The same job has the same colour after a reload, unless another one has taken it. */
+/** The index of a job's colour. A job keeps its colour after a reload, unless another job has taken it. */
 function placeOf(name: string): number {
   const known = taken.get(name);
   if (known !== undefined) return known;

@@ -1,10 +1,12 @@
+// Draws the time axis of the task stream's canvas, and dims the time for which data is missing.
+
 import type { Palette } from './colours.ts';
 import { font } from './colours.ts';
 import type { Layout } from './layout.ts';
 
 type Axis = Pick<Layout, 'left' | 'top' | 'width' | 'height' | 'from' | 'to'> & { readonly colours: Palette };
 
-/** Lines at round times before now. */
+/** Draws labelled grid lines at round times before now. */
 export function drawAxis(
   context: CanvasRenderingContext2D,
   { left, top, width, height, from, to, colours }: Axis,
@@ -27,7 +29,7 @@ export function drawAxis(
 
 const unknown = 'Nobody was looking: jobs may be missing';
 
-/** Lays a veil over the time of which only a part is known, so that it does not look as if little had happened. */
+/** Dims the time before `since`, for which jobs may be missing, so that it does not look quiet. */
 export function drawUnknown(
   context: CanvasRenderingContext2D,
   since: number,

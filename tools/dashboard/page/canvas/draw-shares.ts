@@ -6,7 +6,10 @@ import { endIn } from './layout.ts';
 import type { TaskBars } from './task-bars.ts';
 import { capacity } from './task-bars.ts';
 
-/** How many executors were busy with which job, for clusters with too many executors for a row each. */
+/**
+ * Draws the task stream as a stacked area chart: how many executors were busy with each job over time. It is for
+ * clusters with too many executors for a row each.
+ */
 export function drawShares(
   context: CanvasRenderingContext2D,
   bars: TaskBars,
@@ -61,7 +64,7 @@ export function drawShares(
     context.fillText(String(Math.round(share * max)), 0, height - 6 - share * max * scale);
 }
 
-/** Adds to all positions from `at` on, when they are summed up. */
+/** Records a step of `by` at the fractional position `at`. A running sum of the array then gives the values. */
 function step(sums: Float32Array, at: number, by: number): void {
   const place = Math.floor(at);
   const rest = at - place;

@@ -1,3 +1,5 @@
+// Draws the task stream on a canvas: a row for each executor, and a coloured bar for each job.
+
 import { barKind, outcome } from '../../src/wire/events.ts';
 import type { Palette } from './colours.ts';
 import { font } from './colours.ts';
@@ -7,7 +9,7 @@ import { boxOf } from './layout.ts';
 import type { TaskBars } from './task-bars.ts';
 import { capacity } from './task-bars.ts';
 
-/** A node needs so much height for its name. */
+/** The height that a node's name needs, in pixels. */
 const nameHeight = 13;
 
 /** Draws the task stream: one path for each colour, since that is five times as fast as a rectangle each. */

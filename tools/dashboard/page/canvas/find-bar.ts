@@ -1,3 +1,5 @@
+// Finds the bar of the task stream that the user points at, or moves to with the arrow keys.
+
 import { barKind } from '../../src/wire/events.ts';
 import type { Layout } from './layout.ts';
 import { boxOf } from './layout.ts';
@@ -24,7 +26,7 @@ export function barAt(tasks: TaskBars, places: Layout, x: number, y: number): nu
   let found: number | undefined;
   for (const place of shown(tasks, places)) {
     const [left = 0, top = 0, width = 0, height = 0] = boxOf(tasks, place, places) ?? [];
-    // A short job is as wide as a finger tip allows.
+    // A margin makes the bars of short jobs easier to hit.
     if (x >= left - 2 && x <= left + width + 2 && y >= top && y <= top + height) found = place;
   }
   return found;

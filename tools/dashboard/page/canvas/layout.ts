@@ -1,8 +1,10 @@
+// Computes the geometry of the task stream's canvas: where each executor's row and each job's bar is drawn.
+
 import { barKind } from '../../src/wire/events.ts';
 import type { Row, TaskBars } from './task-bars.ts';
 import { capacity } from './task-bars.ts';
 
-/** Rows that are lower than this cannot be told apart, so that their executors are counted. */
+/** Rows below this height, in pixels, cannot be told apart. The page then draws counts of busy executors instead. */
 export const minRowHeight = 2.5;
 
 /** The position of a node's rows. */

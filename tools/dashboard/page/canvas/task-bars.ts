@@ -1,3 +1,7 @@
+// Stores the bars of the task stream in the page, in a ring buffer of typed arrays. A bar is one job, a wait for
+// credit, or a share (the short jobs of 100 ms). A row is one executor, a line is the place on screen that successive
+// executors share, and a track separates jobs that run side by side in one row.
+
 import type { Bars } from '../../src/wire/events.ts';
 import { barKind, barWidth, outcome } from '../../src/wire/events.ts';
 
@@ -64,7 +68,7 @@ export class TaskBars {
     for (let at = 0; at < bars.length; at += barWidth) this.#take(bars, at);
     forget(this.rows, this.row);
     forget(this.jobs, this.job);
-    // Those that still run jobs get another one.
+    // Executors that still run jobs get a new line.
     if (this.#lines.size > maxNamed) this.#lines.clear();
   }
 
@@ -80,7 +84,7 @@ export class TaskBars {
 
   /**
    * Gives new executors their lines, after each `add`. One that follows an ended one gets its line, so that a node has no more lines than
-   * executors. `most`: how many those may be.
+   * executors. `max`: the node's maximum number of executors.
    */
   place(max: (node: string) => number): void {
     const rows = this.#unplaced.sort((a, b) => a.first - b.first);

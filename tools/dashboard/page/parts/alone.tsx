@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { hello } from '../state/server.ts';
 
-/** Explains how to see a view that needs a service. */
+/** A note that a view works only if the dashboard is mounted in a service. Inside a service, it renders nothing. */
 export function Alone({ what }: { readonly what: string }): JSX.Element | null {
   if (hello.value?.isInService !== false) return null;
   return (

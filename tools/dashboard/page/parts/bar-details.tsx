@@ -1,3 +1,5 @@
+// The tooltip and the details line for a bar of the task stream.
+
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';

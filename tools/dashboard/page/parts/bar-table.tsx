@@ -8,7 +8,7 @@ import { Table } from './table.tsx';
 const maxRows = 100;
 const states = ['runs', 'done', 'failed', 'stopped'];
 
-/** The newest bars of the task stream as text. */
+/** Lists the newest jobs of the task stream in a table, as an alternative to the canvas. */
 export function BarTable(): JSX.Element {
   void newestBar.value;
   const places: number[] = [];

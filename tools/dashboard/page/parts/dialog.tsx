@@ -1,3 +1,5 @@
+// Asks an operator to confirm an action, such as a kill or a drain, sends it to the server, and shows the result.
+
 import { signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -12,7 +14,7 @@ export interface Order {
   /** A description of its effect. */
   readonly effect: string;
   readonly button: string;
-  /** Where more than 20 things end, the number has to be typed. */
+  /** How many things the action affects. Above 20, the operator must type this number to confirm. */
   readonly hits: number;
   readonly takesReason?: boolean;
 }
@@ -26,7 +28,7 @@ export function mayAct(): boolean {
   return hello.value?.role === 'operator';
 }
 
-/** Asks before it does something. */
+/** Opens the confirmation dialog for an action. */
 export function give(next: Order): void {
   order.value = next;
 }

@@ -14,7 +14,7 @@ export interface FrameProps {
   readonly children?: ComponentChildren;
 }
 
-/** The frame around every list. */
+/** The card around a view: its title, hint and tools, and a message while its data is loading or has failed. */
 export function Frame({ title, hint, tools, panel, asked, children }: FrameProps): JSX.Element {
   const { value, error } = asked ?? {};
   const isWaiting = asked !== undefined && value === undefined && error === undefined;

@@ -5,11 +5,11 @@ import { hello } from '../state/server.ts';
 
 interface InGrafanaProps {
   readonly panel: Panel;
-  /** An arrow has to do. */
+  /** Shows only an arrow. */
   readonly isShort?: boolean;
 }
 
-/** The way to the longer history, where there is a Grafana. */
+/** A link to the Grafana panel with the longer history. Without a configured Grafana, it renders nothing. */
 export function InGrafana({ panel, isShort = false }: InGrafanaProps): JSX.Element | null {
   const base = hello.value?.grafana;
   if (base === undefined) return null;

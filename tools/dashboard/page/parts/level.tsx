@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import type { Level } from '../../src/wire/events.ts';
 
-/** A sign that is told apart by its form as well as by its colour. */
+/** The icon for a level of health. Levels differ in shape as well as in colour. */
 export function Sign({ level, size = 18 }: { readonly level: Level; readonly size?: number }): JSX.Element {
   return (
     <svg class={`sign ${level}`} width={size} height={size} viewBox="0 0 20 20" aria-hidden="true">

@@ -1,3 +1,5 @@
+// Renders a list from the server as a table in a frame, with notes on omitted items and nodes that did not answer.
+
 import type { ComponentChildren, JSX } from 'preact';
 import type { Listed, Missing } from '../../src/wire/answers.ts';
 import { count } from '../format.ts';

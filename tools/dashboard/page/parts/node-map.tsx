@@ -1,3 +1,6 @@
+// Shows all nodes on the overview, with their health and load: as cards, or in large clusters as squares grouped by a
+// label.
+
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { NodeSample } from '../../src/wire/events.ts';

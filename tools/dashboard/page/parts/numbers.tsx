@@ -1,3 +1,5 @@
+// Shows the cluster's totals on the overview, each with a line chart of its last hour.
+
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { History } from '../../src/wire/answers.ts';

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import type { PartFacts } from '@muster/rexi';
 import { many, time } from '../format.ts';
 
-/** The parts of a node, each below the one that restarts it. */
+/** Renders a node's supervision tree as nested lists, with the state and restarts of each part. */
 export function PartTree({ parts }: { readonly parts: readonly PartFacts[] }): JSX.Element {
   return (
     <ul class="tree">

@@ -1,3 +1,5 @@
+// The legend of the task stream, which also filters by job, and a summary of the stream for screen readers.
+
 import type { ReadonlySignal, Signal } from '@preact/signals';
 import { computed, signal } from '@preact/signals';
 import type { JSX } from 'preact';

@@ -1,3 +1,5 @@
+// The task stream: a live timeline of jobs on a canvas, with its controls for nodes, time span and pause.
+
 import { signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -25,7 +27,7 @@ const frameMs = 90;
 /** The picture moves in steps of this many milliseconds for people who want less motion. */
 const calmMs = 5_000;
 
-/** Draws the timeline of tasks: a row for each, a bar for each job. */
+/** Draws the timeline of tasks: a row for each executor, a bar for each job. */
 export function TaskStream({ height }: { readonly height: 'compact' | 'full' }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const layout = useRef<Layout | undefined>(undefined);

@@ -1,3 +1,6 @@
+// Shows whether the cluster is healthy: as a headline with the list of problems on the overview, and as a badge in all
+// other views.
+
 import type { JSX } from 'preact';
 import type { ClusterSample, Problem } from '../../src/wire/events.ts';
 import { many } from '../format.ts';
@@ -60,7 +63,7 @@ function Line({ level, text, hint, view, node, isOnly }: Problem & { readonly is
   );
 }
 
-/** The same in the corner of all other views. */
+/** The health as a badge, for the corner of all other views. */
 export function Pill(): JSX.Element | null {
   const seen = look.value;
   if (connection.value !== 'open')

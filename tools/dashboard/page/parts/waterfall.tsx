@@ -7,7 +7,7 @@ type Attempt = RequestInfo['parts'][number]['copies'][number];
 /** Parts that are drawn. */
 const maxParts = 100;
 
-/** The attempts of a request below each other, each from its beginning to its end. */
+/** Draws the attempts of a request as a waterfall chart: one bar for each, from its start to its end. */
 export function Waterfall({ parts, took }: Pick<RequestInfo, 'parts' | 'took'>): JSX.Element {
   return (
     <>

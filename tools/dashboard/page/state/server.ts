@@ -1,4 +1,7 @@
-/** The connection to the server: one for the whole page, whatever it shows. */
+/**
+ * The page's one connection to its server. It keeps the server's events (`hello`, `look`, `bars`) in signals, tracks
+ * the server's clock, and sends the requests (`ask`) and actions (`act`) of views.
+ */
 import { signal } from '@preact/signals';
 import type { Done } from '../../src/wire/answers.ts';
 import type { Bars, Hello, ClusterSample } from '../../src/wire/events.ts';
@@ -16,7 +19,7 @@ export const tasks = new TaskBars();
 /** How long a hidden page stays connected, in ms. */
 const hiddenMs = 60_000;
 
-/** The server's clock minus the page's. The greatest one had the least delay. */
+/** The server's clock minus the page's. The greatest sample is kept, since it had the least delay. */
 let offset = -Infinity;
 
 /** The present time on the server's clock. */

@@ -1,3 +1,5 @@
+// The hook with which views poll the server for their data.
+
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { ask } from './server.ts';

@@ -1,3 +1,6 @@
+// The view of clean-ups: how long it took until killed jobs were gone, as a table and as a chart against the times that
+// Muster promises.
+
 import { useEffect, useRef } from 'preact/hooks';
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -8,7 +11,10 @@ import { linkTo } from '../state/place.ts';
 import { dateOf, serverNow } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
-/** Times that Muster promises, in ms, and how far their names are from their lines. The first one would cover the second line. */
+/**
+ * The times that Muster promises, in ms, each with its label and the label's offset in pixels. The first label goes
+ * below its line, or it would cover the second line.
+ */
 const bounds = [
   [1_000, 'service killed', 13],
   [1_500, 'container ended', -4],
@@ -25,7 +31,6 @@ const causes: Readonly<Record<string, string>> = {
 
 const maxDrawn = 500;
 
-/** How long it took until nothing was left of what had to end. */
 export function CleanUps(): JSX.Element {
   const asked = useAnswer<Listed<CleanUp>>('clean-ups', {}, 2_000);
   const list = asked.value?.list ?? [];

@@ -7,7 +7,10 @@ import { Rest } from '../parts/listing.tsx';
 import { linkTo, place } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
-/** Failures in groups, so that one bad job does not hide all others. */
+/**
+ * The view of failures, grouped so that one bad job does not hide all others. A group opens to its last failure in
+ * full.
+ */
 export function Errors(): JSX.Element {
   const search = useSignal(place.value.query.get('search') ?? '');
   const asked = useAnswer<Listed<ErrorInfo>>('errors', search.value === '' ? {} : { search: search.value }, 5_000);

@@ -5,7 +5,7 @@ import { Alone } from '../parts/alone.tsx';
 import { Listing } from '../parts/listing.tsx';
 import { useAnswer } from '../state/use-answer.ts';
 
-/** Events that the service sends and reads, and how far behind its consumers are. */
+/** The view of event topics: what the service has sent and read, and how far behind its consumers are. */
 export function Events(): JSX.Element {
   const asked = useAnswer<Listed<TopicInfo>>('topics', {}, 2_000);
   return (

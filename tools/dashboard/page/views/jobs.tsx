@@ -96,7 +96,7 @@ function Kill({ ref, job, node, age }: JobInfo): JSX.Element {
 interface KillAllProps {
   readonly coordinator: string;
   readonly jobs: readonly JobInfo[];
-  /** Those that are not listed. */
+  /** The number of jobs that are not listed. */
   readonly more: number;
 }
 

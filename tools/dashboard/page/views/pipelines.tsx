@@ -7,7 +7,7 @@ import { Rest } from '../parts/listing.tsx';
 import { Table } from '../parts/table.tsx';
 import { useAnswer } from '../state/use-answer.ts';
 
-/** How far each stage of a pipeline is, in rows. */
+/** The view of pipelines: how many rows each stage has done, and how many wait for it. */
 export function Pipelines(): JSX.Element {
   const asked = useAnswer<Listed<PartitionInfo>>('pipelines', {}, 2_000);
   const { value } = asked;

@@ -1,3 +1,5 @@
+// The view of one queue's jobs, and the table columns and action buttons that it shares with the view of all queues.
+
 import type { JSX } from 'preact';
 import type { Listed, SeenJob } from '../../src/wire/answers.ts';
 import { time } from '../format.ts';
@@ -10,7 +12,7 @@ import { useAnswer } from '../state/use-answer.ts';
 
 const states = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'];
 
-/** Only a service can send orders to a queue. */
+/** Whether the visitor may change queues. Only a service can send commands to a queue. */
 export const mayChange = (): boolean => mayAct() && hello.value?.isInService === true;
 
 /** The newest jobs of a state, or one job with its attempts. */

@@ -1,3 +1,6 @@
+// The view of the queues of background jobs: counts with charts, recent failures, schedules, and buttons to pause or
+// retry.
+
 import type { JSX } from 'preact';
 import type { Listed, QueueInfo } from '../../src/wire/answers.ts';
 import { brief, count, many, time } from '../format.ts';
@@ -16,7 +19,7 @@ const cards = [
   ['Failed', 'failed'],
 ] as const;
 
-/** The queues of background jobs. */
+/** Shows all queues, or the jobs of the queue that the address names. */
 export function Queues(): JSX.Element {
   const { name, query } = place.value;
   return name === '' ? <AllQueues /> : <QueuedJobs key={String(query)} queue={name} query={query} />;

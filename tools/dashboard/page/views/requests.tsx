@@ -7,7 +7,10 @@ import { Waterfall } from '../parts/waterfall.tsx';
 import { serverNow } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
-/** Each request as a waterfall: who was asked, when and why, and who has answered. */
+/**
+ * The view of the service's requests. Each opens to a waterfall: which nodes were asked, when and why, and which
+ * answered.
+ */
 export function Requests(): JSX.Element {
   const asked = useAnswer<Listed<RequestInfo>>('requests', {}, 1_000);
   const list = asked.value?.list;

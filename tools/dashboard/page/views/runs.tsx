@@ -7,7 +7,7 @@ import { useAnswer } from '../state/use-answer.ts';
 
 const good = new Set(['running', 'completed', 'done']);
 
-/** The runs of the engine, each with its steps. */
+/** The view of workflow runs, each with the progress of its steps. */
 export function Runs(): JSX.Element {
   const asked = useAnswer<Listed<RunInfo>>('runs', {}, 1_000);
   const { value } = asked;

@@ -1,3 +1,5 @@
+// The view of the jobs that stream rows: how full their windows are, and whether the job or its reader is slower.
+
 import type { JSX } from 'preact';
 import type { JobInfo, Listed, ServiceLoad } from '../../src/wire/answers.ts';
 import { bytes, count, many, percent, time } from '../format.ts';

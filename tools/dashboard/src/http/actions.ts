@@ -1,3 +1,5 @@
+// Performs the actions that operators send from the page: kill, drain, reload, log level, and commands to queues.
+
 import { many } from '@muster/base/text';
 import type { NodeFailure } from '@muster/coordinator';
 import { queuesAt } from '@muster/queue/client';

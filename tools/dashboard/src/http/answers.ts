@@ -26,7 +26,7 @@ export interface AnswersOptions {
 type Query = URLSearchParams;
 type QueryHandler = (options: AnswersOptions, query: Query) => unknown;
 
-/** How long an answer serves others, in ms. */
+/** How long an answer is cached, in ms. */
 const freshMs = 900;
 
 const answers: Readonly<Record<string, QueryHandler>> = {
@@ -65,7 +65,7 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   }),
 };
 
-/** Answers questions of pages. */
+/** Answers the data requests of pages. */
 export class PageAnswers {
   readonly #options: AnswersOptions;
   readonly #known: Map<string, { readonly at: number; readonly value: Promise<unknown> }> = new Map();
@@ -74,7 +74,7 @@ export class PageAnswers {
     this.#options = options;
   }
 
-  /** Undefined: there is no such question. */
+  /** Undefined: there is no such request. */
   ask(name: string, query: Query): Promise<unknown> | undefined {
     const answer = Object.hasOwn(answers, name) ? answers[name] : undefined;
     if (answer === undefined) return undefined;

@@ -1,3 +1,5 @@
+// Produces the stream of server-sent events that keeps an open page up to date.
+
 import { pause, within, type Clock } from '@muster/base';
 import type { Watcher } from '../watch/watcher.ts';
 import { beginning } from '../watch/task-stream.ts';
@@ -7,7 +9,7 @@ import type { Hello, ClusterSample } from '../wire/events.ts';
 const tickMs = 250;
 /** Time between two `look` events, in ms. */
 const lookMs = 1_000;
-/** Time between two questions whether the visitor is still logged in, in ms. */
+/** Time between two checks that the visitor is still logged in, in ms. */
 const loginMs = 2_000;
 /**
  * How long one stream serves a visitor with a login, in ms. A service's middleware may have looked the login up once for the request,

@@ -1,3 +1,6 @@
+// The dashboard's own forms of an HTTP request and reply, independent of the server framework, and builders for replies
+// with security headers.
+
 import type { Role } from '../options.ts';
 
 /** A request, whatever server it came through. */
@@ -15,7 +18,7 @@ export interface PageRequest {
 export interface Reply {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
-  /** Chunks are asked for when there is room. */
+  /** Chunks are pulled only when the connection can take them. */
   readonly body: string | Uint8Array | AsyncIterable<string>;
 }
 

@@ -1,4 +1,7 @@
-/** Merges the nodes' answers to a request of the page into one list. */
+/**
+ * Asks the nodes for the page's lists (jobs, streams, errors, actors, objects, parts), and merges their answers into
+ * one.
+ */
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, PartFacts } from '@muster/rexi';
 import { maxListed } from '@muster/rexi';
@@ -129,7 +132,7 @@ export async function failure({ source, format }: Asked, query: URLSearchParams)
   return { failure: found, attempts };
 }
 
-/** Each of these texts may repeat the message. */
+/** Redacts all texts of a failure, since each may repeat the message. */
 function formatted(one: FailureFacts, format: Asked['format']): FailureFacts {
   const { message, stack, causes, lines, args } = one;
   return {
@@ -142,7 +145,7 @@ function formatted(one: FailureFacts, format: Asked['format']): FailureFacts {
   };
 }
 
-/** A search finds each failure by itself. */
+/** A group of one failure, since a search returns failures ungrouped. */
 function groupOf({ ref, job, code, message, age }: FailureFacts): FailureGroup {
   const text = message.replaceAll(/\d+/g, '#');
   return { job, code, text, count: 1, first: age, last: age, example: { ref, message } };

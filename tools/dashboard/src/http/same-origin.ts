@@ -1,3 +1,6 @@
+// Protects the dashboard from other web sites: refuses cross-site actions, and hosts that are not its own (DNS
+// rebinding).
+
 import { isIPv6 } from 'node:net';
 import type { PageRequest, Reply } from './exchange.ts';
 import { text } from './exchange.ts';

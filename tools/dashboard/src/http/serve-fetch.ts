@@ -1,3 +1,5 @@
+// Adapts the dashboard to servers of the fetch standard: converts their `Request`, and builds their `Response`.
+
 import type { PageRequest, Reply } from './exchange.ts';
 
 /** Converts a `Request` of the fetch standard, as Hono and Deno have it, to the dashboard's own form. */

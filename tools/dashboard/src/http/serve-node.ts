@@ -1,8 +1,10 @@
+// Adapts the dashboard to `node:http` and Express: reads their requests, and writes replies to their responses.
+
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { PageRequest, Reply } from './exchange.ts';
 
-/** Bytes of a request's body. */
+/** The maximum size of a request's body, in bytes. */
 const maxBody = 262_144;
 
 /** A request of `node:http`. Express keeps the whole path in `originalUrl`. */
@@ -25,7 +27,10 @@ export function requestOf(
   };
 }
 
-/** A parser of the service may have read the body before. One that has not may still have set `body` to an empty object. */
+/**
+ * Reads the body. The service's parser may have read it already; a parser that has not may still have set `body` to
+ * `{}`.
+ */
 async function bodyOf(request: IncomingMessage & { readonly body?: unknown }): Promise<string> {
   const { body = '' } = request;
   if (request.readableDidRead)

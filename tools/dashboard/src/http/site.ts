@@ -1,3 +1,5 @@
+// Serves the page's static files: its HTML, script and style sheet, with gzip and ETags.
+
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import page from '../page.ts';

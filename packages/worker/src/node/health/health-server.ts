@@ -13,7 +13,7 @@ export interface HealthPages {
   readonly look: () => Health;
   /** Default: there are none. */
   readonly metrics?: (() => MetricsSnapshot) | undefined;
-  /** Whether metrics, which name jobs, are also for other machines. Default: false. */
+  /** Whether other machines may read the metrics, which reveal job names. Default: false. */
   readonly everywhere?: boolean | undefined;
 }
 

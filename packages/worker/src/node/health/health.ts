@@ -1,3 +1,5 @@
+// Computes whether a node is ready for jobs, and the reasons if it is not.
+
 /** The phase of a node's life. */
 export type Phase = 'starting' | 'serving' | 'draining';
 

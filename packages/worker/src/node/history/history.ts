@@ -5,27 +5,27 @@ import type { Job } from '../jobs/job.ts';
 import type { Session } from '../sessions.ts';
 import { ShortJobs } from './short-jobs.ts';
 
-/** Events that are remembered. */
+/** The maximum number of remembered events. */
 const capacity = 16_384;
-/** How long events are remembered after the last question, in ms. */
+/** How long events are remembered after the last request, in ms. */
 const memoryMs = 30_000;
-/** How long a held question waits for further events, in ms, so that busy nodes are not asked for each of them. */
+/** How long a held request waits for further events, in ms, so that a busy node is not asked for each event. */
 const gatherMs = 100;
-/** Shorter waits for credit are not told, in ms. */
+/** A shorter wait for credit, in ms, produces no event. */
 const minParkedMs = 10;
 
 /** A request for events. */
 export interface EventRequest {
-  /** The `next` of the answer before. Undefined: all that are remembered. */
+  /** The `next` of the previous answer. Undefined: return all remembered events. */
   readonly after?: number | undefined;
   /** How long the answer may wait for an event, in ms. */
   readonly wait: number;
   readonly limit: number;
-  /** Above so many jobs a second, short ones are summed up. */
+  /** Above this many jobs per second, short jobs are aggregated. */
   readonly rate: number;
 }
 
-type Told = Omit<NodeEvent, 'seq' | 'at'>;
+type UnnumberedEvent = Omit<NodeEvent, 'seq' | 'at'>;
 
 /**
  * The recent events of a node, for observers. Nothing is remembered while nobody asks, so that a node without observers
@@ -39,9 +39,9 @@ export class History {
   #count = 0;
   /** How many of the latest events are remembered. */
   #kept = 0;
-  /** When nobody has asked for long. Undefined: nobody asks. */
+  /** When recording stops, unless another request arrives. Undefined: nothing is recorded. */
   #until: number | undefined;
-  /** Held questions by who has asked. Each call answers one. */
+  /** The held requests (long polls), by observer. Calling the function answers the request. */
   readonly #held: Map<object, () => void> = new Map();
   #isGathering = false;
   /** Ended sessions whose jobs are not gone. */
@@ -52,7 +52,7 @@ export class History {
     this.#shortJobs = new ShortJobs((at, share) => this.#add(share, at));
   }
 
-  /** Whether somebody asks. */
+  /** Whether events are recorded, because an observer has asked recently. */
   get isOn(): boolean {
     return this.#until !== undefined;
   }
@@ -94,7 +94,7 @@ export class History {
     });
   }
 
-  /** The session ends, and so many jobs with it. */
+  /** The session ends while it still has `jobs` jobs. */
   ending(session: Session, jobs: number): void {
     if (jobs > 0) this.#ending.set(session, { jobs, since: this.#clock.now() });
   }
@@ -117,11 +117,11 @@ export class History {
   }
 
   /**
-   * The events behind `after`, the oldest first. An answer without events may be held. `asker`: has one held question at a
-   * time; another one ends the wait.
+   * Returns the events after `after`, oldest first. If there are none, the answer may wait. Each `asker` has at most
+   * one waiting request: its next request ends the wait.
    */
   ask(asker: object, question: EventRequest): NodeEvents | Promise<NodeEvents> {
-    this.#remember();
+    this.#keepRecording();
     this.#held.get(asker)?.();
     const { wait, after, rate } = question;
     this.#shortJobs.rate = rate;
@@ -138,12 +138,12 @@ export class History {
     });
   }
 
-  /** Answers all held questions, because the node ends. */
+  /** Answers all held requests, because the node ends. */
   close(): void {
     this.#answerAll();
   }
 
-  #add(event: Told, at: number = this.#clock.now()): void {
+  #add(event: UnnumberedEvent, at: number = this.#clock.now()): void {
     this.#count += 1;
     this.#ring[this.#count % capacity] = { seq: this.#count, at: Math.round(at), ...event };
     this.#kept = Math.min(capacity, this.#kept + 1);
@@ -169,16 +169,16 @@ export class History {
     return { now: Math.round(this.#clock.now()), events, next, lost: from - asked };
   }
 
-  #remember(): void {
+  #keepRecording(): void {
     const isNews = this.#until === undefined;
     this.#until = this.#clock.now() + memoryMs;
-    if (isNews) this.#forgetLater(memoryMs);
+    if (isNews) this.#stopRecordingLater(memoryMs);
   }
 
-  #forgetLater(ms: number): void {
+  #stopRecordingLater(ms: number): void {
     this.#clock.after(ms, () => {
       const left = (this.#until ?? 0) - this.#clock.now();
-      if (left > 0) return this.#forgetLater(left);
+      if (left > 0) return this.#stopRecordingLater(left);
       this.#until = undefined;
       this.#ring.length = 0;
       this.#kept = 0;
@@ -190,7 +190,7 @@ function textOf(value: unknown): string {
   return String(value).slice(0, 256);
 }
 
-function aboutOf({ task, entry, executor, session }: Job): Partial<Told> {
+function aboutOf({ task, entry, executor, session }: Job): Partial<UnnumberedEvent> {
   const trace = traceIdOf(task.trace?.traceparent);
   return {
     ref: task.ref,

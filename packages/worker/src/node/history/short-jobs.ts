@@ -1,6 +1,6 @@
 import type { NodeEvent } from '@muster/rexi';
 
-/** How long an event about many jobs covers, and up to what time a job is a short one, in ms. */
+/** The interval that one aggregate event covers, in ms. A job that takes less time counts as short. */
 const slotMs = 100;
 
 /** A short job that has ended. */
@@ -21,9 +21,9 @@ interface Sum extends Omit<ShortJob, 'failed'> {
 
 /** Aggregates short jobs by executor and name while there are too many for an event each. */
 export class ShortJobs {
-  /** Above so many jobs a second, short ones are told together. */
+  /** Above this many jobs per second, short jobs are aggregated. */
   rate = 2_000;
-  readonly #tell: (at: number, share: Share) => void;
+  readonly #emit: (at: number, share: Share) => void;
   readonly #sums: Map<string, Sum> = new Map();
   /** The end of the 100 ms that are summed up. */
   #slotEnd = 0;
@@ -32,10 +32,10 @@ export class ShortJobs {
   #isDense = false;
 
   constructor(tell: (at: number, share: Share) => void) {
-    this.#tell = tell;
+    this.#emit = tell;
   }
 
-  /** Whether there are too many jobs to tell of each. */
+  /** Whether there are too many jobs for an event each. */
   get isDense(): boolean {
     return this.#isDense;
   }
@@ -52,7 +52,7 @@ export class ShortJobs {
     return this.#isDense;
   }
 
-  /** Adds a job. Returns false for a long one, which is told by itself. */
+  /** Adds a job to its aggregate. Returns false for a long job, which gets its own event. */
   add(now: number, { executor, job, ms, failed }: ShortJob): boolean {
     if (ms >= slotMs) return false;
     this.flush(now);
@@ -67,12 +67,12 @@ export class ShortJobs {
     return true;
   }
 
-  /** Tells of the last 100 ms if they are over. */
+  /** Emits the aggregates of the last 100 ms, if that interval is over. */
   flush(now: number): void {
     if (now < this.#slotEnd) return;
     const at = this.#slotEnd;
     this.#slotEnd = now + slotMs;
-    for (const { ms, ...sum } of this.#sums.values()) this.#tell(at, { is: 'share', ...sum, ms: Math.round(ms) });
+    for (const { ms, ...sum } of this.#sums.values()) this.#emit(at, { is: 'share', ...sum, ms: Math.round(ms) });
     this.#sums.clear();
   }
 }

@@ -29,7 +29,7 @@ type Part = Cast['parts'][number];
 const plain: JobKind = {};
 const noPart = new Uint8Array(0);
 
-/** A cast, and what holds for all of its parts. One message may contain thousands. */
+/** A cast, with the facts that apply to all of its parts. One cast may have thousands of parts. */
 export interface Arrival {
   readonly session: Session;
   readonly cast: Cast;

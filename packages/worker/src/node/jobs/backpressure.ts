@@ -5,8 +5,8 @@ import type { JobTable } from './job-table.ts';
 import type { Job } from './job.ts';
 
 /**
- * Body bytes that may wait for a link until no more is read for it. All windows of a coordinator fit, so that answers
- * never wait in an executor's socket because of rows.
+ * Body bytes that may be queued on a link before the agent stops reading its session's executors. All windows of a
+ * coordinator fit, so that answers never wait in an executor's socket because of rows.
  */
 export function maxWaiting({ inFlight, windowBudget }: Constants): number {
   // Not below the limit at which the link reports `drained`, because the executors would never continue.
@@ -37,7 +37,7 @@ export class Backpressure {
     for (const executor of paused) this.#resume(executor);
   }
 
-  /** An executor with a dying job is still read until that job has ended. */
+  /** Pauses the job's executor if the link is full. An executor with a dying job is read until that job has ended. */
   pauseIfFull({ session, executor }: Job): void {
     const paused = this.#paused.size === 0 ? undefined : this.#paused.get(session);
     if (executor === undefined || paused === undefined || paused.has(executor)) return;
@@ -57,7 +57,7 @@ export class Backpressure {
       this.read(job);
   }
 
-  /** Only if no other session needs the pause. */
+  /** Resumes the executor, unless another session has paused it too. */
   #resume(executor: Executor): void {
     for (const others of this.#paused.values()) if (others.has(executor)) return;
     executor.resume();

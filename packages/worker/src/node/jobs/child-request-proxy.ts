@@ -18,6 +18,7 @@ export interface ChildRequestProxyOptions {
   readonly max: number;
 }
 
+/** A request of a job that has no answer yet. */
 interface Open {
   readonly job: Job;
   readonly waits: boolean;
@@ -50,7 +51,10 @@ export class ChildRequestProxy {
     this.#options = options;
   }
 
-  /** @throws BadWord for an invalid message, after which the executor is killed. */
+  /**
+   * Forwards a request of the job, and resolves with the answer.
+   * @throws InvalidMessage for an invalid payload, after which the executor is killed.
+   */
   ask(job: Job, operation: Operation, payload: Uint8Array): Promise<Uint8Array> {
     if (operation === 'wait' || operation === 'go-on') return this.#wait(job, operation);
     if (operation === 'sole') return this.#holdExclusive(job, exclusiveKeyOf(payload));
@@ -65,7 +69,7 @@ export class ChildRequestProxy {
     });
   }
 
-  /** The object may be on another node, where only the coordinator can drop it. */
+  /** Registers how to drop an exclusive object. It may be on another node, where only the coordinator can drop it. */
   async #holdExclusive({ executor, session, counter }: Job, key: string): Promise<Uint8Array> {
     executor?.exclusiveRefs?.add(key, () =>
       this.#options.send({ session }, { type: 'ask', counter, id: 0, head: plain.pack(key), body: nothing }),

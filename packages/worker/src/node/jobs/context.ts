@@ -13,7 +13,7 @@ import type { NoticeSender } from './notice-sender.ts';
 import type { Parents } from './parents.ts';
 import type { Polling } from './polling.ts';
 
-/** The state that the stages of a job share. None of these knows a stage; `jobs.ts` has their order. */
+/** The state that all stages of a job share. No member depends on a stage; `jobs.ts` lists the stages in order. */
 export interface JobsContext {
   readonly clock: Clock;
   readonly constants: Constants;

@@ -33,7 +33,9 @@ interface Data {
 const maxLineBytes = 16_384;
 const nothing = new Uint8Array(0);
 
-/** Tells coordinators and operators of jobs that end without a value. Every failure of the node is judged and counted here. */
+/**
+ * Reports jobs that end without a value to coordinators and operators. Classifies and counts every failure of the node.
+ */
 export class Exits {
   readonly failures: Failures = new Failures();
   readonly regressions: Regressions = new Regressions();
@@ -60,27 +62,29 @@ export class Exits {
     }
   }
 
-  /** The job ends without a value. Only its first reason counts. `isLogged`: even if it is no failure. */
+  /**
+   * The job ends without a value. Only its first reason counts. `isLogged`: log the end even if it is not a failure.
+   */
   ended(job: Job, reason: Reason, isLogged: boolean): void {
     if (job.outcome !== undefined) return;
     const { task, story } = job;
-    // The order of a checkpoint has the secrets of its run. Only its own report is free of them.
+    // The arguments of a checkpoint contain its workflow's secrets. Only the checkpoint's own report is free of them.
     const isCheckpoint = this.#options.executors.jobs.has(rowsName(`${task.job}?`));
     const told = isCheckpoint && reason.code === 'job_failed' ? checkpointFailed : reason;
     const given = isCheckpoint || isBatchPart(task.shard) ? nothing : task.args;
     this.#conclude(job, told, { lines: story?.lines ?? [], given }, isLogged);
   }
 
-  /** The end of something that is not in the job table. */
+  /** Records a failure that has no job in the table, such as a refused cast. */
   add({ ref, job, trace }: Pick<Task, 'ref' | 'job' | 'trace'>, reason: Reason, about?: AttemptEnd): void {
-    if (verdictOf({ ...reason, ...about }) === 'failed') this.#keep({ ref, job, trace }, reason, {});
+    if (verdictOf({ ...reason, ...about }) === 'failed') this.#recordFailure({ ref, job, trace }, reason, {});
   }
 
-  /** The job has logged these lines. */
+  /** Keeps the job's last log lines, in case it fails. */
   said(job: Job, lines: readonly Uint8Array[]): void {
     if (!this.#options.showsData || lines.length === 0) return;
     const story = storyOf(job);
-    // Their bytes belong to the socket.
+    // The lines are copied, because their bytes belong to the socket.
     const all = [...story.lines, ...lines.slice(-shownLines).map((line) => Uint8Array.from(line))].slice(-shownLines);
     let bytes = all.reduce((sum, { length }) => sum + length, 0);
     while (bytes > maxLineBytes && all.length > 1) bytes -= all.shift()?.length ?? 0;
@@ -126,7 +130,7 @@ export class Exits {
     const attempt = job.story?.attempt ?? job.kind.attemptOf?.(job);
     const args = showsData ? argsText(given) : undefined;
     job.failures += 1;
-    return this.#keep(job.task, reason, {
+    return this.#recordFailure(job.task, reason, {
       ...(attempt && { attempt }),
       ...(job.release !== undefined && { release: job.release }),
       ...errorTexts(thrown, showsData),
@@ -135,7 +139,7 @@ export class Exits {
     });
   }
 
-  #keep(
+  #recordFailure(
     { ref, job, trace }: Pick<Task, 'ref' | 'job' | 'trace'>,
     { code, detail, message }: Reason,
     more: Partial<FailureFacts>,

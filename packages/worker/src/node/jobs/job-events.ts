@@ -142,7 +142,7 @@ const marking = new ValueCodec({
   },
 });
 
-/** The packed reference with the mark that lets its coordinator drop it. @throws ProtocolError `badValue` */
+/** Repacks a reference with the mark that lets its coordinator drop the object. @throws ProtocolError `badValue` */
 function marked(reference: Uint8Array): Uint8Array {
   return marking.pack(marking.unpack(reference));
 }

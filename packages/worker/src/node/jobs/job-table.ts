@@ -5,7 +5,9 @@ import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import { CastDeduplicator } from './cast-deduplicator.ts';
 import type { Job } from './job.ts';
 
-/** The jobs of a session, by counter. A session has them from its first cast or kill until it and its jobs have ended. */
+/**
+ * The jobs of one session, by counter. Exists from the first cast or kill until the session and its jobs have ended.
+ */
 export interface SessionJobs {
   readonly counters: CastDeduplicator;
   readonly jobs: SerialMap<Job>;
@@ -18,7 +20,7 @@ export class JobTable {
   readonly sessions: Map<Session, SessionJobs> = new Map();
   /** Hosted jobs that have left their sessions' tables, and go on without their callers. */
   readonly detached: Set<Job> = new Set();
-  /** By task id. */
+  /** The jobs of each executor, by task id. */
   readonly #executors: WeakMap<Executor, SerialMap<Job>> = new WeakMap();
   readonly #idle: (() => void)[] = [];
 
@@ -58,7 +60,7 @@ export class JobTable {
     return own.flatMap(([, { jobs }]) => [...jobs.values()]);
   }
 
-  /** Its detached jobs that still need it for their requests. */
+  /** The incarnation's detached jobs that still need their coordinator for their requests. */
   finishing(incarnation: string): Job[] {
     return [...this.detached].filter(({ session, stillAsks }) => stillAsks && session.incarnation === incarnation);
   }
@@ -75,14 +77,16 @@ export class JobTable {
     jobs.set(job.task.id, job);
   }
 
-  /** The jobs of an executor. That of hosted jobs serves many sessions, any other one a single session at a time. */
+  /**
+   * The jobs of an executor. An executor of hosted jobs serves many sessions; any other serves one session at a time.
+   */
   in(executor: Executor | undefined): Job[] {
     return executor === undefined ? [] : [...(this.#executors.get(executor)?.values() ?? [])];
   }
 
   /** Whether killing the job's executor would end other jobs that should continue. */
   hasNeighbours(job: Job): boolean {
-    // The task that hosts it, or the agent.
+    // The kill would also end the task that hosts the job or, for an inline job, the agent.
     if (job.kind.host !== undefined || job.executor?.isolation === 'inline') return true;
     return this.in(job.executor).some((other) => other !== job && other.state !== 'dying');
   }

@@ -50,7 +50,9 @@ interface Story {
 export interface JobKind {
   /** Muster runs it again until it has succeeded, and no caller waits for it. */
   readonly isBackground?: boolean;
-  /** Whether it leaves an executor to others. A backlog keeps all its shared executors busy, and no job waits for those. */
+  /**
+   * Whether it must leave one executor free. A backlog keeps all its shared executors busy, and no job waits for those.
+   */
   readonly leavesOneFree?: boolean;
   /** Holds it back, with its executor, until it may begin. */
   readonly gate?: Gate | undefined;
@@ -63,6 +65,7 @@ export interface JobKind {
   attemptOf?(job: Job): FailureFacts['attempt'];
 }
 
+/** Holds jobs back, together with their executors, until they may begin. */
 export interface Gate {
   enter(job: Job): void;
   holds(job: Job): boolean;
@@ -72,19 +75,25 @@ export interface Gate {
 
 /** Places and ends the jobs that run inside longer tasks. */
 export interface JobHost {
-  /** Whether the node takes it although it drains, or is full. */
+  /** Whether the node accepts the job although it drains, or is full. */
   isAdmitted(entry: Job['entry'], part: Uint8Array, despite: 'drain' | 'overload'): boolean;
-  /** Waits for its turn, and calls `Jobs.run`. */
+  /** Waits until the job is next, and calls `Jobs.run`. */
   place(job: Job): Promise<void>;
   /** How long its requests may outlive its caller, in ms. Undefined: not at all. */
   requestsMs(job: Job): number | undefined;
   /** Whether the end of a drain leaves it alone. */
   outlastsDrain(job: Job): boolean;
-  /** It is about to be told to end, and has no executor here. The host gives it one if it may have begun elsewhere, and is to go on. */
+  /**
+   * The job is about to be told to end, and has no executor here. The host assigns one if the job may have begun
+   * elsewhere and should continue.
+   */
   follow(job: Job, reason: Reason | undefined, surely: boolean): void;
-  /** It is told to end. `surely`: somebody waits for that. True: the host sees to it. False: it is stopped like any job. */
+  /**
+   * The job is told to end. `surely`: a caller waits for the end. Returns true if the host ends the job, and false if
+   * it is stopped like any other job.
+   */
   end(job: Job, executor: Executor, reason: Reason | undefined, surely: boolean): boolean;
-  /** It has not ended in time. Kills its executor, now or after more patience. */
+  /** The job has not ended in time. Kills its executor, now or after a further wait. */
   kill(job: Job, why: string): void;
   /** Whether `kill` would take the executor at once. */
   killsProcess(job: Job, why: string): boolean;
@@ -106,13 +115,13 @@ export interface Job extends JobView {
   readonly since: number;
   /** When it got its executor, on the agent's clock. */
   began: number | undefined;
-  /** It has waited inside its executor, so the agent has heard late that it began. */
+  /** It was prefetched: it has waited inside its executor, so the agent has heard late that it began. */
   wasSentAhead: boolean;
   /** The release on which it runs, and before that the one that its coordinator expects. */
   release: string | undefined;
   /** It must not begin on another release. */
   isPinned: boolean;
-  /** The map among whose places it counts. */
+  /** The key of the map against whose concurrency it counts. */
   map: string | undefined;
   /** Since when it waits for credit. */
   parkedSince: number | undefined;
@@ -128,11 +137,11 @@ export interface Job extends JobView {
   endedBy: string | undefined;
   /** Why it was told to end, and when that came about. */
   killed: { readonly cause: KillCause; readonly since: number } | undefined;
-  /** It is Muster's own traffic, which nothing counts. */
+  /** It is Muster's own traffic, which metrics do not count. */
   isOwn: boolean;
   /** How many failures were recorded for it: at most one, unless it is a batch. */
   failures: number;
-  /** Undefined: there is nothing to tell, as for most jobs. */
+  /** Details for its failure report. Undefined for most jobs. */
   story: Story | undefined;
   /** It has succeeded, and only its late work goes on. Its coordinator hears nothing of that. */
   isAnswered: boolean;
@@ -266,7 +275,7 @@ function isolationOf({ kind, entry, limits, task }: Admitted): Isolation {
   return isolation === 'inline' && limitsProcess(limits) ? 'shared' : isolation;
 }
 
-/** When its timeout has begun. A background job must not use up its attempts before it has run. */
+/** When the job's timeout began. A background job's begins when it runs, or waiting would use up its attempts. */
 export function timedSince({ kind, since, began }: Job, now: number): number {
   return kind.isBackground ? (began ?? now) : since;
 }

@@ -11,7 +11,7 @@ export interface JobsPort {
   send(session: Session, message: Message, left?: () => void): void;
   /** Nothing more will be sent in the session for now, so its messages need not wait for others. */
   hurry(session: Session): void;
-  /** The coordinator does not want what was said about this job. Drops what has not left yet. */
+  /** Drops the unsent messages about this job, which the coordinator no longer wants. */
   forget(session: Session, counter: number): void;
   /** Body bytes that wait for the session's link. */
   waiting(session: Session): number;

@@ -41,7 +41,7 @@ import type { Polling } from './polling.ts';
 import { Streams, takesTurns } from './streams.ts';
 import { Termination } from './termination.ts';
 
-// A job from top to bottom:
+// Runs the jobs of a node, from cast to end. A job passes through these stages:
 //
 //   cast          `Admission` makes a job of each part, or refuses it
 //   place         gets a slot of its lane and an executor
@@ -61,12 +61,12 @@ export interface JobsOptions {
   readonly limits?: Limits;
   /** Why the node accepts no jobs now. Undefined: it does. Default: always. */
   readonly room?: () => string | undefined;
-  /** Where the node keeps what it knows of its shards. Default: in memory. */
+  /** Where the node stores the state of its shards. Default: in memory. */
   readonly holdings?: HoldingsStore;
   readonly port: JobsPort;
   /** Receives the log lines of jobs. Default: none. */
   readonly log?: Log;
-  /** Default: its own. */
+  /** Default: a new instance. */
   readonly metrics?: JobMetrics;
   readonly polling?: Polling | undefined;
   /** Whether failures show the arguments and last log lines of their jobs. Default: no. */
@@ -91,7 +91,7 @@ export class Jobs implements JobsContext {
   readonly noticeSender: NoticeSender;
   readonly exits: Exits;
   readonly parents: Parents;
-  /** They are added before the first cast. */
+  /** Extensions are added before the first cast. */
   readonly extensions: Extension[] = [];
   readonly replicas: Replicas;
   readonly history: History;
@@ -148,7 +148,7 @@ export class Jobs implements JobsContext {
     return this.extensions.flatMap(({ state }) => state ?? []);
   }
 
-  /** The functions of which fewer can run at once than a map would send. */
+  /** The functions whose concurrency here (`most`) is below the number of calls that a map would send. */
   get places(): { job: string; most: number }[] {
     const { jobs, processes } = this.executors;
     return [...jobs.values()].flatMap((entry) => {
@@ -183,7 +183,7 @@ export class Jobs implements JobsContext {
     if (job === undefined) return;
     const holdsArgs = arrival.cast.following !== undefined && largeMemory.hold(job.task.args);
     if (holdsArgs) job.exitListeners.push(() => spill.release(job.task));
-    if (!job.kind.isBackground) this.#time(job);
+    if (!job.kind.isBackground) this.#startTimeout(job);
     job.kind.gate?.enter(job);
     if (arrival.cast.isChild === true) this.parents.admission.addChild(job);
     const { ofMap } = arrival.cast;
@@ -208,8 +208,8 @@ export class Jobs implements JobsContext {
     this.termination.fail(job, { code, detail, message, ...(cause instanceof Crash && { error: cause.thrown }) });
   }
 
-  /** Its timeout counts from now. */
-  #time(job: Job): void {
+  /** Starts the job's timeout. */
+  #startTimeout(job: Job): void {
     const { timeLeft } = job.task;
     job.deadline?.cancel();
     if (timeLeft !== undefined) job.deadline = this.clock.after(timeLeft, () => this.termination.end(job, expired));
@@ -274,7 +274,10 @@ export class Jobs implements JobsContext {
     };
   }
 
-  /** A wait for a processor is no silence for the caller's `messageTimeout`. A stalled link gets one ping at a time. */
+  /**
+   * Pings the caller, so that a wait for a processor does not trigger its `messageTimeout`. A stalled link gets one
+   * ping at a time.
+   */
   #ping(job: Job): void {
     if (job.isPinging || job.kind.isBackground) return;
     job.isPinging = true;
@@ -317,7 +320,10 @@ export class Jobs implements JobsContext {
     );
   }
 
-  /** A stream keeps its executor while it waits for a slot. So a job must not keep its slot while it waits for an executor. */
+  /**
+   * Lets other jobs take the slot while this job waits for an executor. A stream keeps its executor while it waits for
+   * a slot, so the two could deadlock.
+   */
   #offerSlot(job: Job, taken?: () => void): void {
     const { slot, entry } = job;
     if (slot === undefined) return;
@@ -369,7 +375,7 @@ export class Jobs implements JobsContext {
     this.backpressure.pauseIfFull(job);
     if (job.began === undefined) this.polling?.began();
     job.began = this.clock.now();
-    if (job.kind.isBackground) this.#time(job);
+    if (job.kind.isBackground) this.#startTimeout(job);
     if (this.port.followsJobs())
       this.port.note('start', { ref: task.ref, job: entry.name, pid: executor.pid, ...traced(task) });
     this.history.started(job);

@@ -1,3 +1,5 @@
+// Decides when to kill the executor of a job that was asked to end, and detects blocked executors.
+
 import type { Clock } from '@muster/rexi';
 import type { Executor, Usage } from '../../contract/executor.ts';
 import { flushTime } from '../../contract/flush-time.ts';
@@ -19,7 +21,9 @@ const busyPart = 0.8;
 /** Number of grace periods for an executor that sleeps without an answer, as in a synchronous call. */
 const maxGraces = 4;
 
-/** On a busy machine `lingerTime` lasts until the executor has had so many ms in which it did not wait for a processor. */
+/**
+ * On a busy machine, `lingerTime` is extended until the executor has spent this many ms not waiting for a processor.
+ */
 const minOwnTime = 2_000;
 
 export const blockedLoop = 'blocked event loop';
@@ -50,7 +54,7 @@ export class KillPolicy {
   /** Jobs that have exceeded their grace period. */
   readonly #lingering: Map<Executor, Set<Job>> = new Map();
   /** Jobs that must end even if their neighbours do. */
-  readonly #sure: WeakSet<Job> = new WeakSet();
+  readonly #mustEnd: WeakSet<Job> = new WeakSet();
 
   constructor(jobs: JobsContext) {
     this.#jobs = jobs;
@@ -63,7 +67,7 @@ export class KillPolicy {
     const asked = clock.now();
     const isBlocked = blockWatch(executor, killGrace);
     let { steps } = executor;
-    if (surely) this.#sure.add(job);
+    if (surely) this.#mustEnd.add(job);
     const check = (): void => {
       if (!table.hasNeighbours(job)) return this.#kill(job, 'grace');
       // Without a step it may yet turn out to be blocked, however long a busy machine takes to show that.
@@ -71,7 +75,7 @@ export class KillPolicy {
       ({ steps } = executor);
       // A job that has not started cannot ignore an abort, so its busy executor is not killed for it.
       if (!hasBegun) job.wait = clock.after(killGrace, check);
-      else if (this.#sure.has(job)) this.#kill(job, 'grace');
+      else if (this.#mustEnd.has(job)) this.#kill(job, 'grace');
       else if (job.isAborting) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
       else if (isBlocked()) this.#kill(job, blockedLoop);
       else if (mayLinger) this.#linger(job, executor, clock.now() + lingerTime);
@@ -80,7 +84,7 @@ export class KillPolicy {
     const ms = grace === 0 ? killGrace : grace;
     job.wait = clock.after(ms, check);
     const isLast = (): boolean =>
-      !table.hasNeighbours(job) || (this.#sure.has(job) && job.kind.host?.killsProcess(job, 'grace') === true);
+      !table.hasNeighbours(job) || (this.#mustEnd.has(job) && job.kind.host?.killsProcess(job, 'grace') === true);
     if (executor.awaitsExit === true) this.#flushBy(asked + ms, flushTime(ms), job, isLast);
     executor.abort(job.task.id, reason);
   }
@@ -91,14 +95,14 @@ export class KillPolicy {
     // A hosted job must still have its time, since others use its process.
     if (grace === 0 && job.kind.host !== undefined) return this.askAgain(job, this.#jobs.constants.killGrace, true);
     if (grace === 0) return killExecutor(job, 'kill');
-    if (!surely || this.#sure.has(job)) return;
-    this.#sure.add(job);
+    if (!surely || this.#mustEnd.has(job)) return;
+    this.#mustEnd.add(job);
     if (job.executor === undefined || this.#lingering.get(job.executor)?.has(job) !== true) return;
     job.wait?.cancel();
     job.wait = this.#jobs.clock.after(grace, () => this.#kill(job, 'grace'));
   }
 
-  /** The job has left its executor. If no other job needs it any more, the executor is killed. */
+  /** The job has left its executor. If only lingering jobs remain there, the executor is killed. */
   over(job: Job): void {
     if (this.#lingering.size === 0) return;
     const { executor } = job;
@@ -108,7 +112,7 @@ export class KillPolicy {
     if (lingering.size === 0) this.#lingering.delete(executor);
     const [one] = lingering;
     if (one === undefined || this.#jobs.table.hasNeighbours(one)) return;
-    if (executor.awaitsExit !== true || [...lingering].some((each) => this.#sure.has(each)))
+    if (executor.awaitsExit !== true || [...lingering].some((each) => this.#mustEnd.has(each)))
       return killExecutor(one, 'end beside');
     // Nobody waits for this end, and the hooks could not run while other jobs did.
     const ms = flushTime(this.#jobs.constants.killGrace);
@@ -119,7 +123,10 @@ export class KillPolicy {
     }
   }
 
-  /** Flushes in the `ms` before `until`. Hooks may close what other jobs need, so unless the process ends then, only the spans are exported. */
+  /**
+   * Has the executor run its exit hooks in the `ms` before `until`. Hooks may close what other jobs need, so unless the
+   * process ends then, only the spans are exported.
+   */
   #flushBy(until: number, ms: number, job: Job, isLast: () => boolean): void {
     const { clock } = this.#jobs;
     clock.after(Math.max(0, until - ms - clock.now()), () => {
@@ -182,7 +189,7 @@ export function blockWatch(executor: Executor, killGrace: number): () => boolean
     }
     if (Number.isNaN(last.cpu)) last.cpu = baseline(usage);
     if (usage === undefined || last.cpu === undefined || cpuOf(usage) - last.cpu >= busySeconds) return true;
-    // In a row: one that computes also sleeps now and then, while its other threads collect garbage.
+    // Only consecutive sleeps count: a computing executor also sleeps at times, while other threads collect garbage.
     last.graces = usage.isRunnable === true ? 0 : last.graces + 1;
     return last.graces >= maxGraces;
   };

@@ -4,7 +4,7 @@ import type { Job } from './job.ts';
 import { isHandedOver } from './job.ts';
 
 const pollMs = 1_000;
-/** So many processes for late work are worth a warning before any job waits. */
+/** With this many processes in late work, the node warns even if no job waits. */
 const manyProcesses = 8;
 
 /**
@@ -13,6 +13,7 @@ const manyProcesses = 8;
  */
 export class LateWorkWatch {
   readonly #jobs: JobsContext;
+  /** The job names that were warned about. */
   readonly #named: Set<string> = new Set();
   /** The number of such jobs in each session. */
   readonly #pending: WeakMap<Session, number> = new WeakMap();
@@ -22,7 +23,7 @@ export class LateWorkWatch {
     this.#jobs = jobs;
   }
 
-  /** Call it before the reply leaves, since a script may end as soon as it has that. */
+  /** Tells the coordinator of the job's late work. Call it before sending the reply, after which a script may exit. */
   announce({ session, exitListeners }: Job): void {
     if (!session.supports('late-work')) return;
     this.#count(session, 1);

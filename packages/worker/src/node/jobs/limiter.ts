@@ -32,7 +32,7 @@ export class Limiter {
     return limits.heap === undefined && limits.files === undefined ? undefined : spawnLimitsOf(limits);
   }
 
-  /** The jobs have other code now. */
+  /** Forgets which jobs have killed executors, because the jobs module has changed. */
   forgive(): void {
     this.#poison = new Poison();
   }

@@ -36,7 +36,7 @@ export class Limits {
   }
 }
 
-/** The limits that cannot be enforced by a system that measures only these things. */
+/** Returns the limits in `names` that cannot be enforced, because the system measures only `measures`. */
 export function unenforced(names: ReadonlySet<string>, measures: readonly string[]): string[] {
   return sampled.filter((name) => names.has(name) && !measures.includes(name));
 }

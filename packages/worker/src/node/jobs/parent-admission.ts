@@ -1,3 +1,5 @@
+// Limits how many parents (jobs that wait for child jobs) run on a node at once.
+
 import type { Clock } from '@muster/rexi';
 import type { Executors } from '../../contract/executor.ts';
 import { FairJobQueue } from '../../pool/fair-job-queue.ts';
@@ -17,22 +19,22 @@ const stallMs = 30_000;
 const passMs = 1_000;
 /** Time between two polls in ms, while calls are held back. */
 const pollMs = 100;
-/** The calls of a job get so many slots although memory is short. */
+/** The calls of a job get this many slots even if memory is short. */
 const minSlots = 4;
-/** So many calls of a job may wait for their children although the node is crowded. */
+/** This many calls of a job may wait for their children even if the node is crowded. */
 const minWaiting = 2;
 /** The share of the slots that is left to children with children of their own. */
 const reserve = 1 / 4;
-/** So many calls of a job go on to wait for an executor at a time. */
+/** The maximum number of released calls of one job that wait for an executor at a time. */
 const maxReleased = 8;
-/** So many callers hear that their calls wait, as those in the slots of a lane would. */
+/** The maximum number of held calls whose callers are pinged, as they would be from the slots of a lane. */
 const maxPinged = 64;
 
 /** The calls of one job that has had children. */
 interface Calls {
   readonly running: Set<Job>;
   readonly held: FairJobQueue<Job>;
-  /** They were held back, and have not begun yet. */
+  /** Calls that were held back and released, and have not begun yet. */
   readonly released: Set<Job>;
   /** How many parents one call has lately led to, and when that was seen. */
   size: number;
@@ -56,12 +58,12 @@ export interface ParentAdmissionOptions {
 export class ParentAdmission {
   readonly #options: ParentAdmissionOptions;
   readonly #calls: Map<string, Calls> = new Map();
-  /** The jobs with a process of their own that are parents, or may become some. */
+  /** The jobs with a process of their own that are parents, or may become parents. */
   readonly #parents: Set<Job> = new Set();
   readonly #held: Set<Job> = new Set();
   readonly #children: Set<Job> = new Set();
   readonly #waitingChildren: Set<Job> = new Set();
-  #movedAt = 0;
+  #progressAt = 0;
   #isPolling = false;
   #isWaking = false;
 
@@ -118,7 +120,7 @@ export class ParentAdmission {
     if (calls.running.has(job) || ((isNext || calls.held.size === 0) && this.#hasRoom(calls, hasWaited))) return false;
     job.state = 'queued';
     releaseSlot(job);
-    if (this.#held.size === 0 && !hasWaited) this.#movedAt = this.#options.clock.now();
+    if (this.#held.size === 0 && !hasWaited) this.#progressAt = this.#options.clock.now();
     calls.released.delete(job);
     this.#held.add(job);
     const priority = isNext ? job.priority + 0.5 : job.priority;
@@ -142,7 +144,7 @@ export class ParentAdmission {
 
   /** A request of the job has got its answer. */
   answered(job: Job): void {
-    if (this.#parents.has(job)) this.#movedAt = this.#options.clock.now();
+    if (this.#parents.has(job)) this.#progressAt = this.#options.clock.now();
   }
 
   over(job: Job): void {
@@ -211,14 +213,14 @@ export class ParentAdmission {
   }
 
   #isStalled(now: number): boolean {
-    if (now - this.#movedAt < stallMs) return false;
+    if (now - this.#progressAt < stallMs) return false;
     const computes = ({ executor }: Job): boolean => executor?.usage()?.isComputing === true;
-    if ([...this.#children, ...this.#parents].some(computes)) this.#movedAt = now;
-    return this.#movedAt !== now;
+    if ([...this.#children, ...this.#parents].some(computes)) this.#progressAt = now;
+    return this.#progressAt !== now;
   }
 }
 
-/** A statement waits for its turn in the service. */
+/** Whether the job counts against the slots for parents. SQL statements do not: they are queued in the service. */
 function takesSlot({ isolation, kind, entry }: Job): boolean {
   return isolation === 'exclusive' && kind.host === undefined && entry.isFinite !== true;
 }

@@ -1,9 +1,6 @@
 import { createHash } from 'node:crypto';
 
-/**
- * This many deaths of executors within this time, in ms, while running the same job with the same arguments, are no
- * accident.
- */
+/** A job is refused once this many executors have died within `withinMs` while running it with the same arguments. */
 const maxDeaths = 3;
 const withinMs = 60_000;
 
@@ -51,24 +48,24 @@ export class Poison {
   }
 
   /** An executor died while running the job. Returns whether the job is refused from now on. */
-  died(dose: JobCall, cause: string, now: number): boolean {
-    const key = keyOf(dose);
+  died(call: JobCall, cause: string, now: number): boolean {
+    const key = keyOf(call);
     const known = this.#deaths.get(key);
     const at = [...(known?.at ?? []).filter((then) => then > now - withinMs), now].slice(-maxDeaths);
     const poisoned = at.length === maxDeaths;
-    this.#forget(key, dose.job);
-    this.#remember(key, dose.job, { at, cause, until: poisoned ? now + refusalMs : 0 });
+    this.#forget(key, call.job);
+    this.#remember(key, call.job, { at, cause, until: poisoned ? now + refusalMs : 0 });
     return poisoned;
   }
 
   /** Why the job is refused with these arguments now. Undefined: it may run. */
-  refuses(dose: JobCall, now: number): Refusal | undefined {
-    if (!this.#suspects.has(dose.job)) return undefined;
-    const key = keyOf(dose);
+  refuses(call: JobCall, now: number): Refusal | undefined {
+    if (!this.#suspects.has(call.job)) return undefined;
+    const key = keyOf(call);
     const deaths = this.#deaths.get(key);
     if (deaths === undefined) return undefined;
     if (deaths.until > now) return { left: deaths.until - now, cause: deaths.cause };
-    if (Math.max(...deaths.at) <= now - withinMs) this.#forget(key, dose.job);
+    if (Math.max(...deaths.at) <= now - withinMs) this.#forget(key, call.job);
     return undefined;
   }
 

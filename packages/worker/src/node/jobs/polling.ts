@@ -3,17 +3,20 @@ import type { Clock } from '@muster/rexi';
 /** The longest time for which the agent polls after a job has begun or ended, in ms. */
 const maxPollMs = 0.3;
 
-/** Each gap that was shorter earns a point, and each other one costs several. So about four of five have to be short. */
+/**
+ * A gap is the time between one start or end of a job and the next. A gap of at most `maxPollMs` earns a point, and a
+ * longer one costs `lost`. So polling needs about four of five gaps to be short.
+ */
 const points = { needed: 16, max: 32, lost: 4 };
 
-/** A round has so many gaps. The first two of each cycle are trials. */
+/** The number of gaps in a round. The first two rounds of each cycle are trials. */
 const gapsPerRound = 64;
 const roundsPerCycle = 16;
 
-/** Polling has to shorten the gaps to this share. */
+/** Polling is used only if it shortens the gaps to this fraction. */
 const worthwhile = 0.97;
 
-/** A worse trial counts as this, so that it is soon forgotten. */
+/** The result of a trial is capped at this ratio, so that an outlier is soon forgotten. */
 const maxShare = 2;
 
 /** The weight of the latest trial. One garbage collection changes its result by as much as polling gains on many machines. */
@@ -59,7 +62,7 @@ export class Polling {
     if (!this.#isScheduled) this.#poll();
   }
 
-  /** An event loop that has something to do soon looks at its sockets without waiting. */
+  /** Keeps a callback pending, so that the event loop checks its sockets without sleeping. */
   readonly #poll = (): void => {
     const isWanted = this.#points >= points.needed && this.#probe.polls;
     this.#isScheduled = isWanted && this.#clock.now() < this.#since + maxPollMs;
@@ -68,8 +71,8 @@ export class Polling {
 }
 
 /**
- * Finds out again and again whether polling helps: it does harm if those whom the agent waits for need its processor. One round sleeps,
- * the next one polls, and the rest of the cycle does what was faster in the recent trials.
+ * Measures repeatedly whether polling helps: it does harm if the processes that the agent waits for need its processor.
+ * One round sleeps, the next one polls, and the rest of the cycle does what was faster in the recent trials.
  */
 class PollingProbe {
   /** Whether the agent polls in this round. */

@@ -2,7 +2,10 @@ import type { NodeFacts } from '@muster/rexi';
 
 type Counts = Map<string, { failed: number; runs: number }>;
 
-/** Finds the jobs that a reload has made worse. Each is compared with itself: some always fail now and then, and a rare one must not be lost among others. */
+/**
+ * Finds the jobs that fail more often since a reload. Each job is compared with its own earlier rate: some always fail
+ * now and then, and a rarely run job must not be lost among the others.
+ */
 export class Regressions {
   #before: Counts | undefined;
   #since: Counts = new Map();
@@ -14,13 +17,15 @@ export class Regressions {
     counts.runs += succeeded + failed;
   }
 
-  /** A bad release that is loaded again must not become its own measure. */
+  /**
+   * Starts a new count. Reloading the same release keeps the baseline, or a bad release would be compared with itself.
+   */
   reloaded(isSameRelease: boolean): void {
     if (!isSameRelease || this.#before === undefined) this.#before = this.#since;
     this.#since = new Map();
   }
 
-  /** Those whose share of failures has grown by more than 5 points, beyond three standard deviations of chance. */
+  /** The jobs whose failure rate has grown by more than 5 percentage points plus three standard deviations. */
   get found(): NodeFacts['regressions'] {
     if (this.#before === undefined) return [];
     return [...this.#since].flatMap(([job, { failed, runs }]) => {

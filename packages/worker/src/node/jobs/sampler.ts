@@ -84,7 +84,7 @@ function breach(watched: Watched, usage: Usage, now: number): Breach | undefined
     const most = limits[limit];
     if (most === undefined) continue;
     const used = limit === 'cpu' ? usage.cpu - computed : usage[limit];
-    // The job's own share is never more, and takes longer to measure.
+    // The job's own memory never exceeds the total, and takes longer to measure.
     const own = limit === 'memory' && used > most ? (usage.ownMemory ?? used) : used;
     if (own > most) return { limit, used: own, most };
   }

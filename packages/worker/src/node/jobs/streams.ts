@@ -9,7 +9,9 @@ import type { Termination, TerminationContext } from './termination.ts';
 
 export type StreamsContext = TerminationContext & { readonly termination: Termination };
 
-/** After so many milliseconds without credit, nobody waits for a stream's executor: its reader may be waiting for them. */
+/**
+ * After this many ms without credit, jobs no longer wait for a stream's executor: its reader may be waiting for them.
+ */
 const stallMs = 1_000;
 
 /** Whether others wait for the job's executor while it is read. A stream for a shard or part is expected to end; others may be feeds. */
@@ -89,7 +91,7 @@ export class Streams {
     this.park(job);
   }
 
-  /** A waiting stream must not block others. */
+  /** Releases the slot of a waiting stream, so that it does not block other jobs. */
   park(job: Job): void {
     releaseSlot(job);
     const { executor } = job;

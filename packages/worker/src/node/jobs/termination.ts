@@ -41,7 +41,7 @@ const tooLate: Reason = {
   message: `ctx.waitUntil allows ${maxLateMs / 1_000} s; use a queue for longer work.`,
 };
 
-/** How long before a drain kills them jobs hear of it, in ms; at most half of their time. */
+/** How long before a drain's kill the jobs are warned, in ms. It is at most half of the drain. */
 const noticeMs = 5_000;
 
 /** Owns the end of every job: exactly one `reply`, `last` or `exit`, or silence if its coordinator no longer wants it. */
@@ -51,7 +51,7 @@ export class Termination {
   readonly #jobs: TerminationContext;
   readonly #killPolicy: KillPolicy;
   readonly #lateWork: LateWorkWatch;
-  /** The counters whose messages that wait for the link survive a kill. */
+  /** The counters of jobs whose unsent messages survive a kill. */
   readonly #keptOutput: WeakMap<Session, Set<number>> = new WeakMap();
   /** Jobs that were killed while they were prefetched, and how they must stop if they have begun. */
   readonly #recalled: WeakMap<Job, { readonly reason: Reason | undefined; grace: number }> = new WeakMap();
@@ -80,7 +80,7 @@ export class Termination {
     else if (job.state !== 'dying') this.#awaitLateWork(job);
   }
 
-  /** Only the receiver of a result by key drops its object. */
+  /** Keeps the reply of a result by key through a kill, because only its receiver drops the object. */
   #keepUntilSent(job: Job, keys: readonly string[]): (() => void) | undefined {
     return keys.includes(soleMark) ? this.keepOutput(job) : undefined;
   }
@@ -105,7 +105,7 @@ export class Termination {
     this.#lateWork.start();
   }
 
-  /** The job has succeeded all the same, so only the log tells of this. */
+  /** Logs that late work was killed. The job has succeeded all the same, so its caller is not told. */
   #lateWorkLost({ entry, task }: Job, reason: Reason | undefined): void {
     const why = reason?.message ?? 'Its service or node has stopped it.';
     this.#jobs.port.note('late-work-lost', { job: entry.name, ref: task.ref, why });
@@ -198,7 +198,7 @@ export class Termination {
     this.#killPolicy.ask(job, job.executor, options, begun);
   }
 
-  /** Ends a job whose session or node is over. No neighbour, and no grace that it got before, keeps it for longer. */
+  /** Ends a job whose session or node is over. Neither its neighbours nor an earlier grace period extend `grace`. */
   endAtLast(job: Job, reason?: Reason, grace: number = graceAtEnd(this.#jobs.constants)): void {
     const wasAsked = job.state === 'dying' && job.kind.host === undefined;
     this.end(job, reason, grace, true);
@@ -221,7 +221,9 @@ export class Termination {
     }
   }
 
-  /** The coordinator has another node for those of these jobs that still wait. That is no failure. */
+  /**
+   * Gives back the listed jobs that still wait, because the coordinator has another node for them. That is no failure.
+   */
   recall(session: Session, counters: readonly number[]): void {
     for (const counter of counters) {
       const job = this.#jobs.table.get(session, counter);
@@ -299,7 +301,7 @@ export class Termination {
     }
   }
 
-  /** A drain will kill these jobs after `ms`. They hear of it just before, since a killed job can give nothing back. */
+  /** Warns the jobs shortly before a drain kills them in `ms`, since a killed job can give nothing back. */
   forewarn(ms: number, which: (job: Job) => boolean = () => true): void {
     this.#jobs.clock.after(Math.max(ms / 2, ms - noticeMs), () => {
       for (const { executor, task } of this.#jobs.table.all.filter(which)) executor?.drained?.(task.id);
@@ -374,7 +376,10 @@ export class Termination {
     this.#closeIfDone(job.session);
   }
 
-  /** The agent may read of its beginning and its end at once, so only the executor knows its duration. */
+  /**
+   * Records the duration of a prefetched job. The agent may read its start and end at once, so only the executor knows
+   * it.
+   */
   #timeWhenClean(job: Job): void {
     const { clock, executors, metrics } = this.#jobs;
     const { began, executor } = job;

@@ -11,21 +11,24 @@ type QueuedJob = () => Promise<unknown>;
 export type Slot = () => void;
 
 /**
- * A limited number of slots, and a queue ordered by priority and then by `FairJobQueue`. p-queue runs the queue. A job that
- * finds a free slot bypasses it: the queue would cost 5.5 µs of CPU time instead of 0.1 µs, a twentieth of a short
- * call.
+ * One lane: a limited number of slots, and a queue of jobs ordered by priority and then by `FairJobQueue`. p-queue runs
+ * the queue. A job that finds a free slot bypasses it: the queue would cost 5.5 µs of CPU time instead of 0.1 µs, a
+ * twentieth of a short call.
  */
 export class Lane {
   readonly #slots: number;
-  readonly #turns: FairJobQueue<QueuedJob> = new FairJobQueue();
+  readonly #fairQueue: FairJobQueue<QueuedJob> = new FairJobQueue();
   readonly #queue: PQueue<FairJobQueue<QueuedJob>, FairJobOptions>;
   /** Number of slots that were taken without waiting. */
   #direct = 0;
-  /** Slots whose jobs wait for an executor, oldest first. Each with the way to ask for it, which fails once the job has begun. */
+  /**
+   * Slots whose jobs wait for an executor, oldest first. Each has a function that takes it back, unless the job has
+   * begun.
+   */
   readonly #offers: Map<Slot, () => boolean> = new Map();
 
   constructor(slots: number) {
-    const turns = this.#turns;
+    const turns = this.#fairQueue;
     this.#slots = slots;
     this.#queue = new PQueue({
       concurrency: slots,
@@ -42,12 +45,12 @@ export class Lane {
   }
 
   get waiting(): number {
-    return this.#turns.size;
+    return this.#fairQueue.size;
   }
 
   /** Number of waiting jobs of this client. */
   waitingOf(client: string): number {
-    return this.#turns.waitingOf(client);
+    return this.#fairQueue.waitingOf(client);
   }
 
   /**
@@ -55,22 +58,25 @@ export class Lane {
    * `left` is aborted, which rejects with the signal's reason.
    */
   enter(client: string, priority: number, left: () => AbortSignal): Slot | Promise<Slot> {
-    return this.#turns.size === 0 && this.running < this.#slots
+    return this.#fairQueue.size === 0 && this.running < this.#slots
       ? this.#take(client)
       : this.#wait(client, priority, left());
   }
 
-  /** The same for a job that has an executor already. It goes first, and takes the slot of one that still waits for an executor. */
+  /** Like `enter`, for a job that already has an executor. It goes first, and may take an offered slot. */
   reenter(client: string, left: () => AbortSignal): Slot | Promise<Slot> {
     const slot = this.enter(client, resumePriority, left);
     if (slot instanceof Promise && this.#offers.size > 0) this.#reclaim();
     return slot;
   }
 
-  /** The job of this slot waits for an executor, whose user may be waiting for a slot. To break that circle, `giveBack` is called. */
+  /**
+   * Offers the slot of a job that waits for an executor, whose current job may be waiting for a slot. `giveBack` is
+   * called to break that deadlock.
+   */
   offer(slot: Slot, giveBack: () => boolean): void {
     this.#offers.set(slot, giveBack);
-    if (this.#turns.has(resumePriority)) this.#reclaim();
+    if (this.#fairQueue.has(resumePriority)) this.#reclaim();
   }
 
   /** The newest offer is taken, so that the older jobs get their executors meanwhile. */
@@ -82,7 +88,7 @@ export class Lane {
   }
 
   #take(client: string): Slot {
-    this.#turns.served(client);
+    this.#fairQueue.served(client);
     this.#direct += 1;
     return this.#slot(this.#release);
   }
@@ -100,7 +106,7 @@ export class Lane {
 
   readonly #release = (): void => {
     this.#direct -= 1;
-    if (this.#turns.size > 0) this.#share();
+    if (this.#fairQueue.size > 0) this.#share();
   };
 
   #wait(client: string, priority: number, signal: AbortSignal): Promise<Slot> {

@@ -39,7 +39,7 @@ interface UsedLane {
 export class Lanes {
   readonly #options: ReadonlyMap<string, LaneOptions>;
   readonly #lanes: Map<string, UsedLane> = new Map();
-  /** Each job asks for its lane three times. */
+  /** Caches the last lane, since each job looks its lane up three times. */
   #latest: UsedLane | undefined;
   /** Knows which lanes are down. Default: none is. */
   watch: LaneWatch | undefined;
@@ -59,7 +59,10 @@ export class Lanes {
     return slots.enter(client, priority, left);
   }
 
-  /** The error if the client already has too many waiting jobs. Undefined: one more may wait. `held`: those that wait elsewhere. */
+  /**
+   * The error if the client already has too many waiting jobs. Undefined: one more may wait. `held`: its jobs that wait
+   * elsewhere.
+   */
   full(lane: string, client: string, held: number = 0): string | undefined {
     const { queue: most, slots } = this.#lane(lane);
     if (slots.waitingOf(client) + held < most) return undefined;

@@ -39,7 +39,7 @@ export class JobMetrics {
     this.#failed = registry.counter('muster_jobs_failed_total');
     this.#kills = registry.counter('muster_kills_total');
     this.#cleanups = registry.histogram('muster_cleanup_duration_seconds');
-    // From 0 on: the first one would not count as an increase otherwise.
+    // Creates the series at 0. Otherwise the first kill would not count as an increase.
     for (const cause of killCauses) this.#begin(cause);
   }
 
@@ -71,7 +71,7 @@ export class JobMetrics {
     if (!job.isOwn) this.#of(job.entry).rows?.add(count);
   }
 
-  /** The job was told to end. `since`: when the cause came about. */
+  /** The job was told to end. Counts the kill, and notes its cause and time in the job. */
   told(job: Job, reason: Reason | undefined): void {
     const since = reason?.since ?? job.dyingSince ?? job.since;
     job.killed = { cause: killCauseOf(reason), since };

@@ -7,7 +7,7 @@ import type { KillCause } from './kill-cause.ts';
 
 const jobStates = ['waiting', 'running', 'parked', 'dying'] as const;
 
-/** The states of the job table, as people ask for them. */
+/** Maps the states of the job table to the four states that metrics show. */
 const shownState: Readonly<Record<JobState, (typeof jobStates)[number]>> = {
   queued: 'waiting',
   placing: 'waiting',
@@ -43,7 +43,9 @@ export function observeNode(registry: Registry, node: RequestedNode): void {
   registry.observed('muster_object_transfer_bytes_total', () => Object.entries(objects.transferred));
 }
 
-/** Each lane has all states, since a state that is absent is not 0 to Prometheus. */
+/**
+ * Counts jobs by lane and state. Each lane reports all states, since Prometheus does not treat an absent series as 0.
+ */
 function jobsByState({ agent, executors }: RequestedNode): [string, string, number][] {
   const lanes = new Map<string, Record<(typeof jobStates)[number], number>>();
   const countsOf = (lane: string): Record<(typeof jobStates)[number], number> => {
@@ -59,7 +61,7 @@ function jobsByState({ agent, executors }: RequestedNode): [string, string, numb
   );
 }
 
-/** For how long running streams have waited, which is counted at their end. */
+/** How long each running stream has waited for credit. The counter itself grows only when a stream ends. */
 function* parkedNow({ agent, clock }: RequestedNode): Generator<[string, number]> {
   const now = clock.now();
   for (const job of agent.jobs.all)

@@ -10,12 +10,12 @@ import type { RequestedNode } from './requested-node.ts';
 
 /** How long an answer may wait for an event, in ms. */
 const maxWait = 10_000;
-/** Above so many jobs a second, short ones are summed up. */
+/** Above this many jobs per second, short jobs are aggregated. */
 const defaultRate = 2_000;
 const maxRate = 100_000;
 /** How long a measured usage is valid, in ms, because each measurement reads several files. */
 const usageMs = 2_000;
-/** Children of a part that are listed. */
+/** The maximum number of listed children of a part. */
 export const maxChildren = 500;
 
 export function events({ agent }: RequestedNode, peer: Peer, value: unknown): NodeEvents | Promise<NodeEvents> {

@@ -1,5 +1,8 @@
 import { badOptions, within } from '@muster/base';
-/** The changes that operators can make to a node. The node's history records each with the operator. */
+/**
+ * Handles the commands by which operators change a node: kill, drain, reload and log level. Each is recorded in the
+ * node's history, with the operator's id.
+ */
 import type { OperationAnswers, Peer } from '@muster/rexi';
 import { logLevels, maxListed, parseRef, shownJobs } from '@muster/rexi';
 import type { Job, Reason } from '../jobs/job.ts';
@@ -40,7 +43,7 @@ function selectJobs(
   return { found: [...found], unknown };
 }
 
-/** Says who killed the job and why (rule 1). */
+/** The reason for the job's caller: which operator killed the job, and why. */
 function reasonOf(id: string, why: string): Reason {
   const message = why === '' ? `Killed by the operator "${id}".` : `Killed by the operator "${id}": ${why}`;
   return { code: 'killed', detail: `operator ${id}`, message };

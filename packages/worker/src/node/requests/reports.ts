@@ -1,4 +1,7 @@
-/** The reports for operators and observers. They change nothing, and every list has a maximum length. */
+/**
+ * Builds a node's reports for operators and observers: its state, sessions, jobs and errors. They change nothing, and
+ * every list has a maximum length.
+ */
 import type { FailureFacts, HoldFacts, JobFacts, NodeFacts, OperationAnswers, Peer, SessionFacts } from '@muster/rexi';
 import { featuresOfKinds, maxListed, ownBuild, shownName } from '@muster/rexi';
 import type { JobEntry } from '../../contract/executor.ts';

@@ -1,3 +1,5 @@
+// The interfaces through which the handlers of requests (`requests.ts`) see their node.
+
 import type { Clock, Constants, LogLevel, NodeFacts, Peer } from '@muster/rexi';
 import type { Executors } from '../../contract/executor.ts';
 import type { Jobs } from '../jobs/jobs.ts';

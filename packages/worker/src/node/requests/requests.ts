@@ -1,3 +1,6 @@
+// Answers the requests that peers send to a node, such as `node-info` or `drain`: checks the peer's role, calls the
+// handler, and packs the response.
+
 import { badOptions } from '@muster/base';
 import type { OperationName, Peer, Request, Response } from '@muster/rexi';
 import { ClusterError, mayAsk, maxListed, operationsOf, ProtocolError, ValueCodec } from '@muster/rexi';
@@ -104,7 +107,7 @@ export async function answer(node: RequestedNode, { peer, send }: Requester, req
 
 /** Maximum size of a request's value: the longest list of references. */
 const maxValueBytes = 262_144;
-/** A request is a record of texts and numbers, and of one list. The agent reads it, and must not stand still meanwhile. */
+/** A request is a record of strings, numbers and one list. The limits keep decoding from blocking the agent. */
 const requestCodec = new ValueCodec({ limits: { depth: 2, items: maxListed + 64, entries: 0 } });
 
 function valueOf({ name, value }: Request): unknown {

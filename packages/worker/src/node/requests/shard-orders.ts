@@ -1,3 +1,5 @@
+// Handles the requests that read a node's stored shard map, or change its replicas while shards move.
+
 import { badOptions } from '@muster/base';
 import type { Peer, ShardCommand } from '@muster/rexi';
 import type { FieldType } from './question.ts';
@@ -41,7 +43,7 @@ export async function shardOrder(
     throw badOptions('An order needs the fields "do" and "term", and "store" needs "map".');
   const session = sessions.open(incarnation);
   const isThere = (): boolean => session !== undefined && sessions.open(incarnation) === session;
-  // The bytes of a message are used again.
+  // The map is copied, because the message's buffer is reused.
   const order = (what === 'store' ? { do: what, map: Buffer.from(map ?? []) } : { do: what, shards }) as ShardCommand;
   const answer = await agent.jobs.replicas.obey(order, { incarnation, term, isThere });
   return typeof answer === 'object' && what !== 'claim' ? true : answer;

@@ -1,3 +1,5 @@
+// Persists a node's holdings (its shard map, and the state of its replicas) in a file of its data directory.
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

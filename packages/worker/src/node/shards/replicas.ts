@@ -9,7 +9,7 @@ import { holdingsAfter, noHoldings } from './holdings.ts';
 export interface Mover {
   readonly incarnation: string;
   readonly term: number;
-  /** Whether the session in which it gave the order still lasts. */
+  /** Whether the session in which it gave the command still lasts. */
   readonly isThere: () => boolean;
 }
 
@@ -35,7 +35,7 @@ export class Replicas {
   /** Undefined: the last mover has finished, or the node has started since. */
   #mover: Mover | undefined;
   #replicated: ReadonlyMap<string, string> | undefined;
-  #orders: Promise<unknown> = Promise.resolve();
+  #lastCommand: Promise<unknown> = Promise.resolve();
 
   constructor(running: () => RunningJob[], store: HoldingsStore = inMemory, hasWriters: () => boolean = () => false) {
     this.#hasWriters = hasWriters;
@@ -62,13 +62,14 @@ export class Replicas {
   }
 
   /**
-   * Carries out orders one after the other. Answers `readers` with a number, and the others with the holdings once they are durable.
+   * Carries out commands one after the other. Answers `readers` with a number, and the others with the holdings once
+   * they are durable.
    * Undefined: it is another mover's turn.
    * @throws ClusterError `unavailable` if the holdings cannot be written
    */
   obey(order: ShardCommand, mover: Mover): Promise<Holdings | number | undefined> {
-    const answer = this.#orders.then(() => this.#obey(order, mover));
-    this.#orders = answer.catch(() => undefined);
+    const answer = this.#lastCommand.then(() => this.#obey(order, mover));
+    this.#lastCommand = answer.catch(() => undefined);
     return answer;
   }
 
@@ -83,7 +84,10 @@ export class Replicas {
     return guardsWrites ? { ...this.#holdings, guardsWrites } : this.#holdings;
   }
 
-  /** A job without a shard may write to any. The mover's own jobs must write. */
+  /**
+   * Whether a writing job must wait for a move. A job without a shard may write to any shard; the mover's jobs are
+   * exempt.
+   */
   isFrozen(packed: Uint8Array): boolean {
     const { frozen } = this.#holdings;
     if (frozen === undefined || frozen.length === 0) return false;
@@ -100,7 +104,10 @@ export class Replicas {
     this.#held = next.held && new Set(next.held);
   }
 
-  /** Jobs that would be refused now: readers of retired replicas, writers of frozen ones, and what earlier movers have left running. */
+  /**
+   * Counts the running jobs that would be refused now: readers of retired replicas, writers of frozen ones, and jobs of
+   * earlier movers.
+   */
   #readers(): number {
     return this.#running().filter(({ part, writes }) => this.refusal(part, writes) !== undefined).length;
   }
@@ -110,7 +117,7 @@ export class Replicas {
     return !term && map !== undefined && (this.#replicated ??= replicatedIn(map)).get(key) !== replicas;
   }
 
-  /** Whole replicas are only read. The others are only touched by the present mover. */
+  /** Ordinary jobs may use only whole replicas. Only jobs of the current mover may use the others. */
   #allows({ key, term }: ShardPart): boolean {
     const isHeld = this.#held?.has(key) === true;
     return !term ? isHeld : term === this.#holdings.term && !isHeld;
