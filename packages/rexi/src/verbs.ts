@@ -1,3 +1,6 @@
+// Builds the proxies through which users call jobs and actors by name, e.g. `cluster.actors.kind(key).handler(args)`. A
+// "verb" is a way to run a job, such as `hedged` or `scatter`.
+
 import { isReservedName } from './job-name.ts';
 
 /** The methods of a job. `one` is the same as calling the job. */
@@ -34,7 +37,10 @@ export function verbsOf(caller: Caller): unknown {
 
 type ActorAt = (kind: string, key: string, options: never) => { readonly call: Ask; readonly stream: Ask };
 
-/** The same for `cluster.actors`: each name is a kind, and each name on one of its actors a handler. `more`: the methods of a kind. */
+/**
+ * Returns the proxy `cluster.actors`: each property is a kind of actor, and each property of an actor is a handler.
+ * `more` returns extra methods of a kind.
+ */
 export function kindsOf(actorAt: ActorAt, more?: (kind: string) => object): unknown {
   const handlersOf = (actor: ReturnType<ActorAt>): unknown =>
     byName((handler) =>

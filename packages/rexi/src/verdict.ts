@@ -1,10 +1,12 @@
+// Classifies an ended attempt as succeeded, failed, stopped or internal, for metrics, commands and the dashboard.
+
 import type { ErrorCode } from '@muster/base';
 import { valueExpected } from './job-name.ts';
 import { shardMoved, shardMoving } from './parts/stored-shards.ts';
 
 /** How an attempt has ended, as far as it is known. */
 export interface AttemptEnd {
-  /** Undefined: with a value. */
+  /** The error code. Undefined: the attempt returned a value. */
   readonly code?: string | undefined;
   readonly detail?: string | undefined;
   /** It is Muster's own traffic, such as the wait of a queue's runner. */
@@ -42,12 +44,12 @@ export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd)
   // The caller learns that the job gives rows, or where the log of an actor is, and asks again.
   if (thrownCode === valueExpected || (code === 'maintenance' && detail === 'elsewhere')) return 'own';
   if (isQueued === true && typeof later === 'number' && later >= 0 && later < Infinity) return 'stopped';
-  // An actor or executor that cannot start has crashed. The others are not the fault of this job.
+  // An actor or executor that cannot start counts as a crash. The listed details are not the job's fault.
   if (code === 'unavailable')
     return ['lane', 'lane-kill', 'release', shardMoved, shardMoving].includes(detail ?? '') ? 'stopped' : 'failed';
   // A queue waits for a node that has the job.
   if (code === 'unknown_job') return isQueued === true ? 'stopped' : 'failed';
-  // It has run, and its value did not fit into the store.
+  // With the detail `objects`, the job has run, but its value did not fit into the store.
   if (code === 'overloaded') return detail === 'objects' ? 'failed' : 'stopped';
   return failureCodes.includes(code as ErrorCode) ? 'failed' : 'stopped';
 }

@@ -1,3 +1,5 @@
+// The `Connector` interface, through which a `Store` keeps bytes in some storage, with its options and capabilities.
+
 import type { StoreError } from './errors.ts';
 
 /** Stores bytes by key. This is the minimum that a `Store` needs. */

@@ -1,3 +1,5 @@
+// `StoreError`, the error of all store operations, with its codes and their messages.
+
 import { explained, hideRetryable, MusterError } from '@muster/base';
 
 /** How a store operation can fail: a closed list. `says` is what happened, `todo` what to do about it. */
@@ -101,7 +103,10 @@ export function isStoreErrorCode(code: string): code is StoreErrorCode {
 /** The `detail` of `corrupt` where Muster itself is the cause, and not the storage. */
 export const lostNames = 'an earlier build of Muster wrote them without the names of some fields';
 
-/** The `detail` of `lost` in a service with several copies. Their nodes have the same names, so a key does not say which of the two it is. */
+/**
+ * The `detail` of `lost` in a service with several copies. Their nodes have the same names, so a key does not tell the
+ * two causes apart.
+ */
 const ofAnotherCopy = 'another copy of this service has made the object, or a node that has ended';
 const todoWithCopies =
   'A key is valid only in the copy that made it. Send the request to that copy, or keep the value in a store that all copies share.';

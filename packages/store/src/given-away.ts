@@ -1,3 +1,5 @@
+// Tells the executor which references a job has stored elsewhere, so that their objects outlive the job.
+
 import { referencesIn } from './serial/store-codec.ts';
 
 type Listener = (keys: readonly string[]) => void;
@@ -13,7 +15,7 @@ export function onGivenAway(heard: Listener): void {
   listener = heard;
 }
 
-/** `object`: a value that a codec has encoded. */
+/** Reports the references in `object`, an encoded value, to the listener. */
 export function giveAway(object: Uint8Array): void {
   if (listener === undefined) return;
   const keys = referencesIn(object);

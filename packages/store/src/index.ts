@@ -1,4 +1,4 @@
-// For all users of objects.
+// The entry point of `@muster/store` for the other parts of Muster. The first group is for all users of objects.
 export { Store } from './store.ts';
 export type { GetOptions } from './store.ts';
 export type { StoreCodec } from './serial/store-codec.ts';

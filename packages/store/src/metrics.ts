@@ -1,3 +1,5 @@
+// The statistics of a `Store`: count, failures, bytes and latency of each operation.
+
 /** Statistics of one operation of a store. */
 export interface OperationMetrics {
   readonly count: number;

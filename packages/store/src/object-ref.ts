@@ -1,3 +1,5 @@
+// `ObjectRef`, the reference to a stored value, and the codec hook that sends references as their keys.
+
 import type { RefHook } from '@muster/rexi';
 import type { CallOptions } from './connector.ts';
 import { StoreError } from './errors.ts';

@@ -1,3 +1,6 @@
+// Timeouts and cancellation for store calls (`bounded`, `waitFor`), and `SingleFlight`, which lets simultaneous calls
+// for one key share their work.
+
 import { badOptions, isObject, shown, within, type Clock } from '@muster/base';
 import type { CallOptions } from './connector.ts';
 import { StoreError, type StoreErrorContext } from './errors.ts';

@@ -1,3 +1,5 @@
+// Routes keys of the form `@name/…` to the store of this process that has that name.
+
 import { badOptions } from '@muster/base';
 import type { CallOptions } from './connector.ts';
 import { StoreError } from './errors.ts';

@@ -1,3 +1,6 @@
+// The registry of this process's named stores (`openStore`, `registerStore`, `findStore`). It lets any process read a
+// reference whose key names its store.
+
 import { isAbsolute, resolve } from 'node:path';
 import { anything, CallerContext, checkOptions, ClusterError, isObject, refuseUnknown, type Rules } from '@muster/base';
 import type { ConnectorSeams } from './backend/backend-connector.ts';
@@ -118,7 +121,7 @@ export async function findStore(name: string): Promise<RegisteredStore> {
   return entry.store ?? processContext.run(() => begin(entry, {}));
 }
 
-/** The registered stores of this process that are open, for those who watch them. */
+/** The registered stores of this process that are open, for monitoring. */
 export async function openStores(): Promise<RegisteredStore[]> {
   const opening = [...byName.values()].flatMap(({ store }) => store ?? []);
   const found = await Promise.allSettled(opening);
@@ -156,19 +159,21 @@ function isSame(known: StoreConfig, other: StoreConfig): boolean {
   return JSON.stringify(known) === JSON.stringify(withAbsoluteDirectory(other));
 }
 
-/** A config goes to other processes, and those of jobs work in a temporary directory. */
+/**
+ * Makes directories absolute, because a config goes to other processes, and executors work in a temporary directory.
+ */
 function withAbsoluteDirectory(config: StoreConfig): StoreConfig {
-  return { ...config, connector: located(config.connector) };
+  return { ...config, connector: withAbsolutePaths(config.connector) };
 }
 
 /** An invalid config stays unchanged, so that its connector reports the error. */
-function located(config: ConnectorConfig): ConnectorConfig {
+function withAbsolutePaths(config: ConnectorConfig): ConnectorConfig {
   const { kind, directory, connectors } = { ...config };
   if (kind === 'multi' && Array.isArray(connectors)) {
     const choices = connectors as readonly ({ readonly config?: ConnectorConfig } | undefined)[];
     return {
       ...config,
-      connectors: choices.map((one) => (one?.config ? { ...one, config: located(one.config) } : one)),
+      connectors: choices.map((one) => (one?.config ? { ...one, config: withAbsolutePaths(one.config) } : one)),
     };
   }
   const isRelative = typeof directory === 'string' && directory !== '' && !isAbsolute(directory);

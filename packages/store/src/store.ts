@@ -1,3 +1,7 @@
+// `Store`, through which users keep values and get references to them.
+// A put encodes the value, compresses it if asked, adds a checksum for durable connectors, and passes the bytes to the
+// connector. A get reverses that, with a cache of bytes and one fetch for simultaneous calls.
+
 import type { StoreCodec } from './serial/store-codec.ts';
 import { ClusterError, systemClock, refuseUnknown, type Clock } from '@muster/base';
 import type { RefHook } from '@muster/rexi';
@@ -75,7 +79,7 @@ export class Store implements Resolver {
   readonly name: string;
   readonly connector: ByteStore;
   readonly clock: Clock;
-  /** @internal It cannot read what `storeCodec` has encoded. */
+  /** Whether it has a custom codec, and so cannot read what `storeCodec` has encoded. @internal */
   readonly hasOwnCodec: boolean;
   readonly #codec: StoreCodec;
   readonly #unresolved: UnresolvedRefs;
@@ -248,7 +252,8 @@ export class Store implements Resolver {
   }
 
   /**
-   * The same, to encode it later two levels deep. `bytes`: its size, or Infinity if it has lazy values that are not fetched yet.
+   * Like `copy`, for a value that will later be encoded two levels deep. `bytes`: its size, or Infinity if it has lazy
+   * values that are not fetched yet.
    * @internal
    * @throws ClusterError `not_serializable`
    */
@@ -314,7 +319,7 @@ export class Store implements Resolver {
         ({ length }) => length,
         async () => {
           const drops = this.#drops;
-          const bytes = (await this.connector.get(inner, leaving)) ?? (await this.#toCome(inner, leaving));
+          const bytes = (await this.connector.get(inner, leaving)) ?? (await this.#awaitFuture(inner, leaving));
           if (bytes === undefined) throw new StoreError('missing', about);
           const object = await opened(bytes).catch((cause: unknown) => this.#corrupt(key, cause));
           // An object that was dropped meanwhile must not be cached.
@@ -327,7 +332,7 @@ export class Store implements Resolver {
   }
 
   /** If the object does not exist, it may be a future. Then the server waits for it. */
-  #toCome(inner: string, leaving: CallOptions): Promise<Uint8Array> | undefined {
+  #awaitFuture(inner: string, leaving: CallOptions): Promise<Uint8Array> | undefined {
     const connector = this.connector as Partial<Waits>;
     return connector.wait?.(inner, { ...leaving, timeout: longestWait });
   }

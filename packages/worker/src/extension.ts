@@ -1,4 +1,4 @@
-// What features need of a node to run kinds of jobs of their own. They import nothing else of this package but `jobs.ts`.
+// The exports with which features add their own kinds of jobs to a node. Besides this, they import only `jobs.ts`.
 export { actorOrders, logOrders } from './contract/actor-order.ts';
 export type { ActorOrder, LogOrder } from './contract/actor-order.ts';
 export { checks, wrongRule } from './contract/actor-table.ts';

@@ -1,3 +1,5 @@
+// The entry point of `@muster/worker`, the node's side of Muster, for `muster`, the tools and the testkit.
+
 export type { LaneOptions } from './node/lanes/lanes.ts';
 export type { Facts, Log } from './log/log.ts';
 export * from './jobs.ts';

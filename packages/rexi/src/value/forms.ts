@@ -1,3 +1,6 @@
+// How `Walk` checks and copies objects of built-in classes (Date, Map, Set, binaries and typed arrays) before they are
+// packed. A "form" is the copy function of one class.
+
 import { BIG_BYTES, HEAVY, escapeKey, mapWeight, MARK, needsEscape } from './wire.ts';
 import { Realms } from './realms.ts';
 import { MapKey } from './refusal.ts';
@@ -5,7 +8,7 @@ import type { Step } from './refusal.ts';
 
 export type View = Pick<ArrayBufferView, 'buffer' | 'byteLength'>;
 
-/** The methods that a form needs of the walk that has reached its value. `Walk` documents the methods. */
+/** The methods of `Walk` that a form calls. They are documented there. */
 interface FormWalk {
   special: boolean;
   escapes: boolean;

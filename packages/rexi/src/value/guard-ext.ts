@@ -1,3 +1,5 @@
+// Helpers of `guard`: they validate the keys and the msgpack extensions (bigint, typed array, date) of a packed value.
+
 import { isUtf8 } from 'node:buffer';
 import { StringCache } from './fast/string-cache.ts';
 import { BIG_BYTES, Ext, HEAVY, elementBytes } from './wire.ts';

@@ -1,3 +1,5 @@
+// Validates packed values (see wire.ts) without decoding them, so that a peer cannot crash or stall the decoder.
+
 import { ProtocolError } from '@muster/base';
 import { CloseCode } from '../close-code.ts';
 import { extWeight, keyText } from './guard-ext.ts';
@@ -44,7 +46,7 @@ const firstRecord = 0x40;
 
 /** Checks one value after the other. It has its own stack, so that deep values cannot overflow the call stack. */
 class Scan {
-  /** Of the last value. */
+  /** The total size of the binaries in the last scanned value. */
   binaryBytes = 0;
   #bytes: Buffer = nothing;
   #limits: ValueLimits = valueLimits;
@@ -251,7 +253,7 @@ function plainBytes(token: number): number | undefined {
   return undefined;
 }
 
-/** Stores and actors tell this case by its `detail`, and say what to do there. */
+/** Stores and actors recognise this error by its `detail`, and add their own advice. */
 function refuseUndefined(): never {
   const why = 'An earlier build of Muster wrote some objects without the names of their fields';
   const text = `The value was rejected: a record that is not defined. ${why}; upgrade the process that wrote it.`;

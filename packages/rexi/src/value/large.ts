@@ -4,7 +4,7 @@ import { HEAVY } from './wire.ts';
 
 /** Whether this packed value needs a reader with the capability `large-values`. The value must be valid. */
 export function isLarge(packed: Uint8Array): boolean {
-  // No byte counts as more items than that.
+  // A byte counts as at most `HEAVY` items, so a short value is within both limits.
   if (packed.length * HEAVY <= valueLimits.items) return false;
   try {
     guard(packed, valueLimits);

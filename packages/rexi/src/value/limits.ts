@@ -1,3 +1,5 @@
+// The limits on depth, size and item count of packed values, and the error text for exceeding them.
+
 import { defaults, largeMessage } from '../constants.ts';
 
 /** Limits of a packed value or batch of rows. Both ends check them; the sender reports the path. */
@@ -7,8 +9,9 @@ export interface ValueLimits {
   /** Maximum number of values and Map keys. A Map, Set or binary counts as `HEAVY` (see wire.ts). */
   readonly items: number;
   /**
-   * Entries of all Maps and Sets together, as a reader takes them. V8 hashes numbers without a seed, so a Set of 50,000 crafted numbers takes
-   * seconds to build: readers that must not stand still take few entries, or none. Default: any number.
+   * Maximum number of entries of all Maps and Sets together, checked by the reader. V8 hashes numbers without a seed,
+   * so a Set of 50,000 crafted numbers takes seconds to build. Readers that must not block allow few entries, or none.
+   * Default: unlimited.
    */
   readonly entries?: number;
   /** Maximum length of a key, in UTF-8 bytes. */
@@ -35,7 +38,7 @@ export const shallowLimits: Pick<ValueLimits, 'depth' | 'keyBytes'> = { depth: 3
 export function excess(limits: ValueLimits, unit: 'bytes' | 'items'): string {
   const text = `more than ${limits[unit]} ${unit}`;
   if (limits.bytes === valueLimits.bytes) return `${text}; split it, or store it and send its reference`;
-  // Smaller limits are not those of users' values, and larger ones are those of such stores.
+  // Omit the advice for smaller limits, which are internal, and for larger ones, which belong to such stores.
   if (limits.bytes < 2 ** 20 || limits.bytes > largeLimits.bytes) return text;
   return `${text}; split it, or keep it in a file or a store of your own (openStore) and send its path or reference`;
 }

@@ -1,3 +1,5 @@
+// Loads msgpackr's native string decoder lazily, once this process has decoded enough to benefit from it.
+
 /** After this many bytes, loading the native decoder for strings has paid off. */
 const loadAfterBytes = 4 * 1024 * 1024;
 

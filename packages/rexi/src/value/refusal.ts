@@ -1,3 +1,5 @@
+// Builds the `not_serializable` error for a value that cannot be sent, with the path to the offending field.
+
 import { ClusterError } from '@muster/base';
 
 /** The key of a Map in a path. */

@@ -7,8 +7,8 @@ import { MARK, escapeKey } from './wire.ts';
 type Fields = Map<unknown, unknown>;
 
 /**
- * Replaces marked maps by the values that they represent. The tree was just decoded, so it can be changed. The guard
- * has checked its depth and its keys.
+ * The last step of unpacking: replaces marked maps (see wire.ts) by the errors, references and other values that they
+ * represent. It changes the freshly decoded tree in place. The guard has checked its depth and its keys.
  */
 export function revive(value: unknown, refs: RefHook | undefined): unknown {
   if (typeof value !== 'object' || value === null) return value;

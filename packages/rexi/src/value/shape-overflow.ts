@@ -1,3 +1,5 @@
+// Handles values whose objects have more different sets of keys (shapes) than one message can define as records.
+
 import type { Shape, Shapes } from './shape.ts';
 import { MARK, MAX_RECORDS, escapeKey, mapWeight } from './wire.ts';
 

@@ -1,3 +1,5 @@
+// A cache of the key lists (shapes) of the objects that a codec packs, so that each list is validated only once.
+
 import { MAX_FIELDS, needsEscape } from './wire.ts';
 
 /**

@@ -1,3 +1,5 @@
+// Types shared by `Walk` and `ValueCodec`: the checked copy of a value (snapshot), and the hook for references.
+
 import type { ValueLimits } from './limits.ts';
 import type { Shape, Shapes } from './shape.ts';
 

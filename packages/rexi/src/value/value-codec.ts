@@ -1,4 +1,7 @@
-// The main module would load a native part at once.
+// The codec for users' values: arguments, results and rows. Plain values take the fast paths in `fast/`. Other values
+// are copied by `Walk` and packed by msgpackr; on receipt `guard` checks them before msgpackr decodes them.
+
+// `msgpackr/pack` is imported, because msgpackr's main module would load its native part at once.
 import { ClusterError, ProtocolError, refuseUnknown } from '@muster/base';
 import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
 import { CloseCode } from '../close-code.ts';
@@ -92,7 +95,7 @@ export class ValueCodec {
     return this.packPlain(value) ?? this.packSnapshot(this.snapshot(value, root));
   }
 
-  /** Packs a small value that has nothing but plain data, and so no references. Undefined: it may be more than that. */
+  /** Packs a value that has only plain data, and so no references. Undefined: the value needs `pack`. */
   packPlain(value: unknown): Buffer | undefined {
     return this.#writer.pack(value) ?? (this.#writer.isFull ? this.#largeWriter?.pack(value) : undefined);
   }
@@ -128,7 +131,7 @@ export class ValueCodec {
     return this.#decode(bytes);
   }
 
-  /** Unpacks a small value that has nothing but plain data, and so no references. Undefined: it may be more than that. */
+  /** Unpacks a small value that has only plain data, and so no references. Undefined: the value may need `unpack`. */
   unpackPlain(bytes: Uint8Array): unknown {
     const small = this.#small.read(bytes);
     return small === elsewhere ? undefined : small;
@@ -146,8 +149,8 @@ export class ValueCodec {
   }
 
   /**
-   * The same for a batch of few plain values, which take about as much memory as their bytes, and name no objects. Undefined: it is
-   * another kind of batch, or an invalid one.
+   * Unpacks a batch of few plain rows, which take about as much memory as their bytes, and contain no references.
+   * Undefined: it is another kind of batch, or an invalid one.
    */
   unpackFewRows(bytes: Uint8Array, count: number): unknown[] | undefined {
     const few = this.#small.readRows(bytes, count);
@@ -191,7 +194,7 @@ export class ValueCodec {
     return bytes;
   }
 
-  /** If `size` is not enough, the encoder moves to memory of its own. */
+  /** Packs into `largeMemory`. If `size` is too small, the encoder allocates a buffer itself. */
   #writeLarge(tree: unknown, size: number): Buffer {
     const memory = largeMemory.take(size + SLAB);
     this.#packr.useBuffer(memory);

@@ -1,3 +1,8 @@
+// Checks and copies a user's value before it is packed.
+// `Walk` visits each object once: it counts items and bytes against the limits, copies plain objects and arrays, leaves
+// built-in classes to forms.ts, and turns errors and references into marked maps (see wire.ts). It tracks its path, so
+// that a rejection names the offending field.
+
 import { types } from 'node:util';
 import { dataOf, flawOf, hasJsonForm, isConverting } from './conversion.ts';
 import { errorClass, errorFields, ownFields, withOwn } from './error-form.ts';
@@ -33,12 +38,12 @@ interface Trail {
 }
 const NO_TRAIL: Trail = { steps: [], above: [] };
 
-/** The copy of a container, and what it has added to the walk. */
+/** The copy of a container, and the items and bytes that it added to the totals. */
 interface Copy {
   readonly tree: unknown;
   readonly items: number;
   readonly bytes: number;
-  /** No part of it is more levels below it. */
+  /** The number of nesting levels below it. */
   readonly height: number;
   /** Where its keys begin and end in `refs`. */
   readonly refs: readonly [number, number];
@@ -47,7 +52,7 @@ interface Copy {
 /** The walk remembers the containers in which its count of items passes a multiple of 2 to this power. */
 const rememberedBits = 8;
 
-/** Code from a thread pool expects the job's writes in its own memory. */
+/** Why shared memory is rejected: code written for a thread pool expects to see the job's writes. */
 const sharedMemory =
   'it is a view of a SharedArrayBuffer, which a job in another process cannot write to; pass a copy (view.slice()), and return the data from the job';
 
@@ -64,12 +69,15 @@ export class Walk implements Snapshot {
   readonly #context: WalkContext;
   readonly #id: number;
   #trail: Trail = NO_TRAIL;
-  /** A part that occurs again is only weighed. Otherwise a small value with shared parts could fill the heap before it is refused. */
+  /**
+   * Copies of large containers. A repeated container is only counted again, not copied. Otherwise a small value with
+   * shared parts could fill the heap before it is rejected.
+   */
   #copies: Map<object, Copy> | undefined;
   #deepest = 0;
   #root = '';
   /** The own fields of errors that are being converted, from the outside in. */
-  #inOwn: readonly string[] = NONE;
+  #errorFieldPath: readonly string[] = NONE;
 
   constructor(context: WalkContext) {
     this.#context = context;
@@ -168,7 +176,7 @@ export class Walk implements Snapshot {
     const depth = above + 1;
     this.#enter(value, step, depth);
     const copy = this.#copies?.get(value);
-    if (copy !== undefined && depth + copy.height <= this.#context.limits.depth) return this.#again(copy, depth);
+    if (copy !== undefined && depth + copy.height <= this.#context.limits.depth) return this.#reuse(copy, depth);
     const { items, bytes } = this;
     const firstRef = this.refs.length;
     const outer = this.#deepest;
@@ -186,7 +194,7 @@ export class Walk implements Snapshot {
     return tree;
   }
 
-  #again({ tree, items, bytes, height, refs: [first, end] }: Copy, depth: number): unknown {
+  #reuse({ tree, items, bytes, height, refs: [first, end] }: Copy, depth: number): unknown {
     this.weigh(items, bytes - items, depth);
     this.#deepest = Math.max(this.#deepest, depth + height);
     for (let at = first; at < end; at++) this.refs.push(this.refs[at]!);
@@ -224,7 +232,7 @@ export class Walk implements Snapshot {
   #record(value: object, depth: number): unknown {
     // The copy comes first. It can be checked without getters or Proxies changing it.
     const tree: Record<string, unknown> = { ...value };
-    if (this.#converts && hasJsonForm(tree)) return this.#instead((value as typeof tree).toJSON(), depth);
+    if (this.#converts && hasJsonForm(tree)) return this.#substitute((value as typeof tree).toJSON(), depth);
     let shape = this.#context.shapes.root;
     let size = 0;
     for (const key in tree) {
@@ -235,7 +243,7 @@ export class Walk implements Snapshot {
     }
     if (!shape.record) return this.#markedObject(tree, depth);
     this.weigh(size, 0, depth);
-    this.#meet(shape);
+    this.#noteShape(shape);
     return tree;
   }
 
@@ -262,7 +270,7 @@ export class Walk implements Snapshot {
     return this.#context.shapes.grow(shape, key);
   }
 
-  #meet(shape: Shape): void {
+  #noteShape(shape: Shape): void {
     if (shape.seen === this.#id) return;
     shape.seen = this.#id;
     if (this.shapes === NONE) this.shapes = shape.single;
@@ -288,7 +296,7 @@ export class Walk implements Snapshot {
     const fields = new Map<string, unknown>();
     for (const [name, item] of errorFields(value as Error, className))
       fields.set(name, this.plain(item) ? item : this.convert(item, name, depth));
-    const own = this.#own(value, depth);
+    const own = this.#ownFields(value, depth);
     if (own.length > 0) fields.set('errors', withOwn((fields.get('errors') ?? []) as unknown[], own));
     return this.marked('error', fields, depth);
   }
@@ -304,15 +312,18 @@ export class Walk implements Snapshot {
     return this.refuse(`${describe(value)} cannot be sent`, undefined, depth);
   }
 
-  /** Instances among the fields of an error stay behind: those of HTTP clients hold credentials. */
+  /**
+   * Whether class instances are converted to plain data. Never in an error's fields: those of HTTP clients hold
+   * credentials.
+   */
   get #converts(): boolean {
-    return isConverting() && this.#inOwn.length === 0;
+    return isConverting() && this.#errorFieldPath.length === 0;
   }
 
   /** Sends an instance as the plain data that it stands for. */
   #asData(value: object, prototype: object, depth: number): unknown {
     const json = hasJsonForm(value) ? value.toJSON() : value;
-    if (json !== value) return this.#instead(json, depth);
+    if (json !== value) return this.#substitute(json, depth);
     const flaw = flawOf(value, prototype);
     if (flaw !== undefined)
       this.refuse(
@@ -325,18 +336,18 @@ export class Walk implements Snapshot {
   }
 
   /** Sends `value` in place of the object at `depth`. */
-  #instead(value: unknown, depth: number): unknown {
+  #substitute(value: unknown, depth: number): unknown {
     return this.plain(value) ? value : this.convert(value, this.#trail.steps[depth - 1] ?? '', depth - 1);
   }
 
-  /** The error's other fields, names and values in turn. Fields that cannot be sent are left out. */
-  #own(error: object, depth: number): unknown[] {
+  /** Returns the error's other fields as alternating names and values. Fields that cannot be sent are left out. */
+  #ownFields(error: object, depth: number): unknown[] {
     const own: unknown[] = [];
     for (const [name, value] of ownFields(error)) {
       const { items, bytes, escapes, refs } = this;
       const [count, deepest] = [refs.length, this.#deepest];
-      const outer = this.#inOwn;
-      this.#inOwn = [...outer, name];
+      const outer = this.#errorFieldPath;
+      this.#errorFieldPath = [...outer, name];
       try {
         // The field is nested in two lists, which also count.
         this.weigh(4, name.length, depth);
@@ -349,7 +360,7 @@ export class Walk implements Snapshot {
         this.#copies = undefined;
         this.#deepest = deepest;
       } finally {
-        this.#inOwn = outer;
+        this.#errorFieldPath = outer;
       }
     }
     return own;

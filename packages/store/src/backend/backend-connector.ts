@@ -1,3 +1,8 @@
+// The base of the built-in connectors. A `Backend` only reads, writes and removes bytes by ID; `BackendConnector` adds
+// keys, batches, timeouts, cancellation, error codes and closing.
+// Every operation goes through `call`. `RetryingBackend` retries it, and `FailedPutCleaner` removes the objects of puts
+// that failed.
+
 import { isFullDisk, Outage, reasonOf } from '@muster/backends';
 import { types } from 'node:util';
 import {
@@ -29,7 +34,7 @@ import { FailedPutCleaner } from './failed-put-cleaner.ts';
 export interface ConnectorSeams {
   /** Default: the system clock. */
   readonly clock?: Clock | undefined;
-  /** Default: the kernel's. */
+  /** Default: the operating system's random source. */
   readonly entropy?: Entropy | undefined;
   /** Called once per outage of the backend, with the cause. Default: a warning of the process. */
   readonly report?: ((text: string) => void) | undefined;
@@ -110,8 +115,8 @@ export class BackendConnector implements Connector {
     this.#ids = new IdSource(entropy);
     this.#timeout = timeout;
     this.#outage = new Outage({ subject: `The store connector "${this.name}"`, clock, report });
-    const isSteady = backend.isTemporary ?? backend.isUnprepared ?? backend.reconnect;
-    this.#retrying = isSteady && new RetryingBackend({ backend, clock, entropy, timeout });
+    const canRecover = backend.isTemporary ?? backend.isUnprepared ?? backend.reconnect;
+    this.#retrying = canRecover && new RetryingBackend({ backend, clock, entropy, timeout });
     this.#calls = this.#retrying ?? backend;
     this.#keys = keys ?? namedKeys(this.name);
     const remove = (id: string, signal: AbortSignal): MaybePromise<unknown> => backend.remove(id, signal);
@@ -135,19 +140,19 @@ export class BackendConnector implements Connector {
   }
 
   get(key: string, options: CallOptions = noOptions): Promise<Uint8Array | undefined> {
-    return this.#ask(key, options, undefined, read);
+    return this.#callWithId(key, options, undefined, read);
   }
 
   exists(key: string, options: CallOptions = noOptions): Promise<boolean> {
-    return this.#ask(key, options, false, exists);
+    return this.#callWithId(key, options, false, exists);
   }
 
   stat(key: string, options: CallOptions = noOptions): Promise<ObjectStat | undefined> {
-    return this.#ask(key, options, undefined, stat);
+    return this.#callWithId(key, options, undefined, stat);
   }
 
   evict(key: string, options: CallOptions = noOptions): Promise<void> {
-    return this.#ask<unknown>(key, options, undefined, remove) as Promise<void>;
+    return this.#callWithId<unknown>(key, options, undefined, remove) as Promise<void>;
   }
 
   async putBatch(objects: readonly Uint8Array[], options: PutOptions = {}): Promise<Reply<string>[]> {
@@ -218,8 +223,8 @@ export class BackendConnector implements Connector {
     await this.#backend.close();
   }
 
-  /** `nothing`: the result for a key of another connector. */
-  #ask<T>(
+  /** Runs `work` for the ID of a key. `nothing` is the result for a key of another connector. */
+  #callWithId<T>(
     key: string,
     options: CallOptions,
     nothing: T,
@@ -243,21 +248,22 @@ export class BackendConnector implements Connector {
   ): Promise<T> {
     if (this.#closing) return Promise.reject(new StoreError('closed', { ...about, detail: 'it was closed' }));
     // The usual case for a local backend: the call cannot be cancelled, so nothing has to be watched.
-    const isFree = signal === undefined && timeout === undefined && deadline === undefined;
-    const bounds = isFree ? undefined : { signal, timeout, deadline };
+    const isUnbounded = signal === undefined && timeout === undefined && deadline === undefined;
+    const bounds = isUnbounded ? undefined : { signal, timeout, deadline };
     // A call that is repeated after its caller has left could undo a later one.
-    const controller = isFree || (this.#backend.isUnstoppable && !this.#retrying) ? undefined : new AbortController();
+    const controller =
+      isUnbounded || (this.#backend.isUnstoppable && !this.#retrying) ? undefined : new AbortController();
     try {
       if (bounds) refuseOver(bounds, { clock: this.#clock, about });
       const answer = work(controller?.signal ?? nobodyLeaves);
-      const isThere = !(answer instanceof Promise) && signal === undefined;
-      return isThere ? Promise.resolve(answer) : this.#follow(answer, { bounds, about, controller, undo });
+      const isImmediate = !(answer instanceof Promise) && signal === undefined;
+      return isImmediate ? Promise.resolve(answer) : this.#awaitAnswer(answer, { bounds, about, controller, undo });
     } catch (error) {
       return Promise.reject(error instanceof ClusterError ? error : this.#failure(error, about));
     }
   }
 
-  async #follow<T>(answer: MaybePromise<T>, { bounds, about, controller, undo }: UnderWay): Promise<T> {
+  async #awaitAnswer<T>(answer: MaybePromise<T>, { bounds, about, controller, undo }: UnderWay): Promise<T> {
     this.#running += 1;
     if (this.#running === 1) this.#backend.busy?.(true);
     try {
@@ -418,7 +424,7 @@ export function checkConnectorName(name: string): string {
   throw new ClusterError('bad_options', text, { detail: 'name' });
 }
 
-/** Node prints it to stderr, or passes it to listeners of `warning`. */
+/** Emits a process warning, which Node prints to stderr or passes to listeners of `warning`. */
 export function warn(text: string): void {
   warnAs(text, 'MusterStoreWarning');
 }

@@ -1,3 +1,5 @@
+// `Backend`, the small interface that each kind of storage implements for `BackendConnector`, and helpers for backends.
+
 import { Semaphore } from '@muster/base';
 import type { StoreErrorCode } from '../errors.ts';
 

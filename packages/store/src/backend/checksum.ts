@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 
 /** Objects from this size in bytes on have a GMAC, which processors compute several times as fast as a CRC. */
 const large = 65_536;
-/** Nothing is kept secret: the key only has to be always the same. */
+/** The GMAC is only a checksum, so its key is fixed and public. */
 const [key, iv] = [Buffer.alloc(16), Buffer.alloc(12)];
 
 /** Length and checksum of an object, for backends that may lose a part of it unnoticed. Takes the object in pieces. */
@@ -23,7 +23,7 @@ export class Checksum {
     else this.#crc = crc32(piece, this.#crc);
   };
 
-  /** Such as `1000-5f3a09c2`. Call it once, at the end. */
+  /** Returns length and checksum, such as `1000-5f3a09c2`. Call it once, at the end. */
   end(): string {
     this.#gmac?.final();
     const sum = this.#gmac ? this.#gmac.getAuthTag().toString('hex', 0, 8) : this.#crc.toString(16);

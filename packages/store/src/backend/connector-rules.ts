@@ -1,3 +1,5 @@
+// Validates the options of connectors: `checkConnector`, and the option rules that several connectors share.
+
 import { aFunction, anything, checkOptions, ClusterError, isInteger, type Rule, type Rules } from '@muster/base';
 import type { ConnectorSeams } from './backend-connector.ts';
 

@@ -16,10 +16,10 @@ interface FailedPutCleanerOptions {
 /** Maximum number of simultaneous removals. */
 const width = 64;
 /** Timeout in ms for one attempt, and for all remaining objects when the connector closes. */
-const patience = 10_000;
+const attemptTimeout = 10_000;
 const backoff = { first: 500, max: 60_000 };
 /** Time in ms after which an object that cannot be removed is given up. */
-const longest = 3_600_000;
+const giveUpAfter = 3_600_000;
 /** Maximum number of objects that wait for another attempt. Further ones are given up. */
 const maxLeft = 100_000;
 
@@ -31,7 +31,7 @@ export class FailedPutCleaner {
   readonly #options: FailedPutCleanerOptions;
   readonly #running = new Set<Promise<void>>();
   /** Objects to remove later, with the time when they are given up. */
-  readonly #left = new Map<string, number>();
+  readonly #remaining = new Map<string, number>();
   /** Objects to remove once more, after 10 s. */
   readonly #late = new Set<string>();
   #timer: Timer | undefined;
@@ -44,7 +44,7 @@ export class FailedPutCleaner {
 
   /** Removes the objects as soon as `writing` has settled. */
   add(ids: readonly string[], writing?: unknown): void {
-    const remove = (): Promise<void> => this.#first(ids);
+    const remove = (): Promise<void> => this.#removeFirstTime(ids);
     const over = (): void => void this.#running.delete(work);
     const work: Promise<void> = Promise.resolve(writing).then(remove, remove).then(over);
     this.#running.add(work);
@@ -56,49 +56,49 @@ export class FailedPutCleaner {
     this.#timer?.cancel();
     const last = async (): Promise<void> => {
       await Promise.all(this.#running);
-      await this.#removeAll([...new Set([...this.#left.keys(), ...this.#late])]);
+      await this.#removeAll([...new Set([...this.#remaining.keys(), ...this.#late])]);
     };
     // A silent backend never reports the result of a put.
-    await waitFor(last(), { timeout: patience }, { clock: this.#options.clock, about: {} }).catch(() => {});
+    await waitFor(last(), { timeout: attemptTimeout }, { clock: this.#options.clock, about: {} }).catch(() => {});
   }
 
-  async #first(ids: readonly string[]): Promise<void> {
+  async #removeFirstTime(ids: readonly string[]): Promise<void> {
     const failed = await this.#removeAll(ids);
-    const giveUpAt = this.#options.clock.now() + longest;
+    const giveUpAt = this.#options.clock.now() + giveUpAfter;
     this.#keep(this.#options.isLate ? ids : failed, giveUpAt);
     if (this.#options.isLate) this.#removeLate(ids, giveUpAt);
   }
 
   #keep(ids: readonly string[], giveUpAt: number): void {
-    for (const id of ids) if (this.#left.size < maxLeft) this.#left.set(id, giveUpAt);
+    for (const id of ids) if (this.#remaining.size < maxLeft) this.#remaining.set(id, giveUpAt);
     this.#schedule();
   }
 
   #removeLate(ids: readonly string[], giveUpAt: number): void {
     if (this.#isEnding || this.#late.size >= maxLeft) return;
     for (const id of ids) this.#late.add(id);
-    this.#options.clock.after(patience, () => {
+    this.#options.clock.after(attemptTimeout, () => {
       for (const id of ids) this.#late.delete(id);
       this.#keep(ids, giveUpAt);
     });
   }
 
   #schedule(): void {
-    if (this.#isEnding || this.#timer !== undefined || this.#left.size === 0) return;
-    this.#timer = this.#options.clock.after(backoffDelay(backoff, this.#failedRounds), () => void this.#again());
+    if (this.#isEnding || this.#timer !== undefined || this.#remaining.size === 0) return;
+    this.#timer = this.#options.clock.after(backoffDelay(backoff, this.#failedRounds), () => void this.#retryAll());
   }
 
   /** Continues while removals succeed. An unavailable backend gets only a few attempts, not one per object. */
-  async #again(): Promise<void> {
+  async #retryAll(): Promise<void> {
     let isHelping = true;
-    while (isHelping && this.#left.size > 0 && !this.#isEnding) {
-      const some = [...this.#left].slice(0, width);
+    while (isHelping && this.#remaining.size > 0 && !this.#isEnding) {
+      const some = [...this.#remaining].slice(0, width);
       const failed = new Set(await this.#removeAll(some.map(([id]) => id)));
       const now = this.#options.clock.now();
       for (const [id, giveUpAt] of some) {
-        this.#left.delete(id);
+        this.#remaining.delete(id);
         // Added at the end, so that an object which can never be removed does not block others.
-        if (failed.has(id) && now < giveUpAt) this.#left.set(id, giveUpAt);
+        if (failed.has(id) && now < giveUpAt) this.#remaining.set(id, giveUpAt);
       }
       isHelping = failed.size < some.length;
     }
@@ -111,7 +111,7 @@ export class FailedPutCleaner {
   async #removeAll(ids: readonly string[]): Promise<readonly string[]> {
     const { clock, remove } = this.#options;
     try {
-      const outcomes = await bounded({ timeout: patience }, { clock, about: {} }, ({ signal }) =>
+      const outcomes = await bounded({ timeout: attemptTimeout }, { clock, about: {} }, ({ signal }) =>
         settleEach(ids, width, (id) => remove(id, signal)),
       );
       return ids.filter((_, at) => {

@@ -48,8 +48,8 @@ class StallTimer {
 }
 
 /**
- * Wraps the calls of a backend with recovery, as far as the backend supports it: retries temporary errors, recreates missing
- * requirements, and replaces silent connections.
+ * Wraps the calls of a backend with recovery, as far as the backend supports it: retries temporary errors, calls
+ * `prepare` if a write finds the storage not set up, and replaces silent connections.
  */
 export class RetryingBackend implements BackendCalls {
   readonly #options: RetryingBackendOptions;
@@ -60,9 +60,9 @@ export class RetryingBackend implements BackendCalls {
    */
   #isDown = false;
   /** The last temporary error, until a call succeeds. */
-  #trouble: unknown;
+  #lastTemporaryError: unknown;
   /** The error for calls while a silent connection is being replaced. */
-  #cut: StoreError | undefined;
+  #reconnectError: StoreError | undefined;
   #preparing: Promise<unknown> | undefined;
   #timer: Timer | undefined;
   #isClosed = false;
@@ -95,11 +95,11 @@ export class RetryingBackend implements BackendCalls {
   timedOut(): unknown {
     const { timeout = Infinity } = this.#options;
     const silent = Math.ceil(this.#stallTimer?.length ?? 0);
-    if (this.#cut === undefined && silent >= timeout) {
-      this.#cut = new StoreError('lost', { detail: `nothing was heard for ${silent} ms` });
+    if (this.#reconnectError === undefined && silent >= timeout) {
+      this.#reconnectError = new StoreError('lost', { detail: `nothing was heard for ${silent} ms` });
       void this.#reconnect(0);
     }
-    return this.#trouble;
+    return this.#lastTemporaryError;
   }
 
   close(): void {
@@ -108,7 +108,7 @@ export class RetryingBackend implements BackendCalls {
   }
 
   #call<T>(signal: AbortSignal, work: Work<T>, isWrite = false): MaybePromise<T> {
-    if (this.#cut) throw this.#cut;
+    if (this.#reconnectError) throw this.#reconnectError;
     const answer = work();
     if (!(answer instanceof Promise)) return answer;
     const silence = this.#stallTimer;
@@ -121,16 +121,16 @@ export class RetryingBackend implements BackendCalls {
       },
       (error: unknown) => {
         if (this.#options.backend.codeOf?.(error) !== 'timeout') silence?.answered();
-        return this.#again(error, signal, work, isWrite);
+        return this.#retry(error, signal, work, isWrite);
       },
     );
   }
 
-  async #again<T>(error: unknown, signal: AbortSignal, work: Work<T>, isWrite: boolean): Promise<T> {
+  async #retry<T>(error: unknown, signal: AbortSignal, work: Work<T>, isWrite: boolean): Promise<T> {
     const { backend, clock, entropy } = this.#options;
     const isTemporary = (error: unknown): boolean => {
       const is = backend.isTemporary?.(error) ?? false;
-      if (is) this.#trouble = error;
+      if (is) this.#lastTemporaryError = error;
       return is && !this.#isDown;
     };
     const attempt = (count: number): Promise<T> => {
@@ -149,7 +149,7 @@ export class RetryingBackend implements BackendCalls {
 
   #worked(): void {
     this.#isDown = false;
-    this.#trouble = undefined;
+    this.#lastTemporaryError = undefined;
   }
 
   /** Repeats a write after creating what was missing. Simultaneous failures share this preparation. */
@@ -172,11 +172,11 @@ export class RetryingBackend implements BackendCalls {
       await waitFor(Promise.resolve(backend.reconnect?.()), { timeout }, { clock, about: {} });
       // Unanswered requests on the old connection do not count for the new one.
       this.#stallTimer = new StallTimer(clock);
-      this.#cut = undefined;
+      this.#reconnectError = undefined;
     } catch (cause) {
       if (this.#isClosed) return;
       const detail = `it has fallen silent, and connecting again fails: ${reasonOf(cause)}`;
-      this.#cut = new StoreError('lost', { detail, cause });
+      this.#reconnectError = new StoreError('lost', { detail, cause });
       this.#timer = clock.after(backoffDelay(reconnecting, attempt), () => void this.#reconnect(attempt + 1));
     }
   }

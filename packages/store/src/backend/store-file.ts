@@ -1,3 +1,5 @@
+// Reads the JSON files that describe a connector or log store for a command-line option.
+
 import { readSecretFile } from '@muster/base/files';
 import { isPipe } from '@muster/base/os';
 import { ClusterError } from '@muster/base';
@@ -26,7 +28,7 @@ export function readStoreFile(name: string, path: string): StoreFile {
   );
 }
 
-/** Whether a word of a command line names such a file, and no directory. */
+/** Whether a command-line argument names such a file rather than a directory. */
 export function isStoreFile(path: string): boolean {
   return (path.endsWith('.json') && !path.includes('://')) || isPipe(path);
 }

@@ -4,13 +4,13 @@ import { waitFor } from '../single-flight.ts';
 
 interface WriteOrderOptions {
   readonly clock: Clock;
-  /** The least wait for a write that may be on its way, in ms. */
+  /** The minimum wait for a write that may still be in transit, in ms. */
   readonly timeout: number;
   /** Resolves when the server of this object has answered. */
   readonly reach: (id: string, signal: AbortSignal) => Promise<unknown>;
   /**
-   * How many connections were given up because they were silent. Absent: requests outlast the silence of their connection, so one
-   * that has failed is not on its way.
+   * Returns how many connections were dropped for being silent. Absent: requests survive a silent connection, so a
+   * failed request is no longer in transit.
    */
   readonly silences?: () => number;
 }
@@ -19,19 +19,19 @@ type Kind = 'evict' | 'set';
 
 interface Write {
   readonly kind: Kind;
-  /** That of its call, whose attempts all do the same. */
+  /** The signal of its call. Writes with the same signal are retries of each other. */
   readonly signal: AbortSignal;
   readonly sent: number;
   readonly silences: number | undefined;
   readonly answer: Promise<unknown>;
-  /** When it has arrived if it ever does. */
+  /** The time by which it has reached the server, if it ever does. */
   due?: number;
 }
 
 /** The maximum ms between two TCP retransmissions. Until then, each pause is as long as all earlier ones together. */
 const longestPause = 120_000;
 /** Milliseconds for which a failed write is remembered. */
-const memory = 600_000;
+const rememberMs = 600_000;
 
 /**
  * Keeps the order of the sets and evictions of each object. A connection that was silent can deliver a write long after its
@@ -41,7 +41,7 @@ const memory = 600_000;
 export class WriteOrder {
   readonly #options: WriteOrderOptions;
   readonly #unanswered = new Map<string, Set<Write>>();
-  /** Resolves when the last write that is held back was sent or given up. Later ones line up behind it. */
+  /** By ID: resolves when the last delayed write was sent or given up. Later writes queue behind it. */
   readonly #held = new Map<string, Promise<unknown>>();
 
   constructor(options: WriteOrderOptions) {
@@ -55,7 +55,7 @@ export class WriteOrder {
       await ahead;
       try {
         signal.throwIfAborted();
-        await this.#outwait(this.#earlier(kind, id, signal), id, signal);
+        await this.#waitForDelivery(this.#earlier(kind, id, signal), id, signal);
         return { answer: this.#start(kind, id, signal, send) };
       } finally {
         if (this.#held.get(id) === over) this.#held.delete(id);
@@ -81,23 +81,23 @@ export class WriteOrder {
     const forget = (): void => this.#forget(id, write);
     write.answer.then(forget, (error: unknown) => {
       const isLate = error instanceof BackendError && error.code === 'timeout';
-      if (silences && (isLate || silences() !== write.silences)) clock.after(memory, forget);
+      if (silences && (isLate || silences() !== write.silences)) clock.after(rememberMs, forget);
       else forget();
     });
     return write.answer;
   }
 
-  async #outwait(earlier: readonly Write[], id: string, signal: AbortSignal): Promise<void> {
+  async #waitForDelivery(earlier: readonly Write[], id: string, signal: AbortSignal): Promise<void> {
     const { clock, timeout, reach, silences } = this.#options;
     if (earlier.length === 0) return;
-    // The question can stay on a silent connection, and others wait behind this write.
+    // Abortable, because this probe can hang on a silent connection while other writes wait behind this one.
     await waitFor(reach(id, signal), { signal }, { clock, about: {} });
     const now = clock.now();
     for (const write of earlier) {
       const due = (write.due ??= now + Math.max(timeout, Math.min(now - write.sent, longestPause)));
       const over = new AbortController();
       const end = (): void => over.abort();
-      // On one connection, nothing overtakes.
+      // Stop waiting on an answer, or on a failure without a reconnect: one connection keeps the order.
       write.answer.then(end, () => write.silences === silences?.() && end());
       await pause(Math.max(0, due - clock.now()), { clock, signal: AbortSignal.any([signal, over.signal]) });
       signal.throwIfAborted();

@@ -1,3 +1,5 @@
+// The command `muster-objects`: runs an object server, either standalone or as the child of `startObjectServer`.
+
 import { setFlagsFromString } from 'node:v8';
 import { ClusterError, messageOf, systemClock } from '@muster/base';
 import { readSecretFile } from '@muster/base/files';
@@ -14,13 +16,13 @@ import { readOptions, usage } from './options.ts';
  */
 setFlagsFromString('--no-incremental-marking');
 
-/** Replaces what signals do. */
+/** Sets the handler of SIGTERM and SIGINT. */
 type OnSignal = (end: () => void) => void;
 
 /** Runs the command `muster-objects` with the given arguments. */
 export async function run(onSignal: OnSignal): Promise<void> {
   try {
-    await obey(onSignal);
+    await runCommand(onSignal);
   } catch (error) {
     const isUsage = error instanceof ClusterError && error.code === 'bad_options';
     console.error(`muster-objects: ${messageOf(error)}`);
@@ -28,7 +30,7 @@ export async function run(onSignal: OnSignal): Promise<void> {
   }
 }
 
-async function obey(onSignal: OnSignal): Promise<void> {
+async function runCommand(onSignal: OnSignal): Promise<void> {
   const { only, secret, ...settings } = readOptions(process.argv.slice(2));
   if (only === 'help') return console.log(usage(process.stdout.columns));
   if (only === 'version') return console.log(ownBuild.version);
@@ -48,7 +50,7 @@ async function obey(onSignal: OnSignal): Promise<void> {
 async function serveOwner(onSignal: OnSignal): Promise<void> {
   let orphaned = (): void => process.exit(0);
   process.on('disconnect', () => orphaned());
-  // The flag is for a server of 0.6.
+  // `isToldToStop` is meant for servers of release 0.6, and is ignored here.
   const { isToldToStop: _, ...settings } = await new Promise<ServerSettings & { isToldToStop?: true }>((resolve) => {
     process.once('message', (message) => resolve(message as ServerSettings));
   });

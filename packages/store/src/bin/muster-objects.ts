@@ -1,4 +1,6 @@
 #!/usr/bin/env node
+// The executable `muster-objects`. It installs signal handlers first, then loads and runs command.ts.
+
 import { readPipes } from '@muster/base/os';
 
 /** The signals that stop the object server. The first process of a container loses them unless it listens for them. */

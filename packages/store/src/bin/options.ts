@@ -1,3 +1,5 @@
+// The flags of `muster-objects`: their help text, and their conversion to the settings of an object server.
+
 import {
   badUsage,
   byteSize,

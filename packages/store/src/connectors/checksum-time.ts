@@ -1,3 +1,5 @@
+// Encodes the checksum of an object as a timestamp of its file, for the file connector.
+
 import type { Stats } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { os } from '@muster/base/os';
@@ -21,7 +23,7 @@ const drift = 2 * 86_400;
 /** In seconds. All time zones differ by multiples of it. */
 const quarterHour = 900;
 
-/** The time in seconds that says a checksum. @param checksum as `Checksum` returns it */
+/** Returns the time in seconds that encodes a checksum. @param checksum as `Checksum` returns it */
 export function timeOf(checksum: string): number {
   return start + (crc32(checksum) % span);
 }
@@ -29,7 +31,7 @@ export function timeOf(checksum: string): number {
 /** The latest time that a checksum can be. */
 export const latestTime: number = start + span - 1;
 
-/** The times of access and change, in seconds, by which a file says a time of `timeOf`. */
+/** Returns the access and modification times, in seconds, that store a result of `timeOf` in a file. */
 export function timesWith(time: number, { atimeMs, mtimeMs }: Times): [accessed: number, changed: number] {
   return isAccess ? [time, mtimeMs / 1_000] : [atimeMs / 1_000, time];
 }

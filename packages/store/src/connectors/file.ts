@@ -1,3 +1,5 @@
+// The `file` connector: stores each object as a file in a directory.
+
 import { hash } from 'node:crypto';
 import { lstat as lookAt, rename, unlink } from 'node:fs';
 import { lstat, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
@@ -42,7 +44,7 @@ export interface FileConnectorOptions extends ConnectorSeams {
   readonly checksums?: boolean;
 }
 
-/** Milliseconds without a change after which an unfinished file is one that its writer has left behind. */
+/** An unfinished file that has not changed for this many ms counts as abandoned by its writer. */
 const abandoned = 3_600_000;
 /** Errors of file systems that let nobody set times. Their objects have no checksums. */
 const withoutTimes: ReadonlySet<unknown> = new Set(['EPERM', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP']);
@@ -100,7 +102,7 @@ class FileBackend implements Backend {
   readonly #limited = limitTo(maxOpenFiles);
   readonly #flushDirectory = sharedFlush(() => flush(this.#directory));
   readonly #checked: CheckedFiles | undefined;
-  /** The ends of writes that wait for the readers of their file, by ID. */
+  /** By ID: resolves when a write that waits for the readers of its file has ended. */
   readonly #replacing = new Map<string, Promise<unknown>>();
 
   constructor({ directory, fsync, checksums, calls }: FileBackendOptions) {
@@ -115,7 +117,7 @@ class FileBackend implements Backend {
     return this.#limited(signal, async () => {
       if (this.#replacing.size > 0) await this.#replacing.get(id);
       const descriptor = await orNothing(openFile(this.#pathOf(id)));
-      if (descriptor === undefined) return this.#mustBeThere();
+      if (descriptor === undefined) return this.#assertDirectoryExists();
       try {
         return await this.#readFile(descriptor);
       } finally {
@@ -160,7 +162,10 @@ class FileBackend implements Backend {
     }
   }
 
-  /** Windows replaces no file that is open. New reads wait for a moment, or a file that is read all the time would never be free. */
+  /**
+   * Retries the rename, since Windows cannot replace an open file. New reads wait meanwhile, or a file that is read all
+   * the time would never be free.
+   */
   async #afterReaders(id: string, replace: () => Promise<void>, signal: AbortSignal): Promise<void> {
     const replaced = retry(replace, {
       clock: systemClock,
@@ -183,14 +188,14 @@ class FileBackend implements Backend {
     try {
       const checksum = this.#checksums ? new Checksum(bytes.length) : undefined;
       await writeAll(descriptor, bytes, checksum?.add);
-      if (checksum) await this.#keep(descriptor, checksum.end());
+      if (checksum) await this.#storeChecksum(descriptor, checksum.end());
       if (this.#fsync) await flushFile(descriptor);
     } finally {
       await this.#calls.close(descriptor);
     }
   }
 
-  async #keep(descriptor: number, checksum: string): Promise<void> {
+  async #storeChecksum(descriptor: number, checksum: string): Promise<void> {
     try {
       await this.#calls.setTimes(descriptor, ...timesWith(timeOf(checksum), statsOf(descriptor)));
     } catch (error) {
@@ -203,13 +208,13 @@ class FileBackend implements Backend {
     return new Promise((resolve, reject) => {
       lookAt(this.#pathOf(id), (error, found) => {
         if (error === null) resolve(found.isFile() ? found.size : undefined);
-        else if (isAbsence(error)) resolve(this.#mustBeThere());
+        else if (isAbsence(error)) resolve(this.#assertDirectoryExists());
         else reject(error);
       });
     });
   }
 
-  /** By a callback, as above. */
+  /** Uses a callback for speed, like `size`. */
   remove(id: string): Promise<void> {
     return new Promise((resolve, reject) => {
       unlink(this.#pathOf(id), (error) => {
@@ -241,7 +246,10 @@ class FileBackend implements Backend {
     return code === 'ELOOP' || code === 'EISDIR' ? 'corrupt' : undefined;
   }
 
-  /** Removes what writers that are gone have not finished. The time is the file system's own, whoever else shares it. */
+  /**
+   * Removes unfinished files of dead writers. It uses the file system's clock, since other machines may share the
+   * directory.
+   */
   async collect(): Promise<void> {
     const unfinished = (await readdir(this.#directory)).filter((name) => name.startsWith('new-'));
     if (unfinished.length === 0) return;
@@ -279,8 +287,8 @@ class FileBackend implements Backend {
     }
   }
 
-  /** Without its directory, a connector has lost its objects: it cannot say that one was never there. */
-  async #mustBeThere(): Promise<undefined> {
+  /** Throws if the directory is gone: the objects are then lost, not merely missing. */
+  async #assertDirectoryExists(): Promise<undefined> {
     if ((await orNothing(lstat(this.#directory))) === undefined) {
       throw new Error(`the directory ${this.#directory} was removed`);
     }

@@ -1,3 +1,5 @@
+// The `lmdb` connector: stores objects in an embedded LMDB database.
+
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { BackendError } from '@muster/backends';
@@ -113,7 +115,7 @@ class LmdbBackend implements Backend {
   }
 
   remove(id: string): Promise<unknown> {
-    // A copy in its place has the object too.
+    // If a copy has replaced the database, the object must be removed from that copy.
     if (this.#isGone())
       return existsSync(this.#connection.path) ? this.#reopen().then(() => this.remove(id)) : Promise.resolve();
     return this.#connection.commit({ entries: 1 }, () => this.#connection.database.remove(id));
@@ -134,7 +136,7 @@ class LmdbBackend implements Backend {
     this.#nextPoll = this.#options.clock.now() + pollEvery;
   }
 
-  /** A database that has taken the place of this one may have the object. */
+  /** Called on a miss. Throws if the database was removed, since its replacement may have the object. */
   #missing(): undefined {
     this.#checkThere();
   }
@@ -146,7 +148,9 @@ class LmdbBackend implements Backend {
     return this.#connection.database;
   }
 
-  /** Simultaneous writes share it. It closes first, because one of the old files may still be in its place. */
+  /**
+   * Reopens the database, once for simultaneous writes. It closes first, because one of the old files may still exist.
+   */
   #reopen(): Promise<void> {
     this.#reopening ??= (async () => {
       await this.#connection.close();

@@ -1,3 +1,6 @@
+// The `multi` connector: routes each object to one of several connectors, by their policies (policy.ts). Its keys have
+// the form `multi:connector:key`, so that a read finds the right connector.
+
 import { hostname } from 'node:os';
 import { anObject, aText, checkOptions, ClusterError, isObject, systemClock, type Clock } from '@muster/base';
 import { checkBytes, checkConnectorName, checkKey, type ConnectorSeams } from '../backend/backend-connector.ts';
@@ -43,7 +46,7 @@ interface Branch extends Choice {
   readonly connector: Connector | undefined;
 }
 
-/** The connector of a key, and the key as that knows it. */
+/** The connector that holds a key's object, and the key within that connector. */
 interface Found {
   readonly branch: Branch;
   readonly inner: string;
@@ -132,19 +135,19 @@ class MultiConnector implements Connector {
   }
 
   get(key: string, options?: CallOptions): Promise<Uint8Array | undefined> {
-    return this.#ask(key, options, undefined, (connector, inner) => connector.get(inner, options));
+    return this.#callHolder(key, options, undefined, (connector, inner) => connector.get(inner, options));
   }
 
   exists(key: string, options?: CallOptions): Promise<boolean> {
-    return this.#ask(key, options, false, (connector, inner) => connector.exists(inner, options));
+    return this.#callHolder(key, options, false, (connector, inner) => connector.exists(inner, options));
   }
 
   stat(key: string, options?: CallOptions): Promise<ObjectStat | undefined> {
-    return this.#ask(key, options, undefined, (connector, inner) => connector.stat(inner, options));
+    return this.#callHolder(key, options, undefined, (connector, inner) => connector.stat(inner, options));
   }
 
   evict(key: string, options?: CallOptions): Promise<void> {
-    return this.#ask(key, options, undefined, (connector, inner) => connector.evict(inner, options));
+    return this.#callHolder(key, options, undefined, (connector, inner) => connector.evict(inner, options));
   }
 
   /** Uses the connectors by priority: each gets all remaining objects that it accepts. */
@@ -158,7 +161,7 @@ class MultiConnector implements Connector {
       const replies: (Reply<string> | undefined)[] = objects.map(() => undefined);
       for (const { connector, policy } of this.#open) {
         const mine = [...objects.keys()].filter(
-          (at) => isOpen(replies[at]) && accepts(policy, objects[at]?.length, tags),
+          (at) => needsConnector(replies[at]) && accepts(policy, objects[at]?.length, tags),
         );
         if (mine.length === 0) continue;
         const given = mine.map((at) => objects[at] ?? new Uint8Array());
@@ -189,7 +192,8 @@ class MultiConnector implements Connector {
       }),
     );
     for (const [at, found] of parsed.entries()) {
-      if (found && !found.branch.connector) replies[at] = { ok: false, error: this.#dormant(keys[at] ?? '', found) };
+      if (found && !found.branch.connector)
+        replies[at] = { ok: false, error: this.#dormantError(keys[at] ?? '', found) };
     }
     const ask = async ({ connector, config }: Branch): Promise<void> => {
       const mine = [...keys.keys()].filter((at) => parsed[at]?.branch.config.name === config.name);
@@ -208,7 +212,7 @@ class MultiConnector implements Connector {
     const branch = this.#open.find(
       ({ connector, policy }) => connector.newKey !== undefined && accepts(policy, undefined, tags),
     );
-    if (!branch?.connector.newKey) throw this.#none('an object of unknown size', tags);
+    if (!branch?.connector.newKey) throw this.#noConnectorError('an object of unknown size', tags);
     return this.#keyOf(branch.connector.name, await branch.connector.newKey(options));
   }
 
@@ -217,7 +221,7 @@ class MultiConnector implements Connector {
       await connector.set?.(inner, bytes, options);
       return true;
     };
-    if (await this.#ask(key, options, false, set)) return;
+    if (await this.#callHolder(key, options, false, set)) return;
     throw new StoreError('bad_key', { key, store: this.name, detail: 'newKey() did not make it' });
   }
 
@@ -246,16 +250,16 @@ class MultiConnector implements Connector {
         full = error;
       }
     }
-    throw full ?? this.#none(`${bytes.length} bytes`, tags);
+    throw full ?? this.#noConnectorError(`${bytes.length} bytes`, tags);
   }
 
-  /** Announces the keys of one of the connectors as those of this one. */
+  /** Wraps `announce`, so that it gets the keys of an inner connector with this connector's prefix. */
   #announcing({ name }: Connector, { announce }: PutOptions): PutOptions['announce'] {
     return announce && ((inner) => announce(this.#keyOf(name, inner)));
   }
 
-  /** `nothing`: the result for a key of another connector. */
-  #ask<T>(
+  /** Runs `work` on the connector that holds the key. `nothing` is the result if none does. */
+  #callHolder<T>(
     key: string,
     options: CallOptions | undefined,
     nothing: T,
@@ -265,7 +269,7 @@ class MultiConnector implements Connector {
       this.#check(options, key);
       const use = (found: Found | undefined): Promise<T> => {
         if (found === undefined) return Promise.resolve(nothing);
-        if (found.branch.connector === undefined) throw this.#dormant(key, found);
+        if (found.branch.connector === undefined) throw this.#dormantError(key, found);
         return work(found.branch.connector, found.inner);
       };
       const parsed = this.#parse(key);
@@ -299,7 +303,10 @@ class MultiConnector implements Connector {
     return maker && { branch: maker, inner: key };
   }
 
-  /** Keys of servers and of users' connectors need not name their maker. One that fails may have the object, unless another has it. */
+  /**
+   * Asks all connectors for a key that does not name its connector, as those of servers and custom connectors. If none
+   * has the object and one has failed, that error is thrown.
+   */
   async #search(key: string, options: CallOptions | undefined): Promise<Found | undefined> {
     const answers = await Promise.allSettled(this.#open.map(({ connector }) => connector.exists(key, options)));
     const branch = this.#open[answers.findIndex((answer) => answer.status === 'fulfilled' && answer.value)];
@@ -309,22 +316,22 @@ class MultiConnector implements Connector {
     return undefined;
   }
 
-  #dormant(key: string, { branch }: { readonly branch: Branch }): StoreError {
+  #dormantError(key: string, { branch }: { readonly branch: Branch }): StoreError {
     const detail = `its connector ${branch.config.name} is dormant on ${this.#host}`;
     return new StoreError('lost', { key, store: this.name, detail });
   }
 
   #refused(size: number | undefined, tags: readonly string[]): Reply<string> {
-    return { ok: false, error: this.#none(`${size} bytes`, tags) };
+    return { ok: false, error: this.#noConnectorError(`${size} bytes`, tags) };
   }
 
-  #none(what: string, tags: readonly string[]): StoreError {
+  #noConnectorError(what: string, tags: readonly string[]): StoreError {
     const detail = `no connector takes ${what} with the tags [${tags.join(', ')}]`;
     return new StoreError('full', { store: this.name, detail });
   }
 }
 
 /** Whether an object still needs a connector. */
-function isOpen(reply: Reply<string> | undefined): boolean {
+function needsConnector(reply: Reply<string> | undefined): boolean {
   return reply === undefined || (!reply.ok && reply.error.code === 'full');
 }

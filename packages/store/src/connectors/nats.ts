@@ -1,3 +1,5 @@
+// The `nats` connector: stores objects in a JetStream stream, under the subjects `stream.id.index`.
+
 import { BackendError, type JetStreamOptions, type NatsOptions } from '@muster/backends';
 import {
   aStreamName,
@@ -37,13 +39,13 @@ const rules: Rules<Omit<NatsConnectorOptions, 'name' | keyof ConnectorSeams>> = 
 
 type Headers = ReturnType<NatsConnection['newHeaders']>;
 
-/** Bytes of the largest message, headers included. The server's own bound is the same, unless it is told otherwise. */
+/** Bytes of the largest message, headers included. This is also the server's default limit. */
 const messageBytes = 2 ** 20;
 /** The bytes of a message that are reserved for its headers. */
 const headerBytes = 1024;
 /** Maximum bytes of a subject behind the stream's name: an id of 23 and an index of 10, each after a dot. */
 const afterName = 35;
-/** Chunks of one object that are under way. */
+/** Maximum number of chunks of one object in flight. */
 const chunksUnderWay = 8;
 /**
  * The first message of a chunked object has this header instead of a body, so that a lookup transfers no bytes. It holds the
@@ -52,7 +54,7 @@ const chunksUnderWay = 8;
 const sizeHeader = 'Muster-Size';
 const chunksHeader = 'Muster-Chunks';
 
-/** The id of what was put in one message ends with a 1. */
+/** The id of an object that was put as a single message ends with an extra 1. */
 const idForm = /^[A-Za-z0-9_-]{21}[AQgw]1?$/;
 
 /**
@@ -138,7 +140,7 @@ class NatsBackend implements Backend {
     return haveStream(this.#nats, this.#wanted);
   }
 
-  /** A call may allow more time than the connection does. */
+  /** Timeouts are retried too, since a call may allow more time than the connection does. */
   isTemporary(error: unknown): boolean {
     return error instanceof BackendError && (error.code === 'unreachable' || error.code === 'timeout');
   }
@@ -185,7 +187,7 @@ class NatsBackend implements Backend {
     const sending = { signal, check, padding: this.#wanted.padding };
     const publish = (index: number, data?: Uint8Array, more?: { headers: Headers }): Promise<number> => {
       const send = (): Promise<number> => this.#nats.store(this.#subject(id, index), data, { ...more, ...sending });
-      // The late copy of a `set` could replace a later one.
+      // Only puts are resent: a delayed duplicate of a `set` could replace a later `set`.
       return isNew ? this.#messages.leader.resending(send, signal) : send();
     };
     if (bytes.length <= chunk) return publish(0, bytes);
@@ -194,7 +196,7 @@ class NatsBackend implements Backend {
       signal.throwIfAborted();
       const indexes = Array.from({ length: Math.min(chunksUnderWay, count - at) }, (_, n) => at + n);
       const parts = indexes.map((index) => publish(index + 1, bytes.subarray(index * chunk, (index + 1) * chunk)));
-      // All of them, before one that failed is undone.
+      // Wait for all chunks, so that none arrives after a failed write was undone.
       for (const outcome of await Promise.allSettled(parts)) valueOf(outcome);
     }
     signal.throwIfAborted();
@@ -216,7 +218,7 @@ class NatsBackend implements Backend {
   }
 
   async #purge(id: string, isSmallPut: boolean): Promise<void> {
-    // To look for whatever begins with the id takes the server three times as long.
+    // A wildcard takes the server three times as long as an exact subject.
     const filter = this.#subject(id, isSmallPut ? 0 : '*');
     try {
       // While its first message is there, an object without one of its parts counts as damaged.
@@ -245,7 +247,7 @@ class NatsBackend implements Backend {
   }
 }
 
-/** Only a message without data can tell of chunks. */
+/** Reads a numeric header, or returns 0. Only messages without a body describe chunks. */
 function headerOf(message: StoredMessage | undefined, name: string): number {
   return message?.data.length === 0 ? Number(message.headers?.get(name) ?? 0) : 0;
 }

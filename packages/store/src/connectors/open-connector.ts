@@ -1,3 +1,5 @@
+// The registry of connector kinds: opens a connector from its config, and lets users add kinds.
+
 import { ClusterError } from '@muster/base';
 import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from '../connector.ts';

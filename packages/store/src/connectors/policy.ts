@@ -1,3 +1,5 @@
+// The policies of a multi connector: which objects each of its connectors accepts, and on which machines it is open.
+
 import { checkOptions, type Rule, type Rules } from '@muster/base';
 import { texts } from '../backend/connector-rules.ts';
 
@@ -58,7 +60,7 @@ export function accepts(policy: Policy, size: number | undefined, tags: readonly
   return supersetTags === undefined || supersetTags.every((tag) => tags.includes(tag));
 }
 
-/** Compares the parts between the stars, because a regular expression from a config could take forever. */
+/** Matches a name against a pattern with `*`. It uses no regular expression, which a config could make run forever. */
 function matches(pattern: string, name: string): boolean {
   const [first = '', ...rest] = pattern.split('*');
   const last = rest.pop();

@@ -1,3 +1,5 @@
+// The `postgres` connector: stores objects as rows of a PostgreSQL table.
+
 import { BackendError } from '@muster/backends';
 import {
   bytesOf,
@@ -71,8 +73,8 @@ interface Settings {
 }
 
 /**
- * A statement can still run after its connection has broken, or wait in a pooler. So each leaves alone what a later one of this connector
- * has written. IDs are base64url, which is safe between quotes.
+ * A statement can still run after its connection has broken, or wait in a pooler. So each statement skips a row that a
+ * later statement of this connector has written. IDs are base64url, which is safe between quotes.
  */
 class PostgresBackend implements Backend {
   readonly #connection: PostgresConnection;

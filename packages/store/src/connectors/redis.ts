@@ -1,3 +1,5 @@
+// The `redis` connector: stores objects as strings in Redis or Valkey.
+
 import { BackendError } from '@muster/backends';
 import { RedisConnection, redisRules, type RedisOptions } from '@muster/backends/redis';
 import { systemClock, type Clock, type Rules } from '@muster/base';
@@ -11,7 +13,7 @@ import { StoreError, type StoreErrorCode } from '../errors.ts';
 export interface RedisConnectorOptions extends RedisOptions, ConnectorSeams {
   /** Named in keys and errors. Default `redis`. */
   readonly name?: string;
-  /** Begins each key in Redis: all that the connector's user need be allowed. Default `muster:`. */
+  /** The prefix of each key in Redis. The connector's user needs access only to these keys. Default `muster:`. */
   readonly prefix?: string;
   /** Milliseconds after which an object is gone by itself. Default: never. */
   readonly ttl?: number;
@@ -23,7 +25,7 @@ const rules: Rules<Omit<RedisConnectorOptions, 'name' | keyof ConnectorSeams>> =
   ttl: someTime,
 };
 
-/** Bytes of the largest string that Redis takes, unless it is told otherwise. */
+/** Redis's default limit for a string, in bytes. */
 const largest = 512 * 2 ** 20;
 /** Milliseconds for which a request may wait on a silent connection: a call for a large object can have a long timeout of its own. */
 const linger = 600_000;
@@ -47,7 +49,7 @@ export async function redisConnector(options: RedisConnectorOptions = {}): Promi
     throw cause instanceof BackendError ? new StoreError('lost', { store: name, detail: cause.detail, cause }) : cause;
   });
   const url = (options.cluster ?? options.sentinel) ? undefined : (options.url ?? 'redis://127.0.0.1:6379');
-  // Only what is given, since released builds refuse options that they do not know.
+  // Omit undefined options, since earlier releases reject options that they do not know.
   const given = Object.entries({ ...rest, url }).filter(([, value]) => value !== undefined);
   return new BackendConnector({
     clock,
@@ -110,7 +112,7 @@ class RedisBackend implements Backend {
     this.#connection.close();
   }
 
-  /** Not while a server stays silent: callers have waited for it once, and now learn of it at once. */
+  /** A silent server is not retried: callers have waited for it once, and now get the error immediately. */
   isTemporary(error: unknown): boolean {
     return error instanceof BackendError && error.code === 'unreachable' && this.codeOf(error.cause) !== 'timeout';
   }

@@ -1,3 +1,5 @@
+// The HTTP layer of the S3 connector: signed requests with redirects, retries and a concurrency limit.
+
 import { untraced } from '@muster/base';
 import { isBrokenConnection, reasonOf } from '@muster/backends';
 import { getFips, hash } from 'node:crypto';
@@ -107,7 +109,10 @@ export class S3Requests {
   }
 }
 
-/** With it the store refuses bytes that were damaged on the way. Buckets with Object Lock take none without, and every store knows this one. */
+/**
+ * Returns the MD5 header, with which the store rejects bytes damaged in transit. Buckets with Object Lock require a
+ * checksum, and every store supports this one.
+ */
 function checksumsOf(body: Uint8Array): Record<string, string> {
   return hasMd5 ? { 'content-md5': hash('md5', body, 'base64') } : {};
 }
@@ -120,7 +125,7 @@ function redirectOf(from: string, { status, headers }: Response): string | undef
   return protocol === 'https:' || protocol === new URL(from).protocol ? href : undefined;
 }
 
-/** `fetch` itself says only that it failed. */
+/** Puts the cause into the message, since `fetch` itself says only that it failed. */
 function explained(error: unknown): unknown {
   return error instanceof TypeError ? new Error(reasonOf(error), { cause: error }) : error;
 }

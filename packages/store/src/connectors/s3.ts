@@ -1,3 +1,5 @@
+// The `s3` connector: stores objects in a bucket of an S3-compatible store.
+
 import { importPeer } from '@muster/backends';
 import { aSecret, aText, systemClock, systemEntropy, type Rules } from '@muster/base';
 import { settleEach, type Backend } from '../backend/backend.ts';
@@ -22,7 +24,7 @@ export interface S3ConnectorOptions extends ConnectorSeams {
   readonly name?: string;
   /** Begins each key in the bucket, literally: nothing in it is escaped. Default `muster/`. */
   readonly prefix?: string;
-  /** Milliseconds of a call that says none itself. Default 60 s. */
+  /** Default timeout of a call in ms. Default 60 s. */
   readonly timeout?: number;
 }
 
@@ -42,10 +44,10 @@ const rules: Rules<Omit<S3ConnectorOptions, 'name' | keyof ConnectorSeams>> = {
 
 /** Objects above it are sent in parts of that many bytes. */
 const partBytes = 8 * 2 ** 20;
-/** Parts of one object that are under way at a time, and most that it may have. */
+/** Maximum number of parts of one object in flight, and in total. */
 const width = 4;
 const maxParts = 10_000;
-const patient = new AbortController().signal;
+const neverAborted = new AbortController().signal;
 
 /**
  * Stores objects in a bucket of any S3-compatible store. Needs the package `aws4fetch`. Objects above 8 MiB are sent in parts; an
@@ -102,7 +104,7 @@ class S3Backend implements Backend {
       this.#uploads.delete(id);
     } catch (error) {
       // Also if nobody waits any more. If the store is unavailable, `remove` does it later.
-      await this.#abort(id, patient).catch(() => {});
+      await this.#abort(id, neverAborted).catch(() => {});
       throw error;
     }
   }
@@ -163,7 +165,7 @@ class S3Backend implements Backend {
   }
 }
 
-/** The upload was completed or aborted. */
+/** Ignores a 404, which means that the upload was already completed or aborted. */
 function unlessGone(error: unknown): void {
   if (!(error instanceof Refused && error.status === 404)) throw error;
 }

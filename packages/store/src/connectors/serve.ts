@@ -20,15 +20,15 @@ export async function objectServer(settings: ServerSettings): Promise<ObjectServ
     const seams = ownSeams(settings);
     const server = await serveObjects({ ...options, listen, secret: seams.keyring.first, spill }, seams);
     void server.closed.then(seams.keyring.follow(warnOfSecrets));
-    return metrics === undefined ? server : await withPages(server, metrics, options.tls);
+    return metrics === undefined ? server : await withMetrics(server, metrics, options.tls);
   } catch (error) {
     await spill?.close();
     throw error;
   }
 }
 
-/** Only few servers need what serves HTTP. */
-async function withPages(server: ObjectServer, at: PageAddress, tls: TlsOptions | undefined): Promise<ObjectServer> {
+/** Adds an HTTP endpoint for metrics. Its code is loaded on demand, since few servers need it. */
+async function withMetrics(server: ObjectServer, at: PageAddress, tls: TlsOptions | undefined): Promise<ObjectServer> {
   const { observeProcess, serveMetrics } = await import('@muster/metrics/server');
   const own = new Registry();
   observeProcess(own);

@@ -1,3 +1,5 @@
+// The `server` connector: stores objects in this machine's object server, and starts that server if necessary.
+
 import { anObject, aSecret, aSwitch, aText, oneOf, type Rules } from '@muster/base';
 import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import { checkConnector, someBytes, someTime } from '../backend/connector-rules.ts';

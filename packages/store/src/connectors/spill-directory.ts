@@ -1,3 +1,5 @@
+// Opens the storage to which an object server moves (spills) objects when its memory is full.
+
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';

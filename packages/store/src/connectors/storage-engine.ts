@@ -1,3 +1,5 @@
+// `StorageEngine`: a batch-only view of any connector, for other storage packages.
+
 import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import type { CallOptions, Connector, ObjectStat, PutOptions, Reply } from '../connector.ts';
 import { StoreError } from '../errors.ts';

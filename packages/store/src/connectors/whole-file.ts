@@ -1,3 +1,5 @@
+// Reads and writes whole files by descriptor, with little overhead, for the file connector.
+
 import {
   close,
   closeSync,
@@ -68,7 +70,10 @@ export function openFile(path: string): Promise<number> {
   return called((done) => open(path, reading, done));
 }
 
-/** Only asks the kernel's memory. @throws Error `EISDIR` if it is not a file, because opening a directory succeeds too */
+/**
+ * Returns the stats of an open file, without disk access.
+ * @throws Error `EISDIR` if it is not a file, because opening a directory succeeds too
+ */
 export function statsOf(descriptor: number): Stats {
   const file = fstatSync(descriptor);
   if (!file.isFile()) throw Object.assign(new Error('it is not a file'), { code: 'EISDIR' });

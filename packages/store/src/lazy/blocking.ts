@@ -50,16 +50,16 @@ export class BlockingReader<Ask> {
     for (;;) {
       // Read before the port is checked, so that an answer in between is not missed.
       const seen = Atomics.load(signal, 0);
-      const told = this.#told(number);
-      if (told !== undefined) return bytesOf(told, key);
+      const reply = this.#takeReply(number);
+      if (reply !== undefined) return bytesOf(reply, key);
       const left = end - this.#clock.now();
       if (left <= 0) throw new StoreError('timeout', { key, detail: `waited ${Math.round(ms)} ms` });
       Atomics.wait(signal, 0, seen, left);
     }
   }
 
-  /** Late answers are ignored. */
-  #told(number: number): BlockingReply | undefined {
+  /** Returns the reply to request `number`, if it has arrived. Late replies to earlier requests are dropped. */
+  #takeReply(number: number): BlockingReply | undefined {
     for (;;) {
       const { message } = (receiveMessageOnPort(this.#link.port) ?? {}) as { message?: BlockingReply };
       if (message === undefined || message.number === number) return message;
@@ -69,23 +69,23 @@ export class BlockingReader<Ask> {
 
 /** Answers a `BlockingReader` from a thread with a running event loop. */
 export function serveBlocking<Ask>({ port, signal }: BlockingLink, read: (ask: Ask) => Promise<Uint8Array>): void {
-  const tell = (told: BlockingReply): void => {
-    port.postMessage(told, 'bytes' in told ? [told.bytes.buffer as ArrayBuffer] : []);
+  const sendReply = (reply: BlockingReply): void => {
+    port.postMessage(reply, 'bytes' in reply ? [reply.bytes.buffer as ArrayBuffer] : []);
     Atomics.add(signal, 0, 1);
     Atomics.notify(signal, 0);
   };
   port.on('message', ({ number, ask }: BlockingRequest<Ask>) => {
     read(ask).then(
       // A copy, because a transferred buffer is lost here, and may contain more than the object.
-      (bytes) => tell({ number, bytes: new Uint8Array(bytes) }),
-      (error: unknown) => tell({ number, ...failureOf(error) }),
+      (bytes) => sendReply({ number, bytes: new Uint8Array(bytes) }),
+      (error: unknown) => sendReply({ number, ...failureOf(error) }),
     );
   });
 }
 
-function bytesOf(told: BlockingReply, key: string): Uint8Array {
-  if ('bytes' in told) return told.bytes;
-  throw new StoreError(told.code, { key, detail: told.detail });
+function bytesOf(reply: BlockingReply, key: string): Uint8Array {
+  if ('bytes' in reply) return reply.bytes;
+  throw new StoreError(reply.code, { key, detail: reply.detail });
 }
 
 function failureOf(error: unknown): { code: StoreErrorCode; detail: string | undefined } {

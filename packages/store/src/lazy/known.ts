@@ -1,3 +1,5 @@
+// Looks up the key or value behind a placeholder from `lazy`, so that codecs can send it without fetching it.
+
 /** All values from `lazy`, with their references. Checking them does not access the value. */
 export const knownLazy: WeakMap<
   object,

@@ -1,3 +1,5 @@
+// Lazy values: proxies that stand in for a stored object, which is fetched by `resolve` or on first use.
+
 import { refuseUnknown } from '@muster/base';
 import { inspect } from 'node:util';
 import type { CallOptions } from '../connector.ts';
@@ -26,7 +28,7 @@ interface State {
   readonly bound: Map<unknown, unknown>;
 }
 
-/** Checking this does not access the value. */
+/** The state of each proxy. A look-up here does not trigger a fetch. */
 const states = new WeakMap<object, State>();
 
 /** The prototype before the value was fetched. It belongs to no known class, so codecs call their hook. */
@@ -76,7 +78,7 @@ export async function resolve<T>(value: T | ObjectRef<T>, options: CallOptions =
   return (state.value ?? keep(state, await state.ref.get(options))) as T;
 }
 
-/** The first value stays, so that all users have the same one. */
+/** Records the fetched value. The first one wins, so that all users see the same object. */
 function keep(state: State, value: unknown): object {
   if ((typeof value !== 'object' || value === null) && typeof value !== 'function') {
     const detail = `its value is ${value === null ? 'null' : `a ${typeof value}`}`;
@@ -85,7 +87,7 @@ function keep(state: State, value: unknown): object {
   return (state.value ??= value);
 }
 
-function reach(state: State, what: string): object {
+function valueOrFetch(state: State, what: string): object {
   if (state.value !== undefined) return state.value;
   if (state.block === undefined) throw new StoreError('not_resolved', { key: state.ref.key, detail: what });
   return keep(state, state.block(state.ref));
@@ -106,7 +108,7 @@ function placeholder(shape: Shape, state: State): object {
 const metadata: ReadonlySet<PropertyKey> = new Set<PropertyKey>(['then', 'toJSON', inspect.custom, Symbol.toStringTag]);
 
 function handler(state: State): ProxyHandler<object> {
-  const at = (what: string): object => reach(state, what);
+  const at = (what: string): object => valueOrFetch(state, what);
   return {
     get(_, name) {
       if (state.value === undefined && (metadata.has(name) || isBrand(name)))

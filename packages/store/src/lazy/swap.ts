@@ -1,3 +1,5 @@
+// Replaces the object references inside a decoded value, e.g. by their fetched values or by lazy placeholders.
+
 import { isObjectRef, type ObjectRef } from '../object-ref.ts';
 
 /**

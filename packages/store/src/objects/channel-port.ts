@@ -1,3 +1,5 @@
+// Adapts a link's channel to an `ObjectPort`, so that object transfers share the link with other messages.
+
 import type { Channel, Message } from '@muster/rexi';
 import type { ObjectPort, ObjectPortHandler } from './object-port.ts';
 import type { ObjectAnswer } from './transfer.ts';

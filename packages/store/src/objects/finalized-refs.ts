@@ -1,3 +1,5 @@
+// Drops an object when its only ("sole") reference is garbage collected, or when its reply is never read.
+
 import type { RefHook } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import { ObjectRef, refHook, type Resolver } from '../object-ref.ts';
@@ -6,7 +8,7 @@ import { looksLikeObjectKey, maxKeyBytes, soleMark } from './object-key.ts';
 /** A packed reference has at most this many bytes. */
 const maxPacked = maxKeyBytes + 32;
 
-/** Is notified of the fate of references. Each is exposed or collected at most once. */
+/** Receives the events of tracked references. Each reference is exposed or collected at most once. */
 interface FinalizedRefListener {
   made?(key: string): void;
   exposed?(key: string): void;
@@ -16,7 +18,7 @@ interface FinalizedRefListener {
 
 const made = new WeakSet<object>();
 
-/** For a process that passes references on without keeping them: sole ones keep their mark. */
+/** Returns a hook for a process that only forwards references: sole references are encoded with their mark again. */
 export function passingSole(refs: RefHook): RefHook {
   return {
     ...refs,
@@ -33,7 +35,7 @@ export class FinalizedRefs {
   readonly hook: RefHook;
   readonly #resolver: Resolver;
   readonly #registry: FinalizationRegistry<string> | undefined;
-  /** A reference must outlive its calls, also if its holder awaits only them. */
+  /** Keeps a reference's resolver alive during its calls, even if the caller holds only their promises. */
   readonly #calling: Map<Promise<unknown>, Resolver> = new Map();
   readonly #listener: FinalizedRefListener | undefined;
   readonly #dropping: ValueCodec;
@@ -52,7 +54,7 @@ export class FinalizedRefs {
     this.#dropping = new ValueCodec({ refs: { ...refs, decode: (text) => isMarked(text) && drop(text.slice(1)) } });
   }
 
-  /** The one reference to a new object. */
+  /** Creates the sole reference to a new object. */
   ref(key: string): ObjectRef {
     const resolver = this.#resolver;
     const during = <T>(call: Promise<T>): Promise<T> => {
@@ -76,7 +78,7 @@ export class FinalizedRefs {
     return ref;
   }
 
-  /** Nobody will read this reply, because its request has ended or another attempt has won. */
+  /** Drops the object of a reply that nobody will read, because its request has ended or another attempt has won. */
   readonly discard = (reply: Uint8Array): void => {
     if (reply.length > maxPacked) return;
     try {

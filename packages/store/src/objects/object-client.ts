@@ -46,7 +46,7 @@ export class ObjectClient {
   /** The latest fetch of each key, unless its object was dropped meanwhile. */
   readonly #toCache = new Map<string, AbortSignal>();
   /** Why no more requests are possible. */
-  #over: { readonly code: 'lost' | 'closed'; readonly reason: string } | undefined;
+  #endReason: { readonly code: 'lost' | 'closed'; readonly reason: string } | undefined;
 
   /** @throws ClusterError `bad_options` for a credit out of range. */
   constructor(port: ObjectPort, { clock, cache = new ByteCache(), ended = () => {}, ...options }: ObjectClientOptions) {
@@ -126,14 +126,14 @@ export class ObjectClient {
   async #ask<T>(make: (id: number) => AskingMachine<T>, about: StoreErrorContext, signal: AbortSignal): Promise<T> {
     await this.#slots.take(signal);
     try {
-      if (this.#over) throw new StoreError(this.#over.code, { ...about, detail: this.#over.reason });
-      return await this.#converse(make, signal);
+      if (this.#endReason) throw new StoreError(this.#endReason.code, { ...about, detail: this.#endReason.reason });
+      return await this.#runExchange(make, signal);
     } finally {
       this.#slots.give();
     }
   }
 
-  async #converse<T>(make: (id: number) => AskingMachine<T>, signal: AbortSignal): Promise<T> {
+  async #runExchange<T>(make: (id: number) => AskingMachine<T>, signal: AbortSignal): Promise<T> {
     const id = this.#nextId();
     const { silence } = this.#options;
     const send = (message: ObjectAsk): void => this.#send(message);
@@ -155,7 +155,8 @@ export class ObjectClient {
    * cancelled one keeps its slot until its cancellation was sent.
    */
   #send(message: ObjectAsk): void {
-    if (this.#over || message.type !== 'object-end' || message.code !== 'cancelled') return this.#port.send(message);
+    if (this.#endReason || message.type !== 'object-end' || message.code !== 'cancelled')
+      return this.#port.send(message);
     const left = (): void => {
       if (this.#leaving.delete(left)) this.#slots.give();
     };
@@ -170,8 +171,8 @@ export class ObjectClient {
   }
 
   #end(code: 'lost' | 'closed', reason: string): void {
-    if (this.#over) return;
-    this.#over = { code, reason };
+    if (this.#endReason) return;
+    this.#endReason = { code, reason };
     for (const exchange of this.#exchanges.values()) exchange.giveUp(code, reason);
     for (const left of [...this.#leaving]) left();
     this.#ended();

@@ -1,3 +1,5 @@
+// Formats and parses the keys of objects that a node holds. A key says where its object is, and how large.
+
 import { StoreError } from '../errors.ts';
 
 /** The location and identity of an object. Everyone who has the key can read the object, but not change it. */
@@ -57,8 +59,8 @@ export function looksLikeObjectKey(text: string): boolean {
 }
 
 /**
- * Checks the common rules for keys of all connectors: 1 to 149 printable ASCII characters without spaces. @throws
- * StoreError `bad_key`
+ * Checks the common rules for keys of all connectors: 1 to 149 printable ASCII characters without spaces.
+ * @throws StoreError `bad_key`
  */
 export function checkKeyText(text: string): string {
   if (typeof text !== 'string') throw badKey(String(text), 'a key is a string');

@@ -1,3 +1,5 @@
+// The interface through which an `ObjectClient` sends requests over a link and receives the answers.
+
 import type { ObjectAnswer, ObjectAsk } from './transfer.ts';
 
 /** The user of a port. */

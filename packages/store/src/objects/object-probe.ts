@@ -57,7 +57,7 @@ export class ObjectProbe implements AskingMachine<boolean> {
   }
 }
 
-/** A missing object is a valid answer for both. */
+/** Interprets the node's final code. A missing object is a valid answer to both `exists` and `drop`. */
 function answer(code: string, about: StoreErrorContext): Outcome<boolean> {
   if (code === 'dropped') return { ok: true, value: true };
   if (code === 'missing' || code === 'evicted' || code === 'lost') return { ok: true, value: false };

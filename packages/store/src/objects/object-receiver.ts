@@ -1,3 +1,5 @@
+// The state machine that downloads one object: it requests the object, collects its chunks and acknowledges them.
+
 import type { ProtocolError } from '@muster/base';
 import type { ObjectChunk, ObjectHead } from '@muster/rexi';
 import { isStoreErrorCode, StoreError, type StoreErrorContext } from '../errors.ts';
@@ -178,7 +180,7 @@ export function absent(code: string, about: StoreErrorContext): StoreError {
   return new StoreError('lost', { ...about, detail: `the node answered ${JSON.stringify(code)}` });
 }
 
-/** Informs the other side, unless the link has ended. */
+/** Returns the cancel message to send (none if the link has ended), and the caller's error. */
 export function givenUp(event: GiveUp, id: number, about: StoreErrorContext): [readonly ObjectAsk[], StoreError] {
   const error = new StoreError(event.code, { ...about, detail: event.detail });
   return [event.code === 'lost' ? [] : [cancel(id)], error];

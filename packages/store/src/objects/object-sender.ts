@@ -22,7 +22,7 @@ export class ObjectSender {
   readonly #pieces: readonly Uint8Array[];
   /** The next piece and the number of bytes sent from it. */
   #piece = 0;
-  #gone = 0;
+  #pieceOffset = 0;
   readonly #credit: number;
   readonly #chunk: number;
   #sent = 0;
@@ -65,14 +65,14 @@ export class ObjectSender {
     return chunks;
   }
 
-  /** Takes this number of bytes, which the piece contains. */
+  /** Takes the next `size` bytes, which must lie within the current piece. */
   #cut(size: number): Uint8Array {
     const piece = this.#pieces[this.#piece] ?? new Uint8Array();
-    const bytes = piece.subarray(this.#gone, this.#gone + size);
-    this.#gone += size;
-    if (this.#gone === piece.length) {
+    const bytes = piece.subarray(this.#pieceOffset, this.#pieceOffset + size);
+    this.#pieceOffset += size;
+    if (this.#pieceOffset === piece.length) {
       this.#piece += 1;
-      this.#gone = 0;
+      this.#pieceOffset = 0;
     }
     return bytes;
   }
@@ -80,7 +80,7 @@ export class ObjectSender {
   /** Size of the next chunk in bytes. 0: it must wait, or there is none. */
   #next(): number {
     const whole = this.#sent === 0 ? Math.max(1, this.#chunk - headBytes) : this.#chunk;
-    const size = Math.min(whole, (this.#pieces[this.#piece]?.length ?? 0) - this.#gone);
+    const size = Math.min(whole, (this.#pieces[this.#piece]?.length ?? 0) - this.#pieceOffset);
     return this.#sent + size - this.#acked <= this.#credit ? size : 0;
   }
 }

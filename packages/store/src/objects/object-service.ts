@@ -59,19 +59,19 @@ export class ObjectService {
     if (credit > maxCredit) throw violation(`gave a credit of ${credit} bytes, more than ${maxCredit}`);
     if (this.#transfers.size >= maxTransfers) throw violation(`has more than ${maxTransfers} transfers open`);
     const { table } = this.#options;
-    // A question is no read, after which a drain would let the object go.
+    // A probe (no credit) must not count as a read, after which a draining node would release the object.
     const found = credit === 0 ? table.find(object) : table.read(object);
     if (found.is !== 'here') return this.#answer([{ type: 'object-end', id, code: found.is }]);
     const { chunk } = this.#options;
     const sender = new ObjectSender({ id, bytes: found.bytes, credit, ...(chunk === undefined ? {} : { chunk }) });
     this.#transfers.set(id, { object, sender });
-    this.#go(id, sender, sender.open());
+    this.#sendProgress(id, sender, sender.open());
   }
 
   /** An ack may arrive after the last chunk was sent. */
   #ack(id: number, total: number): void {
     const transfer = this.#transfers.get(id);
-    if (transfer) this.#go(id, transfer.sender, transfer.sender.ack(total));
+    if (transfer) this.#sendProgress(id, transfer.sender, transfer.sender.ack(total));
   }
 
   #end({ id, code }: ObjectEnd): void {
@@ -83,7 +83,7 @@ export class ObjectService {
     this.#answer([{ type: 'object-end', id, code: table.drop(transfer.object, session) }]);
   }
 
-  #go(id: number, sender: ObjectSender, messages: readonly ObjectAnswer[]): void {
+  #sendProgress(id: number, sender: ObjectSender, messages: readonly ObjectAnswer[]): void {
     if (sender.done) this.#transfers.delete(id);
     this.#answer(messages);
   }

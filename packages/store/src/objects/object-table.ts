@@ -1,3 +1,5 @@
+// The in-memory table of the objects that jobs have stored on one node, with their owners and a memory budget.
+
 import type { Entropy } from '@muster/base';
 import { LastIds } from './last-ids.ts';
 import { StoreError } from '../errors.ts';
@@ -27,7 +29,7 @@ export interface ObjectTableOptions {
   readonly budget?: number;
   /** Number of remembered IDs of dropped objects, so that readers get `evicted`. Default: 16,384. */
   readonly remember?: number;
-  /** Tells the time of reads, for `lastRead`. */
+  /** The clock for the times of reads, which `lastRead` reports. */
   readonly now?: () => number;
 }
 
@@ -76,8 +78,8 @@ export class ObjectTable {
   readonly #bytesOf = new Map<string, number>();
   readonly #evicted: LastIds;
   /** The reserved bytes per job, including `objectOverhead`, and their sum. */
-  readonly #rooms = new Map<number, number>();
-  #aside = 0;
+  readonly #reservations = new Map<number, number>();
+  #reservedBytes = 0;
   #bytes = 0;
   #refused = 0;
 
@@ -90,8 +92,8 @@ export class ObjectTable {
   }
 
   /**
-   * Stores bytes, which must not change afterwards, and returns their ID. @throws StoreError `full` without storing
-   * anything
+   * Stores bytes, which must not change afterwards, and returns their ID.
+   * @throws StoreError `full` without storing anything
    */
   put(owner: ObjectOwner, bytes: Uint8Array): string {
     this.#mustFit(bytes.length);
@@ -105,23 +107,23 @@ export class ObjectTable {
    * other jobs have reserved too much.
    */
   setAside(job: number): number {
-    const room = this.#rooms.get(job) ?? 0;
-    const max = Math.floor((this.#budget - this.#used + this.#aside) * partAside);
-    const more = Math.min(maxAside - room, max - this.#aside);
+    const room = this.#reservations.get(job) ?? 0;
+    const max = Math.floor((this.#budget - this.#used + this.#reservedBytes) * partAside);
+    const more = Math.min(maxAside - room, max - this.#reservedBytes);
     if (more <= 0) return 0;
-    this.#rooms.set(job, room + more);
-    this.#aside += more;
+    this.#reservations.set(job, room + more);
+    this.#reservedBytes += more;
     return more;
   }
 
   /** Stores bytes in the job's reserved memory, under a new ID from the job. @throws StoreError `bad_key` */
   keep(owner: ObjectOwner, id: string, bytes: Uint8Array): void {
     const cost = bytes.length + objectOverhead;
-    const left = (this.#rooms.get(owner.job) ?? 0) - cost;
+    const left = (this.#reservations.get(owner.job) ?? 0) - cost;
     if (left < 0 || this.#entries.has(id) || this.#evicted.has(id))
       throw new StoreError('bad_key', { key: id, detail: 'no room was set aside for it' });
-    this.#rooms.set(owner.job, left);
-    this.#aside -= cost;
+    this.#reservations.set(owner.job, left);
+    this.#reservedBytes -= cost;
     this.#add(owner, id, bytes);
   }
 
@@ -142,14 +144,14 @@ export class ObjectTable {
     return this.find(name);
   }
 
-  /** When the last of its objects was read. Infinity: one is unread. -Infinity: it has none. @internal */
+  /** The time of the latest read. Infinity: an object is still unread. -Infinity: there are no objects. @internal */
   lastRead(): number {
     let last = -Infinity;
     for (const { readAt } of this.#entries.values()) last = Math.max(last, readAt);
     return last;
   }
 
-  /** Like `read`, but it does not count as one. @internal */
+  /** Like `read`, but does not update the time of the last read. @internal */
   find({ incarnation, id }: ObjectName): Found {
     if (incarnation !== this.incarnation) return { is: 'lost' };
     const entry = this.#entries.get(id);
@@ -189,9 +191,9 @@ export class ObjectTable {
 
   /** Drops the objects that the job still owns. Call it when the job cannot store any more. */
   endJob(job: number): void {
-    if (this.#rooms.size + this.#ofJob.size === 0) return;
-    this.#aside -= this.#rooms.get(job) ?? 0;
-    this.#rooms.delete(job);
+    if (this.#reservations.size + this.#ofJob.size === 0) return;
+    this.#reservedBytes -= this.#reservations.get(job) ?? 0;
+    this.#reservations.delete(job);
     this.#releaseAll(this.#ofJob.get(job));
   }
 
@@ -232,7 +234,7 @@ export class ObjectTable {
 
   /** Used part of the budget. */
   get #used(): number {
-    return this.#bytes + this.#entries.size * objectOverhead + this.#aside;
+    return this.#bytes + this.#entries.size * objectOverhead + this.#reservedBytes;
   }
 
   #add({ job, session }: ObjectOwner, id: string, bytes: Uint8Array): void {

@@ -62,7 +62,7 @@ export class PeerResolver {
    * @throws StoreError `missing`, `evicted`, `lost`, `full`, `timeout`, `cancelled`, `bad_key`, `corrupt` or `closed`.
    */
   async get(key: string, options: CallOptions = {}): Promise<Uint8Array> {
-    const { parsed, about } = this.#poll(key);
+    const { parsed, about } = this.#parseKey(key);
     if (this.#isLocal(parsed)) return this.#read(parsed, about);
     const cached = this.#cache.get(key);
     if (cached) return cached;
@@ -73,7 +73,7 @@ export class PeerResolver {
 
   /** Asks the holding node, never the cache. */
   async exists(key: string, options: CallOptions = {}): Promise<boolean> {
-    const { parsed, about } = this.#poll(key);
+    const { parsed, about } = this.#parseKey(key);
     if (this.#isLocal(parsed)) return this.#options.local?.table.find(parsed).is === 'here';
     return bounded(options, { clock: this.#clock, about }, (leaving) =>
       this.#use(parsed, about, (client) => client.exists(key, leaving)),
@@ -86,7 +86,7 @@ export class PeerResolver {
    * @throws StoreError `foreign`, `lost`, `timeout`, `cancelled`, `bad_key` or `closed`.
    */
   async drop(key: string, session: string | undefined, options: CallOptions = {}): Promise<boolean> {
-    const { parsed, about } = this.#poll(key);
+    const { parsed, about } = this.#parseKey(key);
     if (this.#isLocal(parsed)) return this.#dropHere(parsed, session, about);
     return bounded(options, { clock: this.#clock, about }, (leaving) =>
       this.#use(parsed, about, (client) => client.drop(key, leaving)),
@@ -100,7 +100,7 @@ export class PeerResolver {
     for (const [name, link] of this.#links) this.#hangUp(name, link);
   }
 
-  #poll(key: string): { parsed: ObjectKey; about: StoreErrorContext } {
+  #parseKey(key: string): { parsed: ObjectKey; about: StoreErrorContext } {
     const parsed = parseObjectKey(key);
     const about = { key, store: parsed.node };
     if (this.#closed) throw new StoreError('closed', { ...about, detail: 'it was closed' });
@@ -132,7 +132,7 @@ export class PeerResolver {
       return await work(await reached(link, about));
     } finally {
       link.users -= 1;
-      if (link.users === 0) this.#rest(name, link);
+      if (link.users === 0) this.#closeWhenIdle(name, link);
     }
   }
 
@@ -144,7 +144,7 @@ export class PeerResolver {
   }
 
   #dial(name: string, { address, node }: ObjectKey, about: StoreErrorContext): PeerLink {
-    this.#makeRoom(about);
+    this.#evictIdleLink(about);
     const forget = (): void => this.#forget(name, link);
     const link: PeerLink = { client: this.#connect(address, node, forget), users: 0, idle: undefined };
     this.#links.set(name, link);
@@ -157,7 +157,7 @@ export class PeerResolver {
     return new ObjectClient(port, { ...this.#options, cache: this.#cache, ended });
   }
 
-  #rest(name: string, link: PeerLink): void {
+  #closeWhenIdle(name: string, link: PeerLink): void {
     if (this.#links.get(name) !== link) return;
     link.idle = this.#clock.after(this.#options.idle ?? 30_000, () => this.#hangUp(name, link));
   }
@@ -177,7 +177,7 @@ export class PeerResolver {
     if (this.#links.get(name) === link) this.#links.delete(name);
   }
 
-  #makeRoom(about: StoreErrorContext): void {
+  #evictIdleLink(about: StoreErrorContext): void {
     const { links = 256 } = this.#options;
     if (this.#links.size < links) return;
     const unused = [...this.#links].find(([, link]) => link.users === 0);

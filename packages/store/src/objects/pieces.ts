@@ -1,3 +1,5 @@
+// Keeps a large object as the list of chunks in which it arrived, so that it never has to be copied into one buffer.
+
 import { ownBytes } from '../own-bytes.ts';
 
 /** An object in the pieces in which it arrived. */
@@ -25,7 +27,7 @@ export function ownHeld(held: Held): Held {
 }
 
 /** Smaller pieces than this number of bytes are combined, because each one has an overhead. */
-const min = 65_536;
+const minPieceBytes = 65_536;
 
 /** Collects the pieces of an object in order. */
 export class ChunkCollector {
@@ -37,14 +39,14 @@ export class ChunkCollector {
 
   add(bytes: Uint8Array): void {
     this.#length += bytes.length;
-    if (bytes.length >= min) {
-      this.#shut();
+    if (bytes.length >= minPieceBytes) {
+      this.#flushBuffer();
       this.#pieces.push(ownBytes(bytes));
       return;
     }
     if (this.#taken + bytes.length > this.#open.length) {
-      this.#shut();
-      this.#open = Buffer.allocUnsafeSlow(min);
+      this.#flushBuffer();
+      this.#open = Buffer.allocUnsafeSlow(minPieceBytes);
     }
     this.#open.set(bytes, this.#taken);
     this.#taken += bytes.length;
@@ -52,12 +54,12 @@ export class ChunkCollector {
 
   /** Returns the object when it is complete. */
   end(): Held {
-    this.#shut();
+    this.#flushBuffer();
     const [only] = this.#pieces;
     return this.#pieces.length === 1 && only ? only : { length: this.#length, pieces: this.#pieces };
   }
 
-  #shut(): void {
+  #flushBuffer(): void {
     if (this.#taken > 0) this.#pieces.push(ownBytes(this.#open.subarray(0, this.#taken)));
     this.#open = new Uint8Array();
     this.#taken = 0;

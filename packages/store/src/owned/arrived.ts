@@ -1,3 +1,6 @@
+// Codec hooks for `Owned` and `Borrowed` handles in messages: one transfers the hold to the receiver, and the other
+// turns it into a plain reference.
+
 import type { RefHook } from '@muster/rexi';
 import { findStore } from '../store-registry.ts';
 import { storeNameOf } from '../store-names.ts';

@@ -1,3 +1,5 @@
+// The text in which an `Owned` or `Borrowed` handle is sent to another process, and its parser.
+
 /** How an object is held: owned or borrowed. */
 export type Held = 'owned' | 'lent';
 

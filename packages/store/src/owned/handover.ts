@@ -6,7 +6,7 @@ import { sentToJob, type HoldToken } from './hold-token.ts';
  * sender cannot drop what is on its way. If the message never leaves, the hold must come back.
  */
 
-/** The fate of the objects of a message that never leaves. `release` is for a sender that has ended. */
+/** What happens to the objects of a message that is never sent. `release` is for a sender that has ended. */
 type Fate = 'keep' | 'release';
 
 /** An object, and the text that it was sent as. */
@@ -16,10 +16,10 @@ type Sent = readonly [text: string, held: HoldToken<unknown>];
 let encoding: 'request' | 'reply' | undefined;
 /** The objects that the innermost `handOver` has met. Undefined: none, as in nearly all messages. */
 let collected: Sent[] | undefined;
-/** Undefined: no message has had such an object, so none needs to be looked up. */
+/** The held objects of each encoded message. Undefined until a message has one, which saves the look-ups. */
 let inMessages: WeakMap<object, { readonly all: readonly Sent[]; readonly pin: TransferPin }> | undefined;
 
-/** The text for a codec. @throws ClusterError `not_serializable` */
+/** Encodes a handle for a codec, and records it for the running `handOver`. @throws ClusterError `not_serializable` */
 export function carry(held: HoldToken<unknown>): string {
   if (encoding === 'reply' && TransferPin.accompanies(held.sentAs)) throw sentToJob(held.key);
   const text = held.carry();
@@ -56,7 +56,7 @@ export function handOver<T>(encode: () => T, fate: Fate = 'keep', isReply = fals
 }
 
 /**
- * This result of `handOver` has not left the process and never will. May be called twice.
+ * Restores the holds of a message from `handOver` that was not sent and never will be. May be called twice.
  * @internal
  */
 export function takeBack(message: object, fate: Fate = 'keep'): void {
@@ -81,7 +81,10 @@ export function pinOf(message: object): TransferPin | undefined {
   return inMessages?.get(message)?.pin;
 }
 
-/** A job has sent this message, whose owned and borrowed objects have these texts. Its process renews them. @internal */
+/**
+ * Pins the held objects, given by their texts, of a message that a job has sent. The job's process renews them.
+ * @internal
+ */
 export function forwardHolds(message: object, texts: readonly string[]): void {
   for (const text of texts) TransferPin.arrived(text);
   (inMessages ??= new WeakMap()).set(message, { all: [], pin: new TransferPin(texts) });

@@ -1,3 +1,7 @@
+// `HoldToken`, the base class of `Owned` and `Borrowed`. It renews the hold at the object server while this process has
+// it, passes the hold on in a message (`carry`), takes it back if the message is not sent, and warns of handles that
+// leak. Also the format of tickets.
+
 import { ClusterError, type Clock } from '@muster/base';
 import type { ByteStore, CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -26,7 +30,7 @@ export function serverOf(connector: ByteStore): ServerConnector {
 /** Warns about objects that were garbage-collected without being dropped. This frees nothing. */
 const leaks = new FinalizationRegistry<string>(warnOfLeak);
 
-/** Lets objects expire that came back to a sender which has forgotten them, as it may after sending. */
+/** Lets a hold expire if it was taken back after a failed send, but the sender has already discarded the handle. */
 const forgotten = new FinalizationRegistry<() => void>((expire) => expire());
 
 /** Default time in ms for which an object is owned without a renewal. */
@@ -38,15 +42,16 @@ export const defaultMove = 60_000;
 export abstract class HoldToken<T> implements Disposable {
   /** Everyone can read the object with this key. */
   readonly key: string;
-  readonly #ground: HoldContext | Promise<HoldContext>;
+  readonly #context: HoldContext | Promise<HoldContext>;
   readonly #token: string;
   /** How long the object is held without a renewal, in ms. Undefined: until it is released. */
   protected readonly ms: number | undefined;
   #renewal: Renewal | undefined;
-  #over: string | undefined;
+  /** Why the hold has ended. Undefined: it is still held. */
+  #endReason: string | undefined;
   /** The text that it was sent as, the number of messages that have it, and whether the sender has dropped it since. */
   #sent: { readonly text: string; messages: number; isDropped: boolean } | undefined;
-  /** Where it has gone for good, so that no further message can have it. */
+  /** Its final destination. Once set, it cannot be put into another message. */
   #goneTo: 'reply' | 'job' | undefined;
 
   /** `ground` is a promise if the store must be opened first, because the object arrived in a message. */
@@ -55,11 +60,11 @@ export abstract class HoldToken<T> implements Disposable {
     this.#token = token;
     this.ms = ms;
     if (ground instanceof Promise) {
-      this.#ground = this.#takeUp(ground);
-      this.#ground.catch(() => {}); // The first use reports the error.
+      this.#context = this.#takeUp(ground);
+      this.#context.catch(() => {}); // The first use reports the error.
     } else {
-      this.#ground = ground;
-      this.#keepUp(ground);
+      this.#context = ground;
+      this.#startRenewal(ground);
     }
     leaks.register(this, key, this);
   }
@@ -80,30 +85,30 @@ export abstract class HoldToken<T> implements Disposable {
     void this.disposed();
   }
 
-  /** The same, and resolves when the server has answered or failed. @internal */
+  /** Like `Symbol.dispose`, but resolves when the server has answered or failed. @internal */
   async disposed(): Promise<void> {
     if (!this.hasEnded()) await this.end().catch(() => this.letGo('it was let go'));
   }
 
-  /** Its message has arrived, but was refused. @internal */
+  /** Called when the message with this handle has arrived, but was refused. @internal */
   refused(): Promise<void> {
     return this.disposed();
   }
 
-  /** Leaves it to the next job that gets the same message, within a minute. @internal */
+  /** Gives up the hold here, but keeps it alive for a minute, for the next job that gets the same message. @internal */
   async left(): Promise<void> {
     if (this.isOver) return;
     this.letGo('its message was refused');
     await this.renewSent();
   }
 
-  /** Gives the receiver a minute from now. If the server does not hear this, the time that it has runs out. @internal */
+  /** Extends the hold by a minute for the receiver. If that fails, the previous expiry applies. @internal */
   async renewSent(): Promise<void> {
     const ms = Math.max(defaultMove, this.ms ?? 0);
     await this.at(({ server }, inner) => server.renew(inner, this.#token, { ms })).catch(() => {});
   }
 
-  /** Keeps it from expiring on its way, until the returned function is called. @internal */
+  /** Renews the hold while it is in transit, until the returned function is called. @internal */
   keepSent(): () => void {
     let renewal: Renewal | undefined;
     let isOver = false;
@@ -132,7 +137,7 @@ export abstract class HoldToken<T> implements Disposable {
       this.#sent.messages += 1;
       return this.#sent.text;
     }
-    if (this.#over !== undefined) throw unfit(`${this.key} is not held here any more: ${this.#over}`);
+    if (this.#endReason !== undefined) throw unfit(`${this.key} is not held here any more: ${this.#endReason}`);
     if (storeNameOf(this.key) === undefined)
       throw unfit('an owned or borrowed object can only be sent if its store has a name: see openStore()');
     const { token } = this;
@@ -148,7 +153,7 @@ export abstract class HoldToken<T> implements Disposable {
     return this.#sent?.text;
   }
 
-  /** No further message can have it. @internal */
+  /** Marks it as given away for good, so that it cannot be put into another message. @internal */
   giveAway(to: 'reply' | 'job'): void {
     this.#goneTo = to;
   }
@@ -160,11 +165,11 @@ export abstract class HoldToken<T> implements Disposable {
   takeBack(): void {
     const sent = this.#sent;
     if (sent === undefined || (sent.messages -= 1) > 0) return;
-    this.#sent = this.#over = this.#goneTo = undefined;
+    this.#sent = this.#endReason = this.#goneTo = undefined;
     if (sent.isDropped) return this[Symbol.dispose]();
     this.at(async (ground, inner) => {
       if (this.isOver) return;
-      this.#keepUp(ground);
+      this.#startRenewal(ground);
       forgotten.register(this, expiry(ground, inner, this.#token, this.#renewal), this);
       await ground.server.renew(inner, this.#token, { ms: this.ms });
     }).catch(() => {}); // The next use reports the error.
@@ -177,18 +182,18 @@ export abstract class HoldToken<T> implements Disposable {
   /** Calls `work` with the store, synchronously if it is known. `inner` is the connector's key. */
   protected at<R>(work: (ground: HoldContext, inner: string) => Promise<R>): Promise<R> {
     const begin = (ground: HoldContext): Promise<R> => work(ground, ground.store.innerKey(this.key));
-    return this.#ground instanceof Promise ? this.#ground.then(begin) : begin(this.#ground);
+    return this.#context instanceof Promise ? this.#context.then(begin) : begin(this.#context);
   }
 
   /** The token, to be sent to the next holder. @throws StoreError `not_owner` if it was released */
   protected get token(): string {
-    if (this.#over !== undefined) throw new StoreError('not_owner', { key: this.key, detail: this.#over });
+    if (this.#endReason !== undefined) throw new StoreError('not_owner', { key: this.key, detail: this.#endReason });
     return this.#token;
   }
 
   /** @internal */
   get isOver(): boolean {
-    return this.#over !== undefined;
+    return this.#endReason !== undefined;
   }
 
   /** For calls that end the hold: whether nothing is left to do. If the object comes back later, it ends then. */
@@ -199,7 +204,7 @@ export abstract class HoldToken<T> implements Disposable {
 
   /** The object is no longer held, for this reason. */
   protected letGo(why: string): void {
-    this.#over ??= why;
+    this.#endReason ??= why;
     this.#renewal?.stop();
     leaks.unregister(this);
     forgotten.unregister(this);
@@ -210,12 +215,15 @@ export abstract class HoldToken<T> implements Disposable {
     // If it was passed on at the same moment, the receiver takes it over.
     if (this.isOver) return ground;
     await ground.server.renew(ground.store.innerKey(this.key), this.#token, { ms: this.ms });
-    if (!this.isOver) this.#keepUp(ground);
+    if (!this.isOver) this.#startRenewal(ground);
     return ground;
   }
 
-  /** Has no reference to this object, so that it can be garbage-collected and reported. */
-  #keepUp({ store, server, clock }: HoldContext): void {
+  /**
+   * Starts the periodic renewal. The callback does not refer to `this`, so that a leaked handle can be collected and
+   * reported.
+   */
+  #startRenewal({ store, server, clock }: HoldContext): void {
     const ms = this.ms;
     if (ms === undefined) return;
     this.#renewal?.stop();
@@ -224,7 +232,7 @@ export abstract class HoldToken<T> implements Disposable {
   }
 }
 
-/** Has no reference to the holder, which could not be garbage-collected otherwise. */
+/** Returns a function that lets the hold expire. It must not refer to the handle, or that could never be collected. */
 function expiry({ server }: HoldContext, inner: string, token: string, renewal: Renewal | undefined): () => void {
   return () => {
     renewal?.stop();

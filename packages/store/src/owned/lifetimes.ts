@@ -1,3 +1,5 @@
+// Two ways to drop several objects together: a `Scope` at the end of a block, and a `Lease` when it expires.
+
 import { refuseUnknown } from '@muster/base';
 import { ofCalls, type CallOptions, type PutOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';

@@ -1,3 +1,5 @@
+// `Owned`, the handle of an object's single owner, which can lend, update, move or drop the object.
+
 import { ClusterError, isInteger, refuseUnknown } from '@muster/base';
 import { ofCalls, ofHolds, type CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -114,7 +116,7 @@ export class Owned<T> extends HoldToken<T> implements AsyncDisposable {
     await this.end();
   }
 
-  /** The sender has a minute to send it again. @internal */
+  /** Keeps the object for a minute, in which the sender can send it again. @internal */
   override refused(): Promise<void> {
     return this.left();
   }
@@ -143,7 +145,7 @@ export class Owned<T> extends HoldToken<T> implements AsyncDisposable {
   }
 }
 
-/** The time for the server. Undefined: forever. @throws ClusterError `bad_options` */
+/** Validates `ms` and converts it for the server: Infinity becomes undefined. @throws ClusterError `bad_options` */
 export function held(ms: number = defaultOwner): number | undefined {
   return ms === Infinity ? undefined : checkedMs(ms);
 }

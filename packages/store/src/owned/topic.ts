@@ -1,3 +1,5 @@
+// Topics: ordered streams of values through an object server. `Topic` is the sender, and `followTopic` the reader.
+
 import { ClusterError, isInteger, onAbort, refuseUnknown } from '@muster/base';
 import { endedBy } from '@muster/rexi';
 import { ofCalls, type CallOptions } from '../connector.ts';
@@ -27,7 +29,7 @@ interface Unsent<T> {
   fits: boolean;
 }
 
-/** More than a part needs besides its values and the key of the next one, in bytes. */
+/** An upper bound of the bytes that a part needs besides its values and the next key. */
 const partBytes = 256;
 
 /** A part that is being sent. */
@@ -71,7 +73,7 @@ export class Topic<T> implements AsyncDisposable {
   #current: string;
   #next: string | undefined;
   /** A part whose sending has failed, but which may have been stored. It is sent again unchanged before any other. */
-  #doubtful: Sending | undefined;
+  #unconfirmed: Sending | undefined;
   #isOver = false;
   #sending: Promise<void> = Promise.resolve();
   #closing: Promise<void> | undefined;
@@ -101,7 +103,7 @@ export class Topic<T> implements AsyncDisposable {
    */
   async send(value: T, options: CallOptions = {}): Promise<void> {
     refuseUnknown(options, ofCalls, 'send');
-    if (this.#closing || this.#isOver || this.#doubtful?.isLast)
+    if (this.#closing || this.#isOver || this.#unconfirmed?.isLast)
       throw new StoreError('closed', { key: this.key, detail: 'the topic was closed' });
     const unsent = this.#copy(value);
     this.#unsent.push(unsent);
@@ -156,7 +158,7 @@ export class Topic<T> implements AsyncDisposable {
   }
 
   async #send(options: CallOptions, last: boolean): Promise<void> {
-    if (this.#doubtful) await this.#keep(this.#doubtful, options);
+    if (this.#unconfirmed) await this.#store(this.#unconfirmed, options);
     // A value that waits for its check was sent after this call.
     const unchecked = this.#unsent.findIndex(({ fits }) => !fits);
     let left = unchecked < 0 ? this.#unsent.length : unchecked;
@@ -164,12 +166,12 @@ export class Topic<T> implements AsyncDisposable {
     const min = last ? 0 : 1;
     while (!this.#isOver && left >= min) {
       const part = await this.#part(options, this.#fitting(left), last);
-      await this.#keep(part, options);
+      await this.#store(part, options);
       left -= part.count;
     }
   }
 
-  /** How many of the next `most` values fit in one part. */
+  /** How many of the next `max` values fit in one part. */
   #fitting(max: number): number {
     let bytes = 0;
     const beyond = this.#unsent.findIndex((unsent, at) => at === max || (bytes += unsent.bytes) > this.#room);
@@ -202,16 +204,16 @@ export class Topic<T> implements AsyncDisposable {
     throw new ClusterError('not_serializable', text);
   }
 
-  async #keep(part: Sending, options: CallOptions): Promise<void> {
-    const isAgain = part === this.#doubtful;
-    this.#doubtful = part;
+  async #store(part: Sending, options: CallOptions): Promise<void> {
+    const isAgain = part === this.#unconfirmed;
+    this.#unconfirmed = part;
     try {
       await this.#ground.server.set(this.#current, part.bytes, options);
     } catch (error) {
       // Only this topic settles its parts, so the first attempt was successful.
       if (!(isAgain && error instanceof StoreError && error.code === 'settled')) throw error;
     }
-    this.#doubtful = undefined;
+    this.#unconfirmed = undefined;
     this.#isOver = part.isLast;
     this.#unsent.splice(0, part.count);
     this.#current = this.#next ?? this.#current;
@@ -258,7 +260,7 @@ export function followTopic<T>(
   let hasLeft = false;
   const values = valuesOf<T>(store, from, options, waiting);
   return endedBy(
-    endless(values, () => hasLeft),
+    ignoreCancel(values, () => hasLeft),
     () => {
       hasLeft = true;
       waiting.abort();
@@ -267,7 +269,7 @@ export function followTopic<T>(
 }
 
 /** A reader that stops does not get an error for the cancelled wait. */
-async function* endless<T>(values: AsyncIterable<T>, hasLeft: () => boolean): AsyncGenerator<T, void, undefined> {
+async function* ignoreCancel<T>(values: AsyncIterable<T>, hasLeft: () => boolean): AsyncGenerator<T, void, undefined> {
   try {
     yield* values;
   } catch (error) {

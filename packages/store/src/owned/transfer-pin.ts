@@ -16,7 +16,7 @@ const open = new Map<string, TransferPin>();
 export class TransferPin {
   /** The texts that they were sent as. */
   readonly texts: readonly string[];
-  /** Empty: another process renews them. */
+  /** The handles that this pin renews. Empty: another process renews them. */
   readonly #held: readonly HoldToken<unknown>[];
   #stops: (() => void)[] = [];
   /** Whether a job has sent one of them back to this process, or on through it. */
@@ -55,12 +55,15 @@ export class TransferPin {
     this.#stops = this.#held.map((held) => held.keepSent());
   }
 
-  /** A job that has died may have left them less time than the next one has to wait. */
+  /** Renews the holds now: a job that has died may have left them less time than the next attempt has to wait. */
   renew(): void {
     for (const held of this.#held) void held.renewSent();
   }
 
-  /** The one job of the request is over, with this error or none. If it has had the objects, they cannot be sent again. */
+  /**
+   * Called when the request's job has ended, with its error if any. If the job has received the objects, they cannot be
+   * sent again.
+   */
   concluded(error: { readonly code?: unknown; readonly cause?: unknown } | undefined): void {
     const { code } = (error?.cause ?? {}) as { readonly code?: unknown };
     // A job that turns out to give rows leaves them to the next request.

@@ -1,10 +1,12 @@
+// The stored format of a plain object whose fields are all typed arrays (columns).
+
 import { asBuffer } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { aligned, headerBytes, Tag, withHeader } from './form.ts';
 import { arrayFrom, arrayOf } from './arrays.ts';
 
 /** Minimum size in bytes for this format. */
-const worth = 1_024;
+const minBytes = 1_024;
 
 /**
  * Encodes a plain object of typed arrays, such as a table of columns or a record batch. Each buffer is stored unchanged
@@ -21,7 +23,7 @@ export function encodeColumns(value: unknown, codec: ValueCodec): Buffer | undef
     columns.push({ name, ...array });
     room += aligned(array.bytes.length);
   }
-  if (room < worth) return undefined;
+  if (room < minBytes) return undefined;
   const list = codec.pack(columns.map(({ name, code, bytes }) => [name, code, bytes.length]));
   const start = aligned(4 + list.length);
   const object = withHeader(Tag.columns, 0, start + room);

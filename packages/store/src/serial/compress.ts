@@ -1,3 +1,5 @@
+// Compresses and decompresses stored objects with zstd, brotli or gzip.
+
 import { asBuffer, badOptions } from '@muster/base';
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
@@ -31,7 +33,7 @@ const methods: ReadonlyMap<Algorithm, Method> = new Map<Algorithm, Method>([
   ['brotli', { code: 2, compress: zlib.brotliCompress, expand: zlib.brotliDecompress, options: quality }],
   ['gzip', { code: 1, compress: zlib.gzip, expand: zlib.gunzip, options: { level: 1 } }],
 ]);
-const longest = 2 ** 30;
+const maxExpandedBytes = 2 ** 30;
 
 /** @throws ClusterError `bad_options` */
 export function checkCompress({ above, with: name }: CompressOptions): void {
@@ -61,7 +63,7 @@ export async function expanded(bytes: Uint8Array): Promise<Uint8Array> {
   if (method === undefined) throw new TypeError(`it was compressed in a way (${code}) that is not known here`);
   if (method.expand === undefined) throw new TypeError(`it was compressed with ${name}, which this Node does not have`);
   const length = Number(asBuffer(bytes).readBigUInt64LE(headerBytes));
-  if (length > longest) throw new TypeError(`it declares ${length} bytes`);
+  if (length > maxExpandedBytes) throw new TypeError(`it declares ${length} bytes`);
   // One byte more than the stated length, so that longer data is an error instead of truncated.
   const options = { maxOutputLength: length + 1 };
   const object = await promisify(method.expand)(bytes.subarray(headerBytes + 8), options);

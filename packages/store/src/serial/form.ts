@@ -1,8 +1,8 @@
 import { storedVersion } from '@muster/rexi';
 
 /**
- * How an object begins that is more than raw bytes. Raw bytes are stored as they are, so that other programs find in a
- * file or a bucket what was put there; only where they begin like this they are marked as well.
+ * The header that says how a stored object is encoded. Raw bytes are stored without one, so that other programs can
+ * read them from a file or bucket. They get a header only if they happen to begin like one.
  *
  *     object  = raw bytes
  *             | c1 'M' 'S' 01  tag  argument  00 00  body      bodies begin at a multiple of 8 bytes
@@ -23,7 +23,9 @@ export const Tag = {
   array: 4,
   /** u32 length of a packed list of [name, code, bytes], that list, and the columns, each at a multiple of 8 bytes. */
   columns: 5,
-  /** argument: length of the serializer's name; the name, filled up to a multiple of 8 bytes, and what it made. */
+  /**
+   * argument: length of the serializer's name; the name, padded to a multiple of 8 bytes, and the serializer's output.
+   */
   custom: 6,
   /** argument: algorithm; u64 length of the object behind it, little-endian, and that object, compressed. */
   compressed: 7,

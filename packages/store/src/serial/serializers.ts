@@ -1,3 +1,5 @@
+// The registry of custom serializers, with which users store values of their own classes.
+
 import { badOptions } from '@muster/base';
 
 /** Encodes and decodes one kind of value. Readers must know it by the same name. Never evaluate decoded data. */

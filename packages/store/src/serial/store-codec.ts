@@ -1,3 +1,5 @@
+// The default codec of a `Store`: converts values to the bytes of stored objects (see form.ts), and back.
+
 import { asBuffer, ClusterError } from '@muster/base';
 import { excess, hasEscapedKeys, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
 import { arrayFrom, arrayOf } from './arrays.ts';

@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 
 /** Maximum time to poll for an answer, in ms. */
-const longest = 0.2;
+const maxPollMs = 0.2;
 /** Maximum number of consecutive calls without polling after an unsuccessful attempt. */
 const maxSkipped = 255;
 
@@ -35,7 +35,7 @@ export class AnswerPolling {
       return;
     }
     this.#isOn = true;
-    this.#clock.soon(this.#look);
+    this.#clock.soon(this.#poll);
   }
 
   /** An answer that arrives during sleep says nothing about polling. */
@@ -43,14 +43,14 @@ export class AnswerPolling {
     if (this.#isOn) this.#isAnswered = true;
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     const now = this.#clock.now();
     if (this.#isAnswered) this.#skipped = 0;
-    if (this.#isAsked) this.#until = now + longest;
+    if (this.#isAsked) this.#until = now + maxPollMs;
     else if (this.#isAnswered) return this.#end(0);
     else if (now >= this.#until) return this.#end(Math.min(maxSkipped, 2 * this.#skipped + 1));
     this.#isAsked = this.#isAnswered = false;
-    this.#clock.soon(this.#look);
+    this.#clock.soon(this.#poll);
   };
 
   #end(skip: number): void {

@@ -1,3 +1,6 @@
+// Executes the calls of an object server. It wraps the pure `ObjectServerCore` with everything that waits: expiry
+// timers, futures, spilling to disk, and copying from other servers.
+
 import { within } from '@muster/base';
 import { onAbort, type Clock, type Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
@@ -43,8 +46,8 @@ export class CallHandler {
   /** Puts that must free memory first run one after the other. */
   #lastEviction: Promise<void> = Promise.resolve();
   /** Reserved bytes of arriving objects. */
-  #coming = 0;
-  /** Callers that wait until one of these has arrived. */
+  #arrivingBytes = 0;
+  /** Callers that wait until an arriving object is complete or cancelled. */
   readonly #waiting = new Set<() => void>();
 
   /** @throws ClusterError `bad_options` */
@@ -102,11 +105,11 @@ export class CallHandler {
     if (this.#options.whenFull !== 'spill') return this.#core.reserve(size);
     return this.#whenFits(size, signal, () => {
       const { release } = this.#core.reserve(size);
-      this.#coming += size;
+      this.#arrivingBytes += size;
       return {
         release: () => {
           release();
-          this.#coming -= size;
+          this.#arrivingBytes -= size;
           this.#wake();
         },
       };
@@ -160,7 +163,7 @@ export class CallHandler {
         // Checked again after each round, since objects that fit without eviction are stored meanwhile.
         if (this.#core.fits(size)) return { done: work() };
         const lack = this.#core.lack(size);
-        if (lack > 0 && lack <= this.#coming) return { arrival: this.#arrival(signal) };
+        if (lack > 0 && lack <= this.#arrivingBytes) return { arrival: this.#arrival(signal) };
         for (const id of this.#core.victims(size)) await this.#spill(id);
       }
     });
@@ -237,7 +240,7 @@ export class CallHandler {
     if (!this.#core.spilled(id, bytes, key)) await spill.evict(key);
   }
 
-  /** One timer, for what falls due first. */
+  /** Sets the one expiry timer to the earliest deadline. */
   #watch(): void {
     const { next } = this.#core;
     if (next === undefined || (this.#alarm && this.#alarm.at <= next)) return;

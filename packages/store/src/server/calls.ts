@@ -3,7 +3,8 @@ import type { Terms } from './object-server-core.ts';
 
 /*
  * Defines every call of an object server. Ids, leases and tokens are 128 random bits as 22 characters of base64url, created by
- * the client. Times are milliseconds from the moment when the server reads the call.
+ * the client. Times are milliseconds from the moment when the server reads the call. Each call's comment ends with
+ * the error codes that it can fail with.
  */
 
 /** Stores an object, or sets the value of a future. `full`, `settled`; `evicted`: its lease has ended. */

@@ -3,7 +3,8 @@ import { CloseCode, encodeMessage, layouts, ProtocolError, readMessage } from '@
 import type { RingReader, RingWriter } from './ring.ts';
 
 /*
- * A frame on an object server's connection contains whole messages, each prefixed with its size.
+ * Writes (`Batch`) and reads (`readMessages`, `ChunkReader`) the frames of an object server's connection. A frame
+ * contains whole messages, each prefixed with its size. The large tail of a message may be in shared memory instead.
  *
  *     u32 size · message · u32 size · message …
  *
@@ -22,7 +23,7 @@ const responseHead = 6;
 /** Size of the buffer for combining messages. */
 const slab = 65_536;
 /** Larger data is sent without copying. */
-const alone = 4_096;
+const minUncopiedBytes = 4_096;
 /** The first data of a tick goes through the socket, up to this size: a single small object does not need the detour. */
 const direct = 16_384;
 
@@ -35,7 +36,7 @@ export class Batch {
   #frames: Uint8Array[][] = [];
   #ring: RingWriter | undefined;
   #shared = 0;
-  /** Other bytes of such messages. */
+  /** Tail bytes of those messages that go through the socket instead. */
   #direct = 0;
   /** Whether the tail of the current message is in shared memory. */
   #isShared = false;
@@ -103,13 +104,13 @@ export class Batch {
   /** Reserves space for a message's size and head, and for a small tail. Returns the position of the head. */
   #head(head: number, tail: Uint8Array): number {
     const { length } = tail;
-    const isLarge = length >= alone && this.#direct + length > direct;
+    const isLarge = length >= minUncopiedBytes && this.#direct + length > direct;
     this.#isShared = isLarge && this.#ring !== undefined && this.#ring.write(tail);
     if (this.#isShared) this.#shared += length;
     else this.#direct += length;
-    const isAlone = length >= alone && !this.#isShared;
+    const isAlone = length >= minUncopiedBytes && !this.#isShared;
     if (isAlone) this.#seal(); // Large data gets its own frame.
-    const room = 2 * sizeBytes + head + (length < alone ? length : 0);
+    const room = 2 * sizeBytes + head + (length < minUncopiedBytes ? length : 0);
     if (this.#at + room > this.#bytes.length) {
       this.#seal();
       this.#bytes = Buffer.allocUnsafeSlow(Math.max(slab, room));
@@ -123,7 +124,7 @@ export class Batch {
 
   #tail(bytes: Uint8Array): void {
     if (this.#isShared) return;
-    if (bytes.length < alone) {
+    if (bytes.length < minUncopiedBytes) {
       this.#bytes.set(bytes, this.#at);
       this.#at += bytes.length;
     } else {

@@ -5,12 +5,12 @@ interface Due<T> {
   readonly what: T;
 }
 
-/** Below this number of entries, outdated ones are not removed. */
+/** Below this number of entries, outdated ones are not swept. */
 const few = 4_096;
 
 /**
- * Deadlines, earliest first. Outdated entries are removed when they are due, or when they could be the
- * majority.
+ * A heap of the object server's expiry times, earliest first. Outdated entries are removed when they are due, or when
+ * they could be the majority.
  */
 export class Deadlines<T> {
   readonly #heap = new Heap<Due<T>>((a, b) => a.at < b.at);

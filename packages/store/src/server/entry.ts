@@ -1,3 +1,5 @@
+// The record that an object server keeps for each object, and the rules for owning, borrowing and changing it.
+
 import { StoreError } from '../errors.ts';
 import type { Held } from '../objects/pieces.ts';
 
@@ -8,7 +10,7 @@ export type Content =
   | { readonly is: 'pending'; readonly waiters: Set<Waiter> }
   | { readonly is: 'rejected'; readonly reason: string };
 
-/** Somebody who waits for a future: told once. */
+/** The callback of a client that waits for a future. It is called once. */
 export type Waiter = (settled: Settled) => void;
 export type Settled = { readonly ok: true } | { readonly ok: false; readonly error: StoreError };
 
@@ -24,21 +26,24 @@ export interface Borrow extends Hold {
 export interface KeptObject {
   readonly id: string;
   content: Content;
-  /** Bytes of the object; 0 where there are none. */
+  /** The size of the object in bytes. 0 for a future without a value. */
   size: number;
   owner: (Hold & { readonly token: string }) | undefined;
   /** By token; `unlent` until it is lent for the first time. */
   borrows: Map<string, Borrow>;
   /** The lease it was attached to. */
   lease: string | undefined;
-  /** Its owner is gone: it goes when the last borrow ends. */
+  /** Its ownership has expired, so it is removed when the last borrow ends. */
   doomed: boolean;
 }
 
-/** Borrows of one object. */
+/** Maximum number of borrows of one object. */
 const maxBorrows = 4_096;
 
-/** The borrows of all objects that were never lent: a map for each would weigh more than all the rest of an entry. Stays empty. */
+/**
+ * An always empty map, shared by all objects that were never lent: a map for each would double an entry's memory or
+ * more.
+ */
 export const unlent: Map<string, Borrow> = new Map();
 
 /** @throws StoreError `not_owner` */
@@ -55,7 +60,7 @@ export function checkUnborrowed(entry: KeptObject): void {
   throw new StoreError('borrowed', { detail: isMutable ? 'one has it to change it' : `${entry.borrows.size} read it` });
 }
 
-/** Many may read or one may change. @throws StoreError `borrowed` or `full` */
+/** Adds a borrow: an object has many readers, or one mutable borrower. @throws StoreError `borrowed` or `full` */
 export function lend(entry: KeptObject, token: string, borrow: Borrow): void {
   const isChanged = [...entry.borrows.values()].some(({ mutable }) => mutable);
   if (borrow.mutable || isChanged) checkUnborrowed(entry);

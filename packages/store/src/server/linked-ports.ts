@@ -1,3 +1,5 @@
+// A client's connections to object servers: dials them on demand, and keeps them by server instance.
+
 import { CallerContext, within } from '@muster/base';
 import type { Clock, Entropy, Identity, Link, Transport } from '@muster/rexi';
 import { ClusterError, newIdentity } from '@muster/rexi';
@@ -204,7 +206,7 @@ async function reach(
   throw new StoreError('server_gone', { store: instance });
 }
 
-/** Undefined: nobody listens there, or a local server is about to end. */
+/** Handles a failed dial. Returns undefined if nobody listens there or a local server is ending; otherwise rethrows. */
 export function unlessNobody(address: string, error: unknown): undefined {
   const { detail = '' } = error instanceof ClusterError ? error : {};
   const isHere = address.startsWith('unix:');

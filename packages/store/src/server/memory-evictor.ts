@@ -1,3 +1,5 @@
+// Accounts for an object server's memory, and picks the least recently used objects to evict or spill.
+
 import { badOptions } from '@muster/base';
 import { StoreError } from '../errors.ts';
 
@@ -73,7 +75,7 @@ export class MemoryEvictor {
     this.#used -= cost;
   }
 
-  /** The object can be removed, after all others. */
+  /** Marks the object as removable, and as the most recently used one. */
   idle(id: string, cost: number): void {
     this.busy(id);
     this.#idle.set(id, cost);

@@ -1,3 +1,5 @@
+// The addresses of the unix sockets on which an object server listens.
+
 import { ClusterError } from '@muster/rexi';
 
 const form = /^[a-z0-9][a-z0-9-]{0,31}$/;

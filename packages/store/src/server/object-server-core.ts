@@ -1,3 +1,7 @@
+// The state of an object server, without any I/O. `CallHandler` drives it.
+// Its methods store objects and futures, manage owners and borrows (entry.ts), and manage leases (leases.ts).
+// `Deadlines` holds the expiry times, and `MemoryEvictor` decides what to remove when memory is full.
+
 import { StoreError } from '../errors.ts';
 import { LastIds } from '../objects/last-ids.ts';
 import { ownHeld, type Held } from '../objects/pieces.ts';
@@ -8,38 +12,41 @@ import { Leases } from './leases.ts';
 import { entryCost, MemoryEvictor, type MemoryEvictorOptions } from './memory-evictor.ts';
 
 export interface ObjectServerCoreOptions extends MemoryEvictorOptions {
-  /** Ids of objects that went, remembered so that their readers hear `evicted`. Default 16,384. */
+  /** Number of remembered ids of removed objects, so that their readers get `evicted`. Default 16,384. */
   readonly remember?: number;
-  /** An object on disk is not wanted any more. */
+  /** Called to delete a spilled object from the disk. */
   readonly unspill?: (key: string) => void;
 }
 
 /** The options with which an object is put. */
 export interface Terms {
-  /** Its owner's token: only who has it can drop, lend, move or change it. Without, whoever has the key can evict it. */
+  /**
+   * The owner's token, needed to drop, lend, move or change the object. Without an owner, anyone with the key can evict
+   * it.
+   */
   readonly owner?: string | undefined;
-  /** Milliseconds for which it is owned unless that is renewed; then it goes. Without: until the owner says so. */
+  /** The object is removed unless the owner renews within this many ms. Default: it stays until the owner drops it. */
   readonly ownerMs?: number | undefined;
-  /** The lease it goes with. */
+  /** The lease with which the object is removed. */
   readonly lease?: string | undefined;
 }
 
 /** Memory that is reserved for an arriving object. */
 export interface Reserved {
-  /** It is not needed any more, or its object takes it now. */
+  /** Ends the reservation, because the upload was cancelled or the object now uses the memory. */
   release(): void;
 }
 
 export interface ObjectServerCoreStats {
   readonly objects: number;
-  /** Those of them with an owner. */
+  /** Number of objects with an owner. */
   readonly owned: number;
   readonly borrows: number;
   readonly leases: number;
-  /** Futures that are not settled, and who waits for them. */
+  /** Number of unsettled futures, and of the clients that wait for them. */
   readonly pending: number;
   readonly waiters: number;
-  /** Bytes taken, with what entries cost. */
+  /** Used bytes, including the overhead of entries. */
   readonly used: number;
   readonly budget: number;
 }
@@ -57,15 +64,15 @@ type Due =
 export class ObjectServerCore {
   readonly #entries = new Map<string, KeptObject>();
   readonly #leases = new Leases();
-  readonly #due = new Deadlines<Due>((what, at) => this.#isStill(what, at));
+  readonly #due = new Deadlines<Due>((what, at) => this.#isCurrent(what, at));
   readonly #evictor: MemoryEvictor;
   readonly #unspill: (key: string) => void;
-  readonly #gone: LastIds;
+  readonly #removedIds: LastIds;
 
   /** @throws ClusterError `bad_options` */
   constructor({ remember = 16_384, unspill = () => {}, ...room }: ObjectServerCoreOptions) {
     this.#evictor = new MemoryEvictor(room);
-    this.#gone = new LastIds(remember);
+    this.#removedIds = new LastIds(remember);
     this.#unspill = unspill;
   }
 
@@ -74,7 +81,7 @@ export class ObjectServerCore {
     return this.#due.next;
   }
 
-  /** Times that are kept: of what is there, and of what was there not long ago. */
+  /** Number of stored deadlines, including outdated ones that were not swept yet. */
   get times(): number {
     return this.#due.size;
   }
@@ -108,13 +115,13 @@ export class ObjectServerCore {
     return { release: () => this.#evictor.give(cost) };
   }
 
-  /** Keeps an object. @throws StoreError `full`, `settled` for an id that is taken, `evicted` for a lease that is over. */
+  /** Stores an object. @throws StoreError `full`, `settled` for an id that is taken, `evicted` for an ended lease. */
   put(id: string, bytes: Held, terms: Terms, now: number): void {
     if (this.#entries.get(id)?.content.is === 'pending') return this.fulfil(id, bytes);
     this.#add(id, { is: 'bytes', bytes: ownHeld(bytes) }, bytes.length, terms, now);
   }
 
-  /** A future: an id whose object is to come. @throws StoreError as `put` does. */
+  /** Creates a future: an id whose object is stored later. @throws StoreError as `put` does. */
   promise(id: string, terms: Terms, now: number): void {
     this.#add(id, { is: 'pending', waiters: new Set() }, 0, terms, now);
   }
@@ -132,7 +139,11 @@ export class ObjectServerCore {
     this.#settle(entry, { is: 'rejected', reason }, 0, { ok: false, error: rejected(reason) });
   }
 
-  /** Tells `waiter` once, when the future is settled or goes; at once where it is. Returns how to leave. @throws StoreError `missing` or `evicted` */
+  /**
+   * Calls `waiter` once, when the future is settled or removed, or at once if it is already settled. Returns a function
+   * that cancels the wait.
+   * @throws StoreError `missing` or `evicted`
+   */
   wait(id: string, waiter: Waiter): () => void {
     const { content } = this.#entry(id);
     if (content.is === 'pending') {
@@ -161,7 +172,7 @@ export class ObjectServerCore {
     return content?.is === 'bytes' ? content.bytes : undefined;
   }
 
-  /** Bytes of an object that is there; undefined also for a future that has none. */
+  /** The size of an object in bytes. Undefined for a missing object, or a future without a value. */
   size(id: string): number | undefined {
     const entry = this.#entries.get(id);
     return entry && hasBytes(entry) ? entry.size : undefined;
@@ -199,12 +210,13 @@ export class ObjectServerCore {
     const entry = this.#ownedBy(id, token);
     checkUnborrowed(entry);
     entry.owner = undefined;
-    this.#weigh(entry);
+    this.#updateEvictable(entry);
   }
 
   /**
-   * Another token owns it from now on, and this one is void. With `ms` the new owner has to renew within it: one that never
-   * learns of it leaves nothing behind. @throws StoreError `not_owner`, `borrowed`, `missing` or `evicted`
+   * Transfers the ownership to the token `to`. With `ms`, the new owner must renew within that time, so the object does
+   * not leak if the new owner never learns of it.
+   * @throws StoreError `not_owner`, `borrowed`, `missing` or `evicted`
    */
   move(id: string, token: string, to: string, ms: number | undefined, now: number): void {
     const entry = this.#ownedBy(id, token);
@@ -212,7 +224,10 @@ export class ObjectServerCore {
     this.#setOwner(entry, to, ms, now);
   }
 
-  /** Lends it for `ms`, to many who read or to one who changes. @throws StoreError `not_owner`, `borrowed`, `full`, `missing` or `evicted` */
+  /**
+   * Lends an object for `ms`, to many readers or to one mutable borrower.
+   * @throws StoreError `not_owner`, `borrowed`, `full`, `missing` or `evicted`
+   */
   borrow(
     id: string,
     token: string,
@@ -232,8 +247,8 @@ export class ObjectServerCore {
   }
 
   /**
-   * Owner or borrower, by its token, holds it for `ms` from now on. Without `ms` an owner holds it for good, and a borrow ends when it would
-   * have ended.
+   * Extends the hold of an owner or borrower to `ms` from now. Without `ms`, an owner holds the object indefinitely,
+   * and a borrow keeps its expiry.
    * @throws StoreError `not_owner` for a token that is void, `missing` or `evicted`
    */
   renew(id: string, token: string, ms: number | undefined, now: number): void {
@@ -248,7 +263,7 @@ export class ObjectServerCore {
     this.#due.add(borrow.until, { is: 'borrow', id, token });
   }
 
-  /** Other bytes from now on, by its owner or who has borrowed it to change it. @throws StoreError `not_owner`, `borrowed`, `full`, … */
+  /** Replaces the bytes, for the owner or a mutable borrower. @throws StoreError `not_owner`, `borrowed`, `full`, … */
   update(id: string, token: string, bytes: Held): void {
     const entry = this.#entry(id);
     checkMayChange(entry, token);
@@ -264,19 +279,22 @@ export class ObjectServerCore {
     this.#due.add(now + ms, { is: 'lease', lease });
   }
 
-  /** It ends `ms` from now, be that later or sooner than before. @throws StoreError `evicted` when it is over. */
+  /** Lets the lease end `ms` from now, which can also shorten it. @throws StoreError `evicted` if it has ended */
   extend(lease: string, ms: number, now: number): void {
     this.#leases.extend(lease, now + ms);
     this.#due.add(now + ms, { is: 'lease', lease });
   }
 
-  /** The object goes with the lease, if nobody owns it then. @throws StoreError `missing` or `evicted`, also of the lease */
+  /**
+   * Attaches an object to a lease. It is removed with the lease, unless it has an owner then.
+   * @throws StoreError `missing` or `evicted`, also of the lease
+   */
   attach(lease: string, id: string): void {
     const entry = this.#entry(id);
     this.#leases.attach(lease, id);
     if (entry.lease !== undefined && entry.lease !== lease) this.#leases.detach(entry.lease, id);
     entry.lease = lease;
-    this.#weigh(entry);
+    this.#updateEvictable(entry);
   }
 
   /** Ends a lease and removes its objects. An expired lease is no error. */
@@ -289,7 +307,10 @@ export class ObjectServerCore {
     }
   }
 
-  /** Its bytes are on disk under that key. False when it is gone or has others by now: then they are not wanted there. */
+  /**
+   * Records that the bytes are now on disk under `key`. Returns false if the object was removed or updated meanwhile;
+   * the caller then deletes the spilled copy.
+   */
   spilled(id: string, bytes: Held, key: string): boolean {
     const entry = this.#entries.get(id);
     if (entry?.content.is !== 'bytes' || entry.content.bytes !== bytes) return false;
@@ -299,9 +320,9 @@ export class ObjectServerCore {
     return true;
   }
 
-  /** Everything whose time is up by `now` ends. */
+  /** Ends all ownerships, borrows and leases that have expired by `now`. */
   expire(now: number): void {
-    for (let due = this.#due.take(now); due !== undefined; due = this.#due.take(now)) this.#fallDue(due, now);
+    for (let due = this.#due.take(now); due !== undefined; due = this.#due.take(now)) this.#expireOne(due, now);
   }
 
   /** Rejects all waiters and removes all objects, also from the disk, since they could never be read again. */
@@ -336,7 +357,7 @@ export class ObjectServerCore {
     this.#entries.set(id, entry);
     this.#evictor.take(size + entryCost);
     if (lease !== undefined) this.#leases.attach(lease, id);
-    if (owner === undefined) this.#weigh(entry);
+    if (owner === undefined) this.#updateEvictable(entry);
     else this.#setOwner(entry, owner, ownerMs, now);
   }
 
@@ -358,11 +379,11 @@ export class ObjectServerCore {
     entry.content = content;
     entry.size = size;
     this.#evictor.take(size);
-    this.#weigh(entry);
+    this.#updateEvictable(entry);
   }
 
   /** Updates whether the object may be evicted when memory is needed. */
-  #weigh(entry: KeptObject): void {
+  #updateEvictable(entry: KeptObject): void {
     const { id, content, owner, lease, doomed, size } = entry;
     const isSpillable = this.#evictor.whenFull === 'spill' && size > 0;
     const isFree = owner === undefined && lease === undefined && !doomed && this.#evictor.whenFull === 'evict';
@@ -374,17 +395,17 @@ export class ObjectServerCore {
     const until = ms === undefined ? undefined : now + ms;
     entry.owner = { token, until };
     if (until !== undefined) this.#due.add(until, { is: 'owner', id: entry.id, token });
-    this.#weigh(entry);
+    this.#updateEvictable(entry);
   }
 
-  #isStill(what: Due, at: number): boolean {
+  #isCurrent(what: Due, at: number): boolean {
     if (what.is === 'lease') return this.#leases.until(what.lease) === at;
     const entry = this.#entries.get(what.id);
     if (what.is === 'borrow') return entry?.borrows.get(what.token)?.until === at;
     return entry?.owner?.token === what.token && entry.owner.until === at;
   }
 
-  #fallDue(due: Due, now: number): void {
+  #expireOne(due: Due, now: number): void {
     if (due.is === 'lease') {
       if ((this.#leases.until(due.lease) ?? Infinity) <= now) this.end(due.lease);
       return;
@@ -409,7 +430,7 @@ export class ObjectServerCore {
     this.#forgetContent(entry);
     if (lease !== undefined) this.#leases.detach(lease, id);
     if (entry.content.is === 'pending') tellWaiters(entry, { ok: false, error: new StoreError('evicted') });
-    this.#gone.add(id);
+    this.#removedIds.add(id);
   }
 
   #forgetContent({ content, size }: KeptObject): void {
@@ -432,7 +453,7 @@ export class ObjectServerCore {
   #entry(id: string): KeptObject {
     const entry = this.#entries.get(id);
     if (entry) return entry;
-    throw new StoreError(this.#gone.has(id) ? 'evicted' : 'missing');
+    throw new StoreError(this.#removedIds.has(id) ? 'evicted' : 'missing');
   }
 }
 

@@ -1,3 +1,7 @@
+// Runs an object server, which keeps objects in memory for the processes of a machine.
+// `serveObjects` binds the sockets. `ObjectServerHost` gives each connection a `ServerChannel` and a `ServerLink`,
+// which pass calls to one shared `CallHandler`. `ServerLifetime` decides when the server ends.
+
 import { within } from '@muster/base';
 import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Role, TlsOptions, Transport } from '@muster/rexi';
@@ -76,7 +80,7 @@ export interface ObjectServer {
 }
 
 /** Time in ms for informing clients about the end. */
-const patience = 500;
+const closeTimeout = 500;
 /**
  * A client that is busy, e.g. with a job, neither sends nor reads for a long time. The kernel reports the death of a
  * client at once on this machine, and after this time if its machine was lost.
@@ -139,7 +143,7 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
     entropy,
   });
   let ready = (_word: object): void => {};
-  const said = new Promise<object>((resolve) => (ready = resolve));
+  const helloAnswer = new Promise<object>((resolve) => (ready = resolve));
   const callHandler: CallHandler = new CallHandler({
     budget,
     whenFull,
@@ -147,7 +151,7 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
     spill,
     fetch: (key, signal) => reader.fetch(key, { signal }),
     hold: (holder, ms) => host.hold(holder, ms),
-    hello: () => said,
+    hello: () => helloAnswer,
   });
   const host: ObjectServerHost = new ObjectServerHost({
     clock,
@@ -200,12 +204,12 @@ class ObjectServerHost {
   readonly #channels = new Set<ServerChannel>();
   readonly #ended: Promise<void>;
   #allLeft: () => void = () => {};
-  #tell: () => void = () => {};
+  #resolveEnded: () => void = () => {};
   #closing: Promise<void> | undefined;
 
   constructor(options: ObjectServerHostOptions) {
     this.#options = options;
-    this.#ended = new Promise((resolve) => (this.#tell = resolve));
+    this.#ended = new Promise((resolve) => (this.#resolveEnded = resolve));
   }
 
   async bind(listening: Promise<Listener>): Promise<Listener> {
@@ -217,7 +221,7 @@ class ObjectServerHost {
   hold(holder: string, ms: number): void {
     const now = this.#options.clock.now();
     this.#lifetime.hold(holder, now + ms, now);
-    this.#options.clock.soon(() => this.#poll()); // After the current answer was sent.
+    this.#options.clock.soon(() => this.#checkLifetime()); // After the current answer was sent.
   }
 
   accept(link: Link): void {
@@ -262,7 +266,7 @@ class ObjectServerHost {
       metrics: () => serverMetrics(() => callHandler.stats()),
       orphaned: () => {
         this.#lifetime.orphaned();
-        this.#poll();
+        this.#checkLifetime();
       },
       close: () => this.close(),
       closed: this.#ended,
@@ -275,19 +279,19 @@ class ObjectServerHost {
   }
 
   /** Checks whether the server should end now or later. */
-  #poll(): void {
+  #checkLifetime(): void {
     const { clock } = this.#options;
     const over = this.#lifetime.over(clock.now());
     if (over === undefined || this.#closing) return;
     if (over <= clock.now()) void this.close();
-    else clock.after(over - clock.now(), () => this.#poll());
+    else clock.after(over - clock.now(), () => this.#checkLifetime());
   }
 
   /** Resolves when all clients were informed, or after a timeout. */
-  #left(): Promise<void> {
+  #clientsGone(): Promise<void> {
     if (this.#channels.size === 0) return Promise.resolve();
     const allLeft = new Promise<void>((resolve) => (this.#allLeft = resolve));
-    return within(allLeft, { ms: patience, clock: this.#options.clock });
+    return within(allLeft, { ms: closeTimeout, clock: this.#options.clock });
   }
 
   async #end(): Promise<void> {
@@ -295,9 +299,9 @@ class ObjectServerHost {
     callHandler.close();
     await Promise.all(this.#listeners.map((listener) => listener.close()));
     for (const channel of this.#channels) channel.close(CloseCode.goAway, 'the object server ends');
-    await this.#left();
+    await this.#clientsGone();
     for (const end of ends) await end();
-    this.#tell();
+    this.#resolveEnded();
   }
 }
 

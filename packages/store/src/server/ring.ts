@@ -49,8 +49,8 @@ export class RingWriter {
   #used = 0;
   /** The machine has no memory left for it, so it is no longer used. */
   #isOver = false;
-  /** The machine has given all of the memory, so a write can no longer fail. */
-  #isWhole = false;
+  /** Whether the ring has wrapped once. All its pages are then allocated, so a write can no longer fail. */
+  #isAllocated = false;
   /** Bytes before `#at` that `flush` writes. */
   #waiting: Uint8Array[] = [];
 
@@ -73,14 +73,14 @@ export class RingWriter {
     const end = this.#at + bytes.length;
     this.#waiting.push(bytes);
     this.#at = end % size;
-    this.#isOver = !this.#isWhole && !this.flush();
+    this.#isOver = !this.#isAllocated && !this.flush();
     if (this.#isOver) return false;
-    this.#isWhole ||= end >= size;
+    this.#isAllocated ||= end >= size;
     this.#used += bytes.length;
     return true;
   }
 
-  /** Writes what was added. Call it before the peer hears of it. */
+  /** Writes the added bytes to the memory. Call it before the peer is told about them. */
   flush(): boolean {
     const { memory, size } = this.#place;
     const parts = this.#waiting;
@@ -104,7 +104,7 @@ export class RingReader {
   /** The next position from the start of the ring. */
   #at = 0;
   /** Consumed bytes that the writer does not know about yet. */
-  #untold = 0;
+  #unacked = 0;
 
   constructor(place: RingPlace) {
     this.#place = place;
@@ -112,12 +112,12 @@ export class RingReader {
 
   /** Whether the writer should be informed: often enough to keep writing, but rarely enough to cost nothing. */
   get isDue(): boolean {
-    return this.#untold * 4 >= this.#place.size;
+    return this.#unacked * 4 >= this.#place.size;
   }
 
   /** @throws ProtocolError if the writer cannot have written this number of bytes */
   check(length: number): void {
-    if (this.#untold + length > this.#place.size) throw violation(`shared ${length} bytes without room`);
+    if (this.#unacked + length > this.#place.size) throw violation(`shared ${length} bytes without room`);
   }
 
   /** Fills `parts` with the next bytes, whose length was checked. @throws ProtocolError if the memory was truncated */
@@ -127,21 +127,18 @@ export class RingReader {
     if (!rangesOf(this.#place, this.#at, parts, length).every((range) => memory.read(range.parts, range.at)))
       throw violation(`shared ${length} bytes that are not there`);
     this.#at = (this.#at + length) % size;
-    this.#untold += length;
+    this.#unacked += length;
   }
 
   /** Consumed bytes since the last call, to inform the writer. A total would overflow eventually. */
   tell(): number {
-    const bytes = this.#untold;
-    this.#untold = 0;
+    const bytes = this.#unacked;
+    this.#unacked = 0;
     return bytes;
   }
 }
 
-/**
- * Where these bytes are in the memory, one behind the other: in one range, or in two at the end of the ring. `length`: of
- * all of them.
- */
+/** Maps consecutive parts, of `length` bytes in total, to one range of the memory, or to two if they wrap around. */
 function rangesOf(
   { start, size }: RingPlace,
   at: number,

@@ -23,7 +23,7 @@ export interface ServerChannelOptions {
 /** The request number for acks of shared memory. No call uses it. */
 const ring = 0;
 /** The peer is informed after this number of shared bytes, so that it can read them while more are written. */
-const enough = 65_536;
+const notifyAfterBytes = 65_536;
 /**
  * Maximum number of chunks that wait for space in shared memory. Further ones use the socket, and the peer is not read
  * until it has accepted them.
@@ -76,7 +76,7 @@ export class ServerChannel {
     this.#flushSoon();
     if (this.#writer && message.type === 'object-chunk') this.#waiting.push(message);
     else this.#batch.add(message, tail);
-    if (this.#batch.shared >= enough) this.#handOver();
+    if (this.#batch.shared >= notifyAfterBytes) this.#handOver();
   }
 
   /** From now on, both sides use shared memory for large data. */

@@ -1,3 +1,7 @@
+// The client of an object server. `ServerConnector` inherits the plain connector calls, which reach the server through
+// `ServerBackend`, and adds those for owners, borrows, leases and futures.
+// New objects go to its own ("home") server, or to that server's successor. Other calls go to the server in the key.
+
 import { orUndefined, within } from '@muster/base';
 import { shown } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
@@ -88,7 +92,7 @@ export class ServerConnector extends BackendConnector {
   }
 
   override put(bytes: Uint8Array, options: PutOptions = {}): Promise<string> {
-    return this.#anew(options, () => super.put(bytes, options));
+    return this.#withFailover(options, () => super.put(bytes, options));
   }
 
   override async putBatch(objects: readonly Uint8Array[], options: PutOptions = {}): Promise<Reply<string>[]> {
@@ -100,13 +104,13 @@ export class ServerConnector extends BackendConnector {
 
   /** A key of a server that has ended can no longer get an object. New keys belong to the next server. */
   override set(key: string, bytes: Uint8Array, options: PutOptions = {}): Promise<void> {
-    return this.#anew(options, () => super.set(key, bytes, options));
+    return this.#withFailover(options, () => super.set(key, bytes, options));
   }
 
   /** Stores an object with an owner or a lease. @throws StoreError like `put`; `evicted` if the lease has ended */
   async keep(bytes: Uint8Array, { owner, ownerMs, lease, ...options }: KeepOptions): Promise<string> {
     const terms = { owner, ownerMs, lease };
-    return this.#anew(options, () =>
+    return this.#withFailover(options, () =>
       this.#make({ ...terms, ...options }, (id) => ({ op: 'put', id, bytes, ...terms })),
     );
   }
@@ -117,7 +121,9 @@ export class ServerConnector extends BackendConnector {
    */
   async promise({ owner, ownerMs, lease, ...options }: KeepOptions = {}): Promise<string> {
     const terms = { owner, ownerMs, lease };
-    return this.#anew(options, () => this.#make({ ...terms, ...options }, (id) => ({ op: 'promise', id, ...terms })));
+    return this.#withFailover(options, () =>
+      this.#make({ ...terms, ...options }, (id) => ({ op: 'promise', id, ...terms })),
+    );
   }
 
   /**
@@ -125,7 +131,7 @@ export class ServerConnector extends BackendConnector {
    * The own server may have changed since.
    */
   async promiseFor(name: string, options: CallOptions = {}): Promise<string> {
-    return this.#anew(options, async () => {
+    return this.#withFailover(options, async () => {
       const key = this.keyFor(name);
       await this.#at(key, options, (id) => ({ op: 'promise', id })).catch((error: unknown) => {
         if (!(error instanceof StoreError && error.code === 'settled')) throw error;
@@ -257,7 +263,7 @@ export class ServerConnector extends BackendConnector {
    */
   async lease(ms: number, { id, ...options }: CallOptions & { readonly id?: string } = {}): Promise<string> {
     const lease = id ?? this.newToken();
-    await this.#anew(options, () => this.#ask(options, { op: 'lease', lease, ms }));
+    await this.#withFailover(options, () => this.#ask(options, { op: 'lease', lease, ms }));
     return lease;
   }
 
@@ -290,8 +296,8 @@ export class ServerConnector extends BackendConnector {
     return JSON.parse(Buffer.from(answer as Uint8Array).toString()) as ObjectServerCoreStats;
   }
 
-  /** Calls that create something can use the next server if the own one has ended. */
-  #anew<T>(options: CallOptions, make: () => Promise<T>): Promise<T> {
+  /** Runs a call that creates something. If the own server has ended, repeats it on the next one. */
+  #withFailover<T>(options: CallOptions, make: () => Promise<T>): Promise<T> {
     const { instance } = this;
     return make().catch(async (error: unknown) => {
       const isGone = error instanceof StoreError && error.code === 'server_gone';
@@ -306,13 +312,13 @@ export class ServerConnector extends BackendConnector {
 
   async #make(options: KeepOptions, call: (id: string) => ServerCall): Promise<string> {
     const id = this.newId();
-    const undo = (): void => void this.#undone(id, options.owner);
+    const undo = (): void => void this.#undoCreate(id, options.owner);
     await this.call(options, { store: this.name }, (signal) => this.#askHome(call(id), signal), undo);
     return this.keyOf(id);
   }
 
   /** Errors are ignored, because an object that cannot be removed has ended with its server. */
-  async #undone(id: string, token: string | undefined): Promise<void> {
+  async #undoCreate(id: string, token: string | undefined): Promise<void> {
     const call: ServerCall = token === undefined ? { op: 'evict', id } : { op: 'drop', id, token };
     await this.#askHome(call, nobodyLeaves).catch(() => {});
   }
@@ -326,7 +332,9 @@ export class ServerConnector extends BackendConnector {
     return port.ask(call, signal);
   }
 
-  /** `undo`: the call to send after an error, because the first one may have had an effect. */
+  /**
+   * Sends a call to the server of `key`. `undo` is sent after an error, because the first call may have had an effect.
+   */
   async #at(
     key: string,
     options: CallOptions,
@@ -430,7 +438,7 @@ function parseOrNothing(key: string): ServerKey | undefined {
   return orUndefined(() => parseServerKey(key));
 }
 
-/** A key of the own server with another address was manipulated. */
+/** False for a key that names the own server with another address, since that key was manipulated. */
 function isReachable(key: ServerKey | undefined, home: ServerPorts['home']): boolean {
   return key !== undefined && (key.instance !== home.instance || key.address === home.address);
 }

@@ -1,3 +1,5 @@
+// Formats and parses the keys of objects in an object server.
+
 import { StoreError } from '../errors.ts';
 import { checkKeyText } from '../objects/object-key.ts';
 

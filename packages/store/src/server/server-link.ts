@@ -134,16 +134,16 @@ export class ServerLink {
   #transfer(id: number, bytes: Held): void {
     const sender = new ObjectSender({ id, bytes, credit: transferCredit, chunk: this.#options.chunk });
     this.#opened(id).sender = sender;
-    this.#say(id, sender, sender.open());
+    this.#sendProgress(id, sender, sender.open());
   }
 
   /** An ack may arrive after the last chunk was sent. */
   #ack(id: number, total: number): void {
     const sender = this.#open.get(id)?.sender;
-    if (sender) this.#say(id, sender, sender.ack(total));
+    if (sender) this.#sendProgress(id, sender, sender.ack(total));
   }
 
-  #say(id: number, sender: ObjectSender, messages: readonly Message[]): void {
+  #sendProgress(id: number, sender: ObjectSender, messages: readonly Message[]): void {
     if (sender.done) this.#open.delete(id);
     for (const message of messages) this.#options.send(message);
   }
@@ -162,7 +162,7 @@ export class ServerLink {
       if (open.upload !== upload) return reserved.release();
       upload.reserved = reserved;
       receiver.on({ type: 'object-head', id, size });
-      for (const chunk of upload.early.splice(0)) this.#grow(id, upload, chunk);
+      for (const chunk of upload.early.splice(0)) this.#addChunk(id, upload, chunk);
     };
     const refuse = (error: unknown): void => {
       if (open.upload !== upload) return;
@@ -185,7 +185,7 @@ export class ServerLink {
   #chunk(chunk: ObjectChunk): void {
     const upload = this.#open.get(chunk.id)?.upload;
     if (upload === undefined) return;
-    if (upload.reserved) return this.#grow(chunk.id, upload, chunk);
+    if (upload.reserved) return this.#addChunk(chunk.id, upload, chunk);
     this.#keepEarly(upload, chunk);
   }
 
@@ -201,7 +201,7 @@ export class ServerLink {
     upload.early.push({ ...chunk, bytes: new Uint8Array(bytes) });
   }
 
-  #grow(id: number, { call, receiver, into }: Upload, chunk: ObjectChunk): void {
+  #addChunk(id: number, { call, receiver, into }: Upload, chunk: ObjectChunk): void {
     const { send, outcome } = receiver.on(chunk);
     for (const message of send) this.#options.send(message);
     if (outcome === undefined) return;

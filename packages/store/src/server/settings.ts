@@ -1,3 +1,5 @@
+// The settings of an object server, and the clock, secrets and transport that are built from them.
+
 import { availableParallelism } from 'node:os';
 // oxlint-disable-next-line no-restricted-imports -- here a clock is made
 import { nextTick } from 'node:process';
@@ -67,8 +69,8 @@ export function ownSeams({ tls, secret, secretFile }: ServerSettings): ServerSea
   // Settings are kept and passed on, so their secret may be outdated.
   const keyring = Keyring.of({ secret, secretFile }, secretOf);
   orUndefined(() => keyring.reload());
-  // Calls and answers that are made in one run of code leave together, and at once: another turn of the event loop would
-  // cost a call that is alone as much as all the rest.
+  // Calls and answers of one synchronous run are sent together, in `nextTick`. Waiting for another iteration of the
+  // event loop would double the time of a single call.
   const clock: Clock = { ...systemClock, soon: (run) => nextTick(run) };
   const seams = { clock, entropy: systemEntropy };
   const transport = wsTransport({ clock: systemClock, entropy: systemEntropy, tls, keyring, limits: serverLimits });

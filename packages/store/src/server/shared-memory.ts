@@ -37,7 +37,7 @@ const front = 16;
  * A process uses at most this fraction of the available shared memory, because containers have little of it, and jobs
  * may need it.
  */
-const share = 4;
+const shareDivisor = 4;
 /** Number of allocated blocks. */
 let made = 0;
 
@@ -46,7 +46,7 @@ export const memoryOfMachine: MemorySharing = {
   make: () =>
     orUndefined(() => {
       const { blocks, bsize } = statfsSync(directory);
-      if (blocks > 0 && (made + 1) * size * share > blocks * bsize) return undefined; // 0: no separate limit.
+      if (blocks > 0 && (made + 1) * size * shareDivisor > blocks * bsize) return undefined; // 0: no separate limit.
       const pid = Number(readlinkSync('/proc/self')); // Read first, before anything has to be closed, because some systems have no /proc.
       const descriptor = openSync(directory, nameless | constants.O_RDWR, 0o600);
       ftruncateSync(descriptor, front + size);

@@ -3,12 +3,12 @@ import type { ServerPort } from './calls.ts';
 import { ringsOf, type Rings, type SharedMemory } from './ring.ts';
 
 /*
- * How the two sides of a connection come to share memory. Meanwhile, and where they cannot, everything goes over the socket.
+ * Sets up shared memory between an object server and a client. Until then, or if that fails, the socket carries all.
  *
  *     client                                        server
  *       memory ---------------------------------->    makes it
  *       <-------------------------- {pid, descriptor …}
- *       share ----------------------------------->    from here on both put there what is large
+ *       share ----------------------------------->    from now on, both use it for large data
  *
  * Over the socket alone, a put of 1 MB or more takes 1.6 to 2 times as long (`npm run bench -- store --only server/put`).
  */

@@ -1,3 +1,5 @@
+// Finds the object server of this machine by its name, or starts it as a child process.
+
 import { refuseUnknown } from '@muster/base';
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +9,7 @@ import { addressOfName } from './names.ts';
 import { hear, unlessNobody } from './linked-ports.ts';
 import { ofServers, ownSeams, type ServerSettings } from './settings.ts';
 
-/** An object server that answers, in whichever process it is. */
+/** A running object server, in this or another process. */
 export interface StartedServer {
   /** New with each start: keys of another instance are not this server's. */
   readonly instance: string;
@@ -15,14 +17,14 @@ export interface StartedServer {
   readonly address: string | undefined;
   /** Bytes of the largest object that it takes. */
   readonly largest: number;
-  /** Ends it. Only there where this call has started it: a server is its owner's to end. May be called twice. */
+  /** Stops the server. Present only if this call has started it. May be called twice. */
   readonly stop?: () => Promise<void>;
 }
 
 /** The one message that a server process sends to its starter. */
 export type StartMessage =
   | { readonly is: 'ready' }
-  /** Another one has the name. */
+  /** Another server has the name. */
   | { readonly is: 'taken' }
   | { readonly is: 'failed'; readonly message: string; readonly detail?: string | undefined };
 
@@ -39,7 +41,7 @@ const allocator = {
 const main = fileURLToPath(new URL('../bin/muster-objects.js', import.meta.url));
 
 /** Milliseconds that a server may take to start, or to answer. */
-const patience = 10_000;
+const startTimeout = 10_000;
 
 /**
  * Connects to this user's object server with that name on this machine. If there is none, starts it as a separate process that
@@ -51,7 +53,7 @@ export async function startObjectServer(settings: ServerSettings): Promise<Start
   refuseUnknown(settings, ofServers, 'startObjectServer');
   const found = await findObjectServer(settings);
   if (found) return found;
-  // One that lost the race finds the winner, or one that was just ending and is gone by then; it would be odd if that happened twice.
+  // After losing the race for the name, the winner may be a server that was just ending. That is unlikely to repeat.
   for (let attempt = 0; attempt < 3; attempt += 1) {
     const child = await launch(settings);
     const started = await findObjectServer(settings);
@@ -62,12 +64,12 @@ export async function startObjectServer(settings: ServerSettings): Promise<Start
   throw new ClusterError('unreachable', `The object server "${server}" ends as soon as it has started.`);
 }
 
-/** The object server of that name and user on this machine, where there is one. @throws ClusterError as `startObjectServer` does */
+/** Finds this user's object server with that name on this machine. @throws ClusterError as `startObjectServer` does */
 export async function findObjectServer(settings: ServerSettings): Promise<StartedServer | undefined> {
   const { transport, entropy, clock, user, keyring } = ownSeams(settings);
   const address = addressOfName(user, settings.server ?? 'objects');
   const identity = newIdentity('peer', 'objects', entropy);
-  const dialled = transport.dial(address, { identity, secret: keyring.first, timeout: patience });
+  const dialled = transport.dial(address, { identity, secret: keyring.first, timeout: startTimeout });
   const link = await dialled.catch((error: unknown) => unlessNobody(address, error));
   return link && hear(link, clock).catch(unlessGone);
 }
@@ -81,11 +83,11 @@ export function environmentFor({ spill }: Pick<ServerSettings, 'spill'>, all: No
   return spill === undefined ? env : all;
 }
 
-/** A server that is ready; undefined where another one has the name. */
+/** Forks a server, and returns its process once it is ready. Undefined: another server has the name. */
 async function launch(settings: ServerSettings): Promise<ChildProcess | undefined> {
   const child = fork(main, ['--owned'], {
     detached: true,
-    execArgv: [], // What this process was told of its heap is not for that one.
+    execArgv: [], // The server must not inherit this process's heap flags.
     // oxlint-disable-next-line no-restricted-globals -- this is the shell that starts the server's process
     env: { ...allocator, ...environmentFor(settings, process.env) },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -93,7 +95,7 @@ async function launch(settings: ServerSettings): Promise<ChildProcess | undefine
   try {
     const word = await startMessage(child, settings);
     if (word.is === 'ready') {
-      // Its end is not waited for, and its owner's end ends it.
+      // The server does not keep this process alive, and ends with it.
       child.unref();
       child.channel?.unref();
       return child;
@@ -127,7 +129,7 @@ function stop(child: ChildProcess): Promise<void> {
   return ended;
 }
 
-/** It has ended before it answered: nobody is there either. */
+/** A server that ends before it answers counts as not found. */
 function unlessGone(error: unknown): undefined {
   if (error instanceof StoreError && error.code === 'server_gone') return undefined;
   throw error;

@@ -1,3 +1,6 @@
+// The client's side of the object server protocol (wire.ts): sends calls over one connection, matches their answers,
+// transfers large objects in chunks, and times out silent calls.
+
 import { Semaphore } from '@muster/base';
 import { onAbort, type Clock, type Message, type Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
@@ -72,7 +75,7 @@ export class WirePort implements ServerPort {
     const encoded = encodeCall(call);
     // Later messages depend on it, so it does not wait for a slot.
     if (call.op === 'share') this.#maxCalls.hold();
-    else if (encoded.follows || !this.#placesOf(call.op).tryTake()) return this.#askLater(call, encoded, signal);
+    else if (encoded.follows || !this.#slotsOf(call.op).tryTake()) return this.#askLater(call, encoded, signal);
     return this.#ask(call, encoded, undefined, signal);
   }
 
@@ -87,7 +90,7 @@ export class WirePort implements ServerPort {
       case 'response': {
         const asked = this.#asked.get(message.id);
         if (asked === undefined) return;
-        this.#over(asked);
+        this.#finish(asked);
         if (message.ok) asked.resolve(decodeAnswer(asked.op, message.value));
         else asked.reject(decodeError(message.value, { store: this.instance }));
         return;
@@ -118,7 +121,7 @@ export class WirePort implements ServerPort {
     const bytes = encoded.follows && 'bytes' in call ? call.bytes : undefined;
     if (bytes) await this.#uploads.take(signal);
     try {
-      await this.#placesOf(call.op).take(signal);
+      await this.#slotsOf(call.op).take(signal);
       return await this.#ask(call, encoded, bytes, signal);
     } finally {
       if (bytes) this.#uploads.give();
@@ -133,7 +136,7 @@ export class WirePort implements ServerPort {
     signal: AbortSignal,
   ): Promise<ServerAnswer> {
     if (this.#gone) {
-      this.#placesOf(call.op).give();
+      this.#slotsOf(call.op).give();
       return Promise.reject(this.#gone);
     }
     const id = this.#nextId();
@@ -167,7 +170,7 @@ export class WirePort implements ServerPort {
     const { send, outcome } = asked.receiver.on(message);
     for (const said of send) this.#options.send(said);
     if (outcome === undefined) return;
-    this.#over(asked);
+    this.#finish(asked);
     if (outcome.ok) return asked.resolve(outcome.value);
     asked.reject(outcome.error);
     if (outcome.violation) throw outcome.violation;
@@ -175,7 +178,7 @@ export class WirePort implements ServerPort {
 
   #cancel(asked: Asked): void {
     if (this.#asked.get(asked.id) !== asked) return;
-    this.#over(asked);
+    this.#finish(asked);
     this.#options.send({ type: 'object-end', id: asked.id, code: 'cancelled' });
     asked.reject(new StoreError('cancelled', { store: this.instance }));
   }
@@ -183,33 +186,33 @@ export class WirePort implements ServerPort {
   #watch(): void {
     const { clock, silence } = this.#options;
     this.#due = clock.now() + silence / 2;
-    this.#alarm = clock.after(silence / 2, this.#look);
+    this.#alarm = clock.after(silence / 2, this.#checkTimeouts);
   }
 
-  /** One timer for all calls. The server checks the timeout of waits. */
-  readonly #look = (): void => {
+  /** Times out silent calls, with one timer for all. The server checks the timeout of waits. */
+  readonly #checkTimeouts = (): void => {
     this.#alarm = undefined;
     const { clock, silence, send } = this.#options;
     const detail = `the server said nothing for ${silence} ms`;
     // This process was busy for this time, so it could not receive anything.
-    const deaf = clock.now() - this.#due;
+    const blockedMs = clock.now() - this.#due;
     for (const asked of this.#asked.values()) {
-      asked.heard += deaf;
+      asked.heard += blockedMs;
       if (asked.op === 'wait' || clock.now() - asked.heard < silence) continue;
-      this.#over(asked);
+      this.#finish(asked);
       send({ type: 'object-end', id: asked.id, code: 'cancelled' });
       asked.reject(new StoreError('timeout', { store: this.instance, detail }));
     }
     if (this.#asked.size > 0) this.#watch();
   };
 
-  #over({ id, op, forget }: Asked): void {
+  #finish({ id, op, forget }: Asked): void {
     forget?.();
     this.#asked.delete(id);
-    this.#placesOf(op).give();
+    this.#slotsOf(op).give();
   }
 
-  #placesOf(op: ServerCall['op']): Semaphore {
+  #slotsOf(op: ServerCall['op']): Semaphore {
     return op === 'wait' ? this.#waits : this.#maxCalls;
   }
 
@@ -218,7 +221,7 @@ export class WirePort implements ServerPort {
     this.#gone = error;
     this.#alarm?.cancel();
     for (const asked of this.#asked.values()) {
-      this.#over(asked);
+      this.#finish(asked);
       asked.reject(error);
     }
   }

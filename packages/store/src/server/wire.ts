@@ -26,7 +26,7 @@ import type { ServerAnswer, ServerCall } from './calls.ts';
  *       <------------------------- response {id}
  *
  *       request {id, put, size} ----------------->    the server evicts first, and allocates only what it grants
- *       chunk {id, offset, bytes} --------------->    at once, up to `uploadCredit` ahead of what is acked
+ *       chunk {id, offset, bytes} --------------->    at once, up to `transferCredit` ahead of what is acked
  *       <---------------------- ack {id, bytes}
  *       <------------------------- response {id}
  *

@@ -3,7 +3,7 @@ import type { Reply } from '../connector.ts';
 import type { Check } from './owned.ts';
 import { pattern, same } from './pattern.ts';
 
-/** The requirements for a connector's batches. */
+/** The part of `connectorSuite` that tests `putBatch` and `getBatch`. */
 export function batchChecks(check: Check, largest: number): void {
   check('stores a batch in order, with a reply for each object', async (connector) => {
     const objects = [10, 0, 70_000, 20].map(pattern);

@@ -1,3 +1,7 @@
+// The conformance tests that every connector must pass, for Muster's connectors and those of users.
+// Each function below `connectorSuite` registers one group of tests. Every test gets a new connector, wrapped in
+// `Owned`, which records the objects that must exist afterwards.
+
 import { refuseUnknown } from '@muster/base';
 import type { Check } from './owned.ts';
 import assert from 'node:assert/strict';

@@ -1,3 +1,5 @@
+// The part of `connectorSuite` that checks that a connector loses no acknowledged object while its backend fails.
+
 /* oxlint-disable no-restricted-globals -- time passes here as it does for users */
 import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,3 +1,5 @@
+// The randomised part of `connectorSuite`: compares a connector with a plain Map.
+
 import assert from 'node:assert/strict';
 import { numbersFrom } from '@muster/base/testing';
 import { valueOf } from './batch-checks.ts';

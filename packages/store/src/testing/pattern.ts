@@ -1,3 +1,5 @@
+// Generates and compares the test data of `connectorSuite`.
+
 /** The 256 runs of 256 bytes that a pattern consists of. To copy them is ten times as fast as to compute each byte. */
 const runs: Uint8Array[] = [];
 

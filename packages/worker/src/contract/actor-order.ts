@@ -1,3 +1,5 @@
+// The names of the built-in commands about an actor, such as `$down`, which its node handles instead of the actor.
+
 const aboutLogs = ['where', 'begin', 'keys', 'give', 'take', 'gone', 'roster', 'held', 'batch'] as const;
 
 /** All requests about an actor that its node handles itself. */
@@ -26,7 +28,8 @@ export const actorOrders: readonly ActorOrder[] = [
  *
  * `snapshot` finds and moves the snapshots of actors that are not durable, whether or not the node has the kind.
  *
- * Durable actors: `delete` deletes one, `list` is answered with keys of the kind, `read` with entries of a log, and `wake` with `due` if a reminder is.
+ * Durable actors: `delete` deletes one, `list` is answered with keys of the kind, `read` with entries of a log, and
+ * `wake` with `due` if a reminder is due.
  *
  * Logs that only one node has:
  *

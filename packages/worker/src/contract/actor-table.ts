@@ -1,4 +1,6 @@
-/** The entry for a kind of actors in an executor's table of jobs. The pool checks it, and passes it on. */
+// `ActorRules`, the options of an actor kind as an executor reports them in its table of jobs, and their validation.
+// The pool checks them, and passes them on.
+
 import { anInteger, aSwitch, oneOf, type Rule, type Rules } from '@muster/base';
 import type { RestartPolicy } from '../supervisor/spec.ts';
 import type { Isolation } from './isolation.ts';
@@ -30,11 +32,11 @@ export interface ActorRules {
   readonly traps: boolean;
   /** Whether its state is in a log. */
   readonly durable: boolean;
-  /** Absent: the default, which unlike a given time ends with the caller's service. */
+  /** Absent: the default applies, which also ends with the caller's service. An explicit time does not. */
   readonly finishMs?: number;
   /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
   readonly isOwn?: boolean;
-  /** For a queue: another copy of the service takes over when its owner has been silent for so many ms. */
+  /** For a queue: another copy of the service takes over when its owner has been silent for this many ms. */
   readonly claimMs?: number;
   /** Default: its actors do not expire. */
   readonly expireMs?: number;

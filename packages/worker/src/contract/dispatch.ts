@@ -1,3 +1,6 @@
+// Translates between the agent and an executor's messages: builds the `run` message of a task, and passes each message
+// about a task to the matching method of `ExecutorEvents`.
+
 import type { ExecutorEvents, Failure, Task } from './executor.ts';
 import type { FromExecutor, RunMessage } from '../wire/messages.ts';
 

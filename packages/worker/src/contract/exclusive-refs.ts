@@ -1,3 +1,6 @@
+// The agent's record of the child job results that only one executor refers to. Such a result is dropped when the
+// executor garbage-collects the reference, or ends.
+
 import { maxKeyBytes } from '@muster/store';
 
 /** Requests whose payload is the key of a child job's result. Only `sole` needs a running job. */
@@ -11,7 +14,9 @@ export class ExclusiveRefs {
     this.#drops.set(key, drop);
   }
 
-  /** False: the request is about something else. */
+  /**
+   * Handles an executor's report that a reference was exposed or collected. False: the request is about something else.
+   */
   handle({ operation, payload }: { readonly operation: string; readonly payload: Uint8Array }): boolean {
     if (operation !== 'sole-exposed' && operation !== 'sole-collected') return false;
     const key = exclusiveKeyOf(payload);

@@ -16,10 +16,10 @@ import type { ExclusiveRefs } from './exclusive-refs.ts';
 
 // A job between the agent and an executor:
 //
-//   JobEntry         says what the jobs module has declared
+//   JobEntry         describes a job that the jobs module has declared
 //   Executors        provides an `Executor`
 //   Executor         runs a `Task`, aborts it, or is killed
-//   ExecutorEvents   reports back; dispatch.ts makes them of the messages in wire/
+//   ExecutorEvents   reports back; dispatch.ts derives the events from the messages in wire/
 
 export type { Isolation } from './isolation.ts';
 
@@ -89,9 +89,12 @@ export interface Task {
   readonly shard: Uint8Array;
   /** Time until the job's deadline in ms. Absent: none. */
   readonly timeLeft?: number | undefined;
-  /** `timeLeft` does not pass while the task waits in its executor. Absent: it does. */
+  /** Whether `timeLeft` starts only when the task runs. Absent: it also passes while the task waits in its executor. */
   readonly timedFromRun?: boolean | undefined;
-  /** A larger packed value stays in the store, and the job returns a reference to it. Absent: no value does. */
+  /**
+   * A packed value above this size in bytes stays in the store, and the job returns a reference to it. Absent: no
+   * limit.
+   */
   readonly inlineUpTo?: number | undefined;
   /** The trace with a span for this job. Absent: none. */
   readonly trace?: Trace | undefined;
@@ -144,7 +147,7 @@ export interface ExecutorEvents {
   /** `keys` are the object references in the value. Their ownership moves with them. */
   reply(task: number, value: Uint8Array, keys: readonly string[]): void;
   last(task: number, value: Uint8Array, keys: readonly string[]): void;
-  /** The same for a job whose work goes on, until `stopped`. Actors and their messages have no such work. */
+  /** Like `reply`, for a job whose late work continues until `stopped`. Actors and their messages have no such work. */
   answered?(task: number, value: Uint8Array, keys: readonly string[]): void;
   /** The object references in the rows that were just sent. */
   rowKeys(task: number, keys: readonly string[]): void;
@@ -184,11 +187,14 @@ export interface Executor {
   readonly isolation: Isolation;
   /** It was killed or has died, and accepts no tasks. A task that is started now is lost. */
   readonly ending: boolean;
-  /** Grows while its jobs take steps, even if its event loop does not get to read an abort. Absent: that is unknown. */
+  /**
+   * A counter that grows while its jobs take steps, even if its event loop is too busy to read an abort. Absent:
+   * unknown.
+   */
   readonly steps?: number;
-  /** How long its latest job took by its own clock, in ms. That is known when it is clean, if at all. */
+  /** How long its latest job took by the executor's clock, in ms. Known at the earliest when it is found clean. */
   readonly took?: number | undefined;
-  /** The same for the jobs that were not aborted. */
+  /** Like `steps`, but only for jobs that were not aborted. */
   readonly progress?: number;
   /** The reference of its latest task. Absent: it does not know. */
   readonly lastRef?: string;
@@ -216,7 +222,7 @@ export interface Executor {
   resume(): void;
   /**
    * Kills the whole process group. Resolves when it and its descendants have ended. May be called twice. The agent,
-   * which runs inline jobs, abandons `task` instead. An executor that turns out to have gone on from `task` to another one is spared.
+   * which runs inline jobs, abandons `task` instead. An executor that has already moved on from `task` is not killed.
    */
   kill(why: string, task?: number): Promise<void>;
   /** Its current resource usage. Undefined: unknown. */
@@ -292,12 +298,15 @@ export interface PendingJob {
   readonly incarnation: string;
   readonly lane: string;
   readonly priority: number;
-  /** It is only sent behind jobs with the same value here, whose slot in their map it takes. */
+  /** It is prefetched only behind jobs of the same `map`, since it takes over their slot in that map. */
   readonly map?: string | undefined;
   readonly spawnLimits: SpawnLimits | undefined;
   /** Whether its process is measured for it. Then it is not prefetched, and no job waits behind it. */
   readonly isMetered: boolean;
-  /** Whether it will wait for a permission once it has its executor. No job is sent behind it then, nor it behind another. */
+  /**
+   * Whether it will wait for a permission once it has its executor. Then it is not prefetched, and no job waits behind
+   * it.
+   */
   readonly isHeld?: (() => boolean) | undefined;
   /** As in `GeneratorRequest`. */
   readonly waitsForProcessor?: (() => void) | undefined;
@@ -346,7 +355,7 @@ export interface ExecutorProcess {
 /** Lends executors to the agent, and takes them back. */
 export interface Executors {
   readonly jobs: ReadonlyMap<string, JobEntry>;
-  /** That of the executors for new jobs. */
+  /** The release that the executors for new jobs load. */
   readonly jobsRelease?: string | undefined;
   /** All processes, and how many there may be. Absent: it starts none. */
   readonly processes?: { readonly all: readonly ExecutorProcess[]; readonly most: number } | undefined;
@@ -393,8 +402,8 @@ export interface Executors {
   /** The executor takes no new task, and ends with its last one that was not aborted. */
   replace?(executor: Executor, why: string): void;
   /**
-   * Calls `then` when the released job of an exclusive executor has left nothing behind, or the executor is gone with what it has. Absent:
-   * jobs leave nothing.
+   * Calls `then` when the released job of an exclusive executor is found to have no leftovers, or the executor has
+   * ended together with them. Absent: jobs have no leftovers.
    */
   whenClean?(executor: Executor, then: () => void): void;
   /** The incarnation has ended. Its shared executors, which are unused or killed by now, are replaced. */
@@ -408,5 +417,8 @@ export interface Executors {
   close(): Promise<void>;
 }
 
-/** The reason of a further abort, which only the host of a job sends: the executor reports the task as stopped if that only waits, and drops what it does later. */
+/**
+ * The reason of a second abort, which only a job's host sends. If the task is merely waiting, the executor reports it
+ * as stopped, and drops its later output.
+ */
 export const abandonIfWaiting = 'abandoned';

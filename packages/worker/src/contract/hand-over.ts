@@ -1,3 +1,5 @@
+// The interface by which a draining node lets its extensions, such as actors, move their work elsewhere.
+
 /** A part of a node that must hand something over before the node ends. */
 export interface HandOver {
   /** Its name in the log. */
@@ -13,7 +15,7 @@ export interface HandOver {
 export interface Draining {
   /** Resolves when no job runs and all output was sent. */
   readonly quiet: Promise<void>;
-  /** Aborted when what waits for running jobs must go ahead, to be done in time. */
+  /** Aborted when a hand-over must stop waiting for running jobs, to finish in time. */
   readonly late: AbortSignal;
   /** Aborted when the time for the drain is over. */
   readonly deadline: AbortSignal;

@@ -1,3 +1,5 @@
+// Detects that an executor has died of a full heap, from the diagnostic report that Node writes then.
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Breach } from './limits.ts';

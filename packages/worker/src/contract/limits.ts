@@ -1,3 +1,5 @@
+// The resource limits of a job (memory, CPU, time, rows, …): their validation, combination and error texts.
+
 import { ClusterError } from '@muster/rexi';
 
 /**
@@ -69,10 +71,10 @@ export const limitKinds: Readonly<Record<LimitName, LimitKind>> = {
 /** Limits of a process. They can only be assigned to a job that has its own. */
 export const ofProcesses: readonly LimitName[] = ['memory', 'heap', 'cpu', 'files', 'processes'];
 
-/** Those that require checking the process regularly. */
+/** The limits that require sampling the process regularly. */
 export const sampled: readonly SampledName[] = ['memory', 'cpu', 'files', 'processes'];
 
-/** Whether any of `sampled` is set. Every job asks this, and a loop over names would look up each one. */
+/** Whether any of `sampled` is set. This runs for every job, and a loop over the names would be slower. */
 export function isSampled({ memory, cpu, files, processes }: JobLimits): boolean {
   return (memory ?? cpu ?? files ?? processes) !== undefined;
 }

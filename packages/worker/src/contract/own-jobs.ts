@@ -1,4 +1,5 @@
-/** Tells Muster's own traffic from the jobs of users. */
+// Tells Muster's internal jobs from those of users, so that metrics, logs and operators can ignore them.
+
 import { firstQuestions, rowsName } from '@muster/rexi';
 import type { JobEntry } from './executor.ts';
 
@@ -9,14 +10,14 @@ export function isOwn({ name, actor }: JobEntry): boolean {
   return actor === undefined ? name.endsWith(describers) : actor.order !== undefined || actor.rules.isOwn === true;
 }
 
-/** Messages to Muster's own actors, such as a runner's wait for work, are no jobs to an operator. */
+/** Whether operators see this job. Messages to built-in actors, such as a runner's wait for work, are hidden. */
 export function isShown({ entry }: { readonly entry: JobEntry }): boolean {
   return entry.actor?.rules.isOwn !== true;
 }
 
 /**
- * Whether this is a request by which Muster tests whether a node has one of its features. Other actors get only its
- * commands.
+ * Whether a request for an unknown job is only Muster testing whether the node has a feature. That includes any message
+ * to a kind that is not a user's actor here.
  */
 export function isProbe(unknownJob: string, entries: Iterable<JobEntry>): boolean {
   const [kind, handler] = unknownJob.split('.');

@@ -1,3 +1,5 @@
+// The options `leftovers` and `recycle`, which say when an executor is replaced, and their validation.
+
 import { anInteger, anObject, checkOptions, oneOf } from '@muster/base';
 
 /** When a process runs further jobs, and when it is replaced. */
@@ -15,7 +17,7 @@ export interface ReuseOptions {
    */
   readonly recycle?:
     | {
-        /** After so many jobs. Messages to actors do not count. */
+        /** After this many jobs. Messages to actors do not count. */
         readonly jobs?: number | undefined;
         /** After a job that leaves it with more resident bytes, at least 32 MiB. Its child processes do not count. */
         readonly memory?: number | undefined;

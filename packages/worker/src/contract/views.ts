@@ -1,3 +1,5 @@
+// The parts of the agent's sessions and jobs that the actor extension may use.
+
 import type { LinkEnd, Supports } from '@muster/rexi';
 import type { JobEntry, Task } from './executor.ts';
 
@@ -6,7 +8,10 @@ export interface SessionView {
   readonly incarnation: string;
   /** Whether the coordinator supports a capability, on any link of the session. */
   readonly supports: Supports;
-  /** It stands for another copy of the service, which shares the log store, and neither searches for logs nor brings a roster. */
+  /**
+   * Whether it stands for another copy of the service. That copy shares the log store, so it neither searches for logs
+   * nor sends a roster.
+   */
   readonly isGuest?: boolean;
   /** How the link has ended. Undefined: it has not. */
   lostBy: LinkEnd['by'] | undefined;

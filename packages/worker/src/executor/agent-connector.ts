@@ -1,3 +1,5 @@
+// The connector behind a job's store: it sends each operation to the agent, which holds the node's objects.
+
 import { systemEntropy } from '@muster/rexi';
 import type { ByteStore, ObjectKey } from '@muster/store';
 import { formatObjectKey, IdSource, objectOverhead, parseObjectKey, referencesIn } from '@muster/store';
@@ -47,7 +49,7 @@ export function agentConnector(ask: Ask, asker: () => Asker | undefined): ByteSt
   const put = async (bytes: Uint8Array, job: Asker | undefined): Promise<string> => {
     const answer = await ask('put', bytes);
     const key = text(answer.subarray(6));
-    // Without a budget it may be the key of another node, which has the caller of a message.
+    // Without a budget, the key may belong to another node: the one that has the caller of an actor's message.
     if (budgetIn(answer) > 0) known ??= parseObjectKey(key);
     if (job) job.room += budgetIn(answer);
     return key;

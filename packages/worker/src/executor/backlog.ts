@@ -33,7 +33,7 @@ interface Waiting {
 export class Backlog {
   readonly #options: BacklogOptions;
   readonly #tasks: Waiting[] = [];
-  /** How far the latest task has come with the first two steps. */
+  /** The progress of the latest task: running, found clean, or that verdict written to the kernel. */
   #state: 'busy' | 'clean' | 'written' = 'busy';
   #isHeld = false;
   #isSpoiled = false;

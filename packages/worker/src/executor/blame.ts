@@ -1,3 +1,5 @@
+// Decides which job in an executor is responsible for an uncaught error or a printed line.
+
 import type { JobContexts, Owner } from './job-contexts.ts';
 
 /** The known origin of an uncaught error or a printed line. */

@@ -8,10 +8,13 @@ import { outside } from './job-contexts.ts';
 /** Time between two heartbeats, in ms. */
 const heartbeatMs = 50;
 
-/** A timer shows at this interval in ms that the event loop turns, while jobs share it. */
+/** While jobs share the process, a timer with this interval in ms shows that the event loop still runs. */
 const tickMs = 100;
 
-/** When the event loop has not turned for so much CPU time in ms, only the first step of each job counts: the others may never end. */
+/**
+ * After this many ms of CPU time without that timer, only each job's first step counts: its other steps may be an
+ * endless loop.
+ */
 const maxTickMs = 10_000;
 
 /** An event loop that is busy for this part of the time is starved. */
@@ -49,7 +52,7 @@ export class BusyHeartbeat {
   #ticks = 0;
   #last: HostedTask | undefined;
   #heartbeatAt = 0;
-  /** Whether a job that was not aborted has taken a step since the last sign. */
+  /** Whether a job that was not aborted has taken a step since the last heartbeat. */
   #hasProgress = false;
   /** The CPU time at the last tick. Undefined: no tick is scheduled, and the hook is off. */
   #cpuAtTick: number | undefined;
@@ -61,7 +64,10 @@ export class BusyHeartbeat {
     this.#send = send;
   }
 
-  /** The event loop has got on to another callback. `task`: the job that takes the step, if the caller knows it. */
+  /**
+   * Records that the event loop has begun another callback. `task`: the job that takes the step, if the caller knows
+   * it.
+   */
   step(task?: HostedTask): void {
     if (!this.#crowd.isCrowded) return;
     if (this.#cpuAtTick === undefined) {
@@ -71,7 +77,10 @@ export class BusyHeartbeat {
     this.#count(task ?? this.#crowd.current);
   }
 
-  /** Whether the job still takes steps, and the event loop has not been seen to rest since the last such question. */
+  /**
+   * Whether the job may be starved rather than waiting: it still takes steps, and the event loop was busy since the
+   * last call for it.
+   */
   mayStarve(task: HostedTask): boolean {
     if (this.#ticks - task.steppedAt > 1) return false;
     const before = this.#uses.get(task);

@@ -1,3 +1,5 @@
+// Triggers garbage collections in an executor, without exposing `gc` to jobs.
+
 /* oxlint-disable no-restricted-globals -- this shell looks after the memory of its process */
 
 type Collect = (options?: { readonly type: 'minor' }) => void;

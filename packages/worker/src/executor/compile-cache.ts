@@ -1,3 +1,5 @@
+// Lets executors share Node's compile cache, so that they start sooner.
+
 import Module from 'node:module';
 
 /** Node has these since 22.10. */
@@ -14,7 +16,7 @@ export function useCompiled(folder: string): void {
   enableCompileCache?.(folder);
 }
 
-/** Node would write them when the process exits, but executors are killed. */
+/** Writes the compiled modules to the cache now. Node would do so at exit, but executors are killed. */
 export function keepCompiled(): void {
   flushCompileCache?.();
 }

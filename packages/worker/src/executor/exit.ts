@@ -18,18 +18,22 @@ export interface ExitOptions {
 
 const events: EventEmitter = process;
 
-/** The part of the time for asynchronous work. The rest is for the listeners of `exit`. */
+/** The share of the exit time for asynchronous work. The rest is for the listeners of `exit`. */
 const asyncShare = 0.8;
 
-/** A job that knows of its abort may be in a `finally` that needs what hooks close. So it keeps this part of their time. */
+/** Hooks wait for this share of their time if a job can see its abort: its `finally` may need what hooks close. */
 const cleanUpShare = 2 / 3;
 
-/** Work is over after so many polls in a row that find nothing, this many ms apart. Node does not list what its thread pool computes. */
+/**
+ * Work counts as done after `quiet` polls in a row, `ms` apart, find nothing. Node does not list work in its thread
+ * pool.
+ */
 const polls = { quiet: 3, ms: 4 };
 
 /**
- * Ends an executor as Node ends a program whose event loop is empty. The executor's own sockets would keep Node from
- * ever noticing that.
+ * Shuts an executor down in order: exports spans, runs exit hooks and the listeners of `beforeExit` and `exit`, then
+ * kills its processes. Node never emits `beforeExit` here by itself, since the executor's sockets keep the event loop
+ * alive.
  */
 export class Exit {
   readonly #options: ExitOptions;
@@ -46,7 +50,10 @@ export class Exit {
     return this.#hasBegun;
   }
 
-  /** Calls `tell` once, as soon as there is a tracer, or anybody else listens for the end. Until then, a kill is as good as an exit, and quicker. */
+  /**
+   * Calls `tell` once, as soon as there is a tracer, an exit hook or an exit listener. Until then, a kill is as good as
+   * an exit, and quicker.
+   */
   whenAwaited(tell: () => void): void {
     const own = this.#options.exiting;
     const names = [exitHookEvent, 'beforeExit', 'exit'];
@@ -61,7 +68,10 @@ export class Exit {
     void asNoJob(() => this.#call([flushSpans]));
   }
 
-  /** Runs the hooks beside aborted tasks that will be killed after `ms`, unless those end first. `spoil`: the process is fit for no other job. */
+  /**
+   * Runs the exit hooks while aborted tasks still run, unless they end first. They will be killed after `ms`. `spoil`
+   * marks the process as unfit for other jobs.
+   */
   flushBeside(tasks: readonly RunningTask[], ms: number, spoil: () => void): void {
     const mayCleanUp = tasks.some(({ job, context }) => job.stream || context.hasSignal());
     const begin = (): void => {
@@ -72,7 +82,10 @@ export class Exit {
     outside(() => this.#options.clock.after(mayCleanUp ? cleanUpShare * ms : 0, begin));
   }
 
-  /** Runs hooks and listeners, and ends the process. Somebody else kills it after `ms`. `isReady`: whether its jobs have ended. */
+  /**
+   * Runs hooks and listeners, and ends the process. It is killed from outside after `ms`. `isReady`: whether its jobs
+   * have ended.
+   */
   async run(ms: number, isReady: () => boolean = () => true): Promise<void> {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
@@ -97,7 +110,9 @@ export class Exit {
     }
   }
 
-  /** Waits for the promises of hooks and listeners, and for what listeners have begun without returning one. */
+  /**
+   * Waits for the promises of hooks and listeners, and for work that listeners have begun without returning a promise.
+   */
   async #finish(): Promise<true> {
     const before = process.getActiveResourcesInfo();
     const listeners = events.rawListeners('beforeExit');

@@ -1,3 +1,5 @@
+// Releases the owned and borrowed objects in a job's arguments when the job ends.
+
 import { within } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { asNoJob } from './job-contexts.ts';

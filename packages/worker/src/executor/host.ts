@@ -1,3 +1,6 @@
+// The interfaces between an executor's runtime (`Host`) and the tasks that it runs (`HostedTask`). Through `TaskKind`
+// and `Resident`, actors add tasks of their own, in which other jobs run.
+
 import type { ChildBegin, Clock, ValueCodec } from '@muster/rexi';
 import type { FinalizedRefs, Store } from '@muster/store';
 import type { Failure } from '../contract/executor.ts';
@@ -26,7 +29,7 @@ export interface HostedTask extends Holder {
   readonly notices: Notices;
   /** Whether promises of `ctx.waitUntil` are pending. */
   readonly hasLatePromises: boolean;
-  /** Whether what it leaves behind may stay if it succeeds. */
+  /** Whether its leftovers may stay if it succeeds. */
   readonly keepsLeftovers: boolean;
   waitUntil(promise: PromiseLike<unknown>): void;
   keepObjects(keys: readonly string[]): void;
@@ -35,9 +38,9 @@ export interface HostedTask extends Holder {
 
 /** A long task in which jobs run, as an actor is for its messages. */
 export interface Resident extends HostedTask {
-  /** Takes what it and its jobs send, to hold that back. Undefined: nothing is held. */
+  /** Receives the messages of the resident and its jobs, to delay them. Undefined: they are sent at once. */
   readonly output: { send(message: FromExecutor): void } | undefined;
-  /** Whether it ends in order. Uncaught errors of its work then harm no other job. */
+  /** Whether it is shutting down in order. Uncaught errors of its work then harm no other job. */
   readonly isEnding: boolean;
   /** It fails because of an uncaught error. */
   blame(error: unknown): void;
@@ -45,7 +48,7 @@ export interface Resident extends HostedTask {
   keepsWaiting(job: HostedTask): boolean;
   /** The resources that the job occupies while it waits for a request. The coordinator finds cycles of calls with that. */
   heldBy(job: HostedTask): ChildBegin['holds'];
-  /** Whether it is a field of its state, or in a Map there. */
+  /** Whether the value is a field of the resident's state, or in a Map there. */
   keeps(value: object): boolean;
   /** A job has thrown after its caller had left. */
   unheard(job: HostedTask, error: unknown): void;
@@ -113,7 +116,7 @@ export interface Host {
   readonly locals: Locals;
   /** The batch of `rows` may be overwritten after the call. */
   send(word: FromExecutor): void;
-  /** The same, past the `output` of a resident. */
+  /** Like `send`, but bypasses the `output` of a resident. */
   transmit(word: FromExecutor): void;
   /** Sends a request to the agent for the job. @throws the agent's error */
   ask(task: HostedTask, operation: string, payload: Uint8Array): Promise<Uint8Array>;
@@ -123,7 +126,7 @@ export interface Host {
   inside<T>(task: HostedTask, run: () => T): T;
   /** Whether this process is to be replaced. */
   readonly isSpoiled: boolean;
-  /** Something is left in this process that only its end removes. */
+  /** Marks this process for replacement, because it has a leftover that only its end removes. */
   spoil(why: string): void;
   /** Returns a function that says what the only job has opened from now on, and has not closed. `allowsPools`: not connections. */
   watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined;
@@ -133,7 +136,7 @@ export interface Host {
   hasRequests(task: HostedTask): boolean;
   /** Calls `then` when the HTTP requests that user code has just begun can be seen, still in this tick. */
   afterRequests(then: () => void): void;
-  /** A job has got on, which shows that the process is not blocked. */
+  /** Records that a job has made progress, which shows that the process is not blocked. */
   step(task: HostedTask): void;
   /** Runs internal code whose store operations belong to the job. */
   as<T>(task: HostedTask, run: () => T): T;

@@ -1,3 +1,6 @@
+// Tracks, through async contexts, which job the running code belongs to. The owner gets the code's uncaught errors, and
+// the holder is responsible for the timers, requests and programs that it starts.
+
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 
 /** The owner of timers, requests and programs: a job, an actor, or a value of `ctx.local`. */
@@ -9,7 +12,7 @@ export interface Holder {
   readonly hasFailed?: boolean;
   /** It was aborted, or has failed and may be tried again, so nothing may go on working for it. Default: no. */
   readonly isCutOff?: boolean;
-  /** It is over, and what it has started may go on. Default: no. */
+  /** It has ended, and its leftovers may keep running. Default: no. */
   readonly mayLeave?: boolean;
   /** It stays loaded between jobs. Default: no. */
   readonly isKept?: boolean;
@@ -24,7 +27,10 @@ export interface Owner {
   readonly holder?: Holder;
   /** Its name, if it is a concurrent handler of an actor. */
   readonly handler?: string | undefined;
-  /** One of its timers is due after `ms`. Returns whether it was cancelled so long ago that this must not fire. */
+  /**
+   * Called when one of its timers of `ms` is due. Returns whether the job was cancelled so long ago that the timer must
+   * not fire.
+   */
   mutes?(ms: number, timer?: object): boolean;
   /** Its async context. A field, because a map with weak keys would cost more than the rest of a short job. */
   scope: AsyncResource | undefined;
@@ -33,7 +39,7 @@ export interface Owner {
 /** The owner of resources that outlive jobs: those of the jobs module, and of values that `ctx.local` has loaded. */
 export const noJob: unique symbol = Symbol('everybody');
 
-/** Code whose errors are those of `owner`, while what it starts belongs to `holder`. */
+/** The context of code whose errors belong to `owner`, while the resources that it starts belong to `holder`. */
 class Delegation {
   readonly owner: Owner | typeof noJob | undefined;
   readonly holder: Holder;

@@ -1,3 +1,6 @@
+// Lets a job use lazy arguments synchronously: the main thread blocks while the agent, or a helper thread
+// (lazy-thread.ts), fetches the object.
+
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { Clock } from '@muster/rexi';
 import { BlockingReader, configFor, lazy, type ObjectRef, type Store, type StoreConfig } from '@muster/store';
@@ -52,14 +55,14 @@ export class LazyValues {
  * Starts the thread that fetches objects from other stores while the main thread blocks. `pipe`: see
  * `BlockingRequests`.
  */
-export function startLazyValues(clock: Clock, pipe: number, wordings: MessageCodecs): LazyValues {
+export function startLazyValues(clock: Clock, pipe: number, codecs: MessageCodecs): LazyValues {
   const { port1, port2 } = new MessageChannel();
   const signal = new Int32Array(new SharedArrayBuffer(4));
   const workerData = { port: port2, signal };
   const worker = new Worker(thread, { workerData, transferList: [port2], execArgv: [], env: {}, resourceLimits });
   worker.unref();
   return new LazyValues(
-    new BlockingRequests(pipe, wordings),
+    new BlockingRequests(pipe, codecs),
     new BlockingReader<LazyAsk>({ port: port1, signal }, clock),
     clock,
   );

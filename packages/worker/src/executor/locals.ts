@@ -1,3 +1,5 @@
+// The cache behind `ctx.local`, in which jobs keep values such as connections or models for later jobs.
+
 import type { Clock } from '@muster/base';
 import { aFunction, anInteger, checkOptions, within } from '@muster/base';
 import type { LocalOptions } from '../job/context.ts';
@@ -60,7 +62,10 @@ export class Locals {
     return this.#closing.size > 0;
   }
 
-  /** A value that this call has loaded itself is not asked whether it is valid, so that it never loads twice. */
+  /**
+   * Returns the cached value of `key`, or loads it. A value that this call has loaded is not validated, so a call never
+   * loads twice.
+   */
   async get<T>(user: User, key: string, load: () => T | Promise<T>, options: LocalOptions<T> = none): Promise<T> {
     if (options !== none) checkOptions(options, rules, { of: 'ctx.local' });
     for (let known = this.#all.get(key); known !== undefined; known = this.#all.get(key)) {
@@ -176,7 +181,7 @@ export class Locals {
   }
 }
 
-/** A broken connection shows that by an error. */
+/** Runs the user's validity check. An error, as of a broken connection, counts as invalid. */
 async function isValid<T>(value: T, valid: (value: T) => boolean | Promise<boolean>): Promise<boolean> {
   try {
     return await valid(value);

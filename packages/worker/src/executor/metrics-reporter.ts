@@ -19,7 +19,7 @@ export class MetricsReporter {
     this.#send = send;
   }
 
-  /** The agent wants to know. */
+  /** Reports now, because the agent has asked. */
   ask(): void {
     this.#report ??= new GrowthReport(shared);
     this.#tell(this.#report);

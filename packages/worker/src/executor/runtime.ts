@@ -1,3 +1,7 @@
+// The core of an executor: runs the jobs that the agent sends. serve.ts connects it to the process.
+// `handle` receives the agent's messages. A `run` is decoded, validated, and started as a task from `tasks/`. Tasks
+// call back through `Host`, and `ended` starts the leftover check. `blame` assigns uncaught errors to jobs.
+
 import { hasTracer, SerialMap } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { isBatchPart, largeLimits, systemClock, ValueCodec, valueLimits } from '@muster/rexi';
@@ -120,10 +124,10 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   plainCodec!: ValueCodec;
   snapshotCodec!: ValueCodec;
   isSpoiled = false;
-  /** Those of the tasks in which others run. */
+  /** The tasks in which other jobs run, such as actors, by id. */
   readonly residents: Map<number, Resident> = new Map();
   readonly #jobs: ReadonlyMap<string, RunnableJob>;
-  readonly #quiet: LeftoverChecker;
+  readonly #leftovers: LeftoverChecker;
   readonly #lazyValues: LazyValues | undefined;
   protected readonly contexts: JobContexts = new JobContexts();
   readonly #agentRequests: AgentRequests = new AgentRequests();
@@ -157,7 +161,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.#heartbeat = new BusyHeartbeat(clock, this, (progress) => (send({ type: 'busy', progress }), flush()));
     this.#heldObjects = new HeldObjects(clock);
     this.#jobs = new Map([...[...jobs.values()].flatMap(({ kind }) => [...(kind?.jobs ?? [])]), ...jobs]);
-    this.#quiet = quiet;
+    this.#leftovers = quiet;
     this.locals = new Locals(
       clock,
       (load, value) => quiet.keeping?.(load, value) ?? load(),
@@ -243,7 +247,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
       this,
       () => this.#tasks.values(),
       (task) =>
-        this.#agentRequests.isWaiting || this.waitsForReader ? 'own' : (this.#quiet.awaitedBy?.(task) ?? 'own'),
+        this.#agentRequests.isWaiting || this.waitsForReader ? 'own' : (this.#leftovers.awaitedBy?.(task) ?? 'own'),
     );
   }
 
@@ -261,12 +265,12 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.flush();
   }
 
-  /** The tasks that somebody has called, without those in which others run. */
+  /** The tasks that have a caller: all except residents. */
   get called(): RunningTask[] {
     return [...this.#tasks.values()].filter((task) => !this.residents.has(task.id));
   }
 
-  /** Aborts all that somebody has called. Returns a function that says whether it has ended. */
+  /** Aborts all tasks that have a caller. Returns a function that says whether they have ended. */
   abortAll(reason: string): () => boolean {
     const { called } = this;
     for (const task of called) task.abort(reason);
@@ -296,16 +300,16 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   }
 
   watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined {
-    return this.#quiet.watchWork?.(allowsPools);
+    return this.#leftovers.watchWork?.(allowsPools);
   }
 
   hasRequests(task: HostedTask): boolean {
-    return this.#quiet.hasRequests?.(task) === true;
+    return this.#leftovers.hasRequests?.(task) === true;
   }
 
   afterRequests(then: () => void): void {
-    if (this.#quiet.afterRequests === undefined) then();
-    else this.#quiet.afterRequests(then);
+    if (this.#leftovers.afterRequests === undefined) then();
+    else this.#leftovers.afterRequests(then);
   }
 
   get untracked(): Holder | undefined {
@@ -351,13 +355,13 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   release(task: RunningTask, then: () => void): void {
     const isRefused = task.hasFailed && lackedValues.has(task.context);
     const how = task.isAskedAgain ? 'left' : isRefused ? 'refused' : 'disposed';
-    if (this.#endsPrograms(task)) this.#quiet.endPrograms?.(task, () => this.#heldObjects.end(task.id, how, then));
+    if (this.#endsPrograms(task)) this.#leftovers.endPrograms?.(task, () => this.#heldObjects.end(task.id, how, then));
     else this.#heldObjects.end(task.id, how, then);
   }
 
   /** A shared process outlives its jobs, and the next attempt of a queued one must not meet its programs, or those of its children. */
   #endsPrograms(task: RunningTask): boolean {
-    if (task.alone || this.#quiet.hasPrograms?.(task) !== true) return false;
+    if (task.alone || this.#leftovers.hasPrograms?.(task) !== true) return false;
     // Code that still runs after a return most likely works for a neighbour, through a library that they share.
     if (!task.hasFailed && (this.#tasks.size > 1 || task.hasLatePromises)) return false;
     return task.isBackground;
@@ -369,7 +373,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.#metricsReporter.over();
     this.locals.ended(task);
     // Resources that a job starts in a resident belong to the resident.
-    if (task.resident === undefined) this.#quiet.ended?.(task, task.alone);
+    if (task.resident === undefined) this.#leftovers.ended?.(task, task.alone);
     const isWorn = task.job.kind === undefined && this.#wears?.() === true;
     if (isWorn && !task.alone) this.spoil('');
     this.step(task);
@@ -381,7 +385,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   }
 
   #checkLeftovers(task: RunningTask, isWorn: boolean): void {
-    this.#quiet.check((verdict, why, hasOpened) => {
+    this.#leftovers.check((verdict, why, hasOpened) => {
       if (hasOpened) this.#blame.leftConnections(task);
       if (isWorn && verdict !== 'spoiled') return this.send({ type: 'fit', verdict: 'spoiled', why: '' });
       this.send({ type: 'fit', verdict, why: why && why.replace(/^a job/, () => task.title) });
@@ -391,7 +395,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   #blameOf(owner: Owner | typeof noJob | undefined): Blame<Owner> {
     const sharesPool = (): boolean =>
       owner instanceof RunningTask &&
-      (owner.mayLeave ? this.#quiet.isLent?.(owner) : !owner.alone && this.#quiet.hasConnections) === true;
+      (owner.mayLeave ? this.#leftovers.isLent?.(owner) : !owner.alone && this.#leftovers.hasConnections) === true;
     const running = [...this.#tasks.values(), ...this.#validations.values()];
     return this.#blame.of(owner === noJob ? 'everybody' : owner, running, sharesPool);
   }

@@ -1,3 +1,8 @@
+// The main module of an executor process. It connects the socket to the agent with `Backlog`, `Runtime`,
+// `LeftoverCheck` and `Exit`.
+// `serve` reads the agent's messages. The first, `init`, makes `load` import the jobs module and create the runtime.
+// The rest of the file handles backpressure, uncaught errors and the death of the agent.
+
 import { Socket } from 'node:net';
 import { onOtherBuild, readMemory } from '@muster/base';
 import type { Reader } from '@muster/rexi';
@@ -94,7 +99,7 @@ const exit = new Exit({
 trackMicrotasks();
 replaceBallast(collectYoung);
 let runtime: Runtime | undefined;
-/** Undefined: there is none, or it was sent. */
+/** Callbacks that wait for the socket to drain. */
 let waiting: (() => void)[] = [];
 /** The agent reports its capabilities in its first message. */
 let codecs = codecsFor();
@@ -277,7 +282,7 @@ function flush(hooksMs: number | undefined): void {
   if (hooksMs !== undefined) exit.flushBeside(runtime?.called ?? [], hooksMs, () => runtime?.spoil(''));
 }
 
-/** The agent has died with its service. Jobs get their signal as if it had lived, and the watchdog ends those that take too long. */
+/** Aborts all jobs after the agent has died with its service. The watchdog kills those that take too long. */
 function endJobs(jobs: Runtime, graceMs: number): void {
   if (exit.hasBegun) return;
   backlog.handle({ type: 'hold' });

@@ -1,13 +1,15 @@
+// Fails jobs that hang because a leftover of an earlier job has crashed in the same executor.
+
 import type { Clock } from '@muster/rexi';
 import { failure } from './tasks/failure.ts';
 import type { RunningTask } from './tasks/running-task.ts';
 
 const pollMs = 1_000;
 
-/** A process computes if it takes so many ms of processor time between two samples. */
+/** The process counts as busy if it uses more than this many ms of processor time between two samples. */
 const busyMs = 50;
 
-/** A job is given up after so many polls in a row, depending on what it may wait for. */
+/** A job fails after this many idle polls in a row, depending on what it may be waiting for. */
 const maxPolls = { nothing: 3, shared: 60, own: Infinity };
 
 /** The error itself is only in the log, since it may concern another caller. */

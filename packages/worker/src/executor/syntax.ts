@@ -1,3 +1,5 @@
+// Finds the file and line of a syntax error in the jobs module, for the message that an executor reports.
+
 /** The position that Node prints above a syntax error: `file:///jobs.mjs:3`, followed by that line. */
 const positionPattern = /^(\S.*:\d+)\r?\n/;
 

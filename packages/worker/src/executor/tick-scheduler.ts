@@ -3,7 +3,9 @@ import type { Clock } from '@muster/rexi';
 /** Code that runs without pauses must yield after this time in ms, so that aborts and credit are read. */
 const maxTickMs = 2;
 
-/** A tick with so many steps has quick ones, and reading the clock would take a fifteenth of each. It is then read at every fourth step. */
+/**
+ * After this many steps in one tick, the clock is read only at every fourth step: it would take a fifteenth of each.
+ */
 const quickSteps = 32;
 const stepsPerReading = 4;
 

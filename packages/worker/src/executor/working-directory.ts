@@ -30,7 +30,8 @@ export function refuseDataDir(text: string | undefined): void {
 }
 
 /**
- * Returns the path. A project whose jobs ask for none gets no folder. If it cannot be made, its first use says so.
+ * Creates the data directory on first use, and returns its path. So a project whose jobs ask for none gets no folder.
+ * If it cannot be created, the job's first access reports that.
  * @throws ClusterError `bad_options` if files would not last there
  */
 export function madeDataDir(path: string): string {

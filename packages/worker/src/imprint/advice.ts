@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- a message names the version of Node */
-// Advice for a module that does not load.
+// Turns errors from importing a jobs module into advice, for bundler aliases and for TypeScript that Node cannot run.
 import { existsSync, readFileSync } from 'node:fs';
 
 const typeScript = /\.(?:[cm]?ts|tsx)$/;

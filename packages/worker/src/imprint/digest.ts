@@ -1,3 +1,5 @@
+// Computes the hash that identifies a release of a jobs module, from the text of its source files.
+
 /** A file that counts for a release, and the paths of those that it imports, in order. */
 export interface Source {
   readonly text: string;
@@ -23,7 +25,7 @@ export function digestOf(entry: string, sources: ReadonlyMap<string, Source>): s
   return hashOf(texts);
 }
 
-/** It only tells releases apart, which is not worth loading `node:crypto` into an executor. */
+/** A simple hash. It only tells releases apart, which is not worth loading `node:crypto` into an executor. */
 function hashOf(texts: readonly string[]): string {
   let low = 1;
   let high = 1;

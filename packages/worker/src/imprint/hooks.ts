@@ -1,7 +1,7 @@
-/**
- * Gives Node the modules of an imprint that it imports. A preloaded compiler or tracer may have hooks behind these. It knows a file by
- * its own name, not by that of the copy.
- */
+// ES module loader hooks that serve the jobs module from its imprint, the saved copies of its source files. So a new
+// executor runs the same version as the others, even after the files have changed.
+// A preloaded compiler or tracer may have hooks behind these. It sees a file's original name, not that of the copy.
+
 import { readFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Imprint } from './imprint.ts';
@@ -77,7 +77,7 @@ function loadWithSource(url: string, copy: string, next: (source: string) => unk
   );
 }
 
-/** `replay` looks after what is required. */
+/** Whether the module is loaded by `require`, which replay.ts handles. */
 function isRequired({ conditions = [] }: Parameters<Hook>[1]): boolean {
   return conditions.includes('require');
 }
@@ -108,8 +108,8 @@ function pathOf(url: string = ''): string {
 }
 
 /**
- * Node would look for the export names of a CommonJS module in its file and in those that it exports again, and then run what it has read.
- * Any of them may have changed or disappeared.
+ * Returns the source of an ES module that re-exports a CommonJS module. Otherwise Node would read the export names from
+ * its file and from those that it re-exports, which may have changed or disappeared.
  */
 function facade(path: string, names: readonly string[]): string {
   const place = JSON.stringify(path);

@@ -14,11 +14,11 @@ export interface Imprint {
    * release.
    */
   readonly entry: string;
-  /** Absent: an earlier build has taken it. */
+  /** The release. Absent in imprints of earlier builds. */
   readonly release?: string;
   /** Where its jobs work, if that belongs to the release: see `releaseFolderOf`. */
   readonly folder?: string | undefined;
-  /** Show whether a file, or a link to a package, has changed. */
+  /** The stamps (`stampOf`) that show whether a file, or a link to a package, has changed. */
   readonly stamps: Readonly<Record<string, string>>;
   /** The names of the copies in the same directory. */
   readonly copies: Readonly<Record<string, string>>;

@@ -1,3 +1,6 @@
+// Imports the jobs module in an executor: from the current files, or from the saved copies (the imprint) if they have
+// changed since the node loaded them.
+
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -24,9 +27,9 @@ export async function loadAsBefore(jobs: string, dir: string, note?: (release?: 
     });
   }
   const doubt = join(dir, 'doubt');
-  const isDoubted = existsSync(doubt);
+  const haveCopiesFailed = existsSync(doubt);
   try {
-    if (isDoubted) return await loadCurrent();
+    if (haveCopiesFailed) return await loadCurrent();
     enterRelease(imprint.folder);
     await useCopies(imprint, dir);
     const { checkRequiredModules } = await import('./replay.ts');
@@ -36,15 +39,18 @@ export async function loadAsBefore(jobs: string, dir: string, note?: (release?: 
   } catch (error) {
     // If the old version cannot be loaded, the next executor tries the current files, and the one after it the old
     // version again, until one of them loads.
-    if (isDoubted) rmSync(doubt, { force: true });
+    if (haveCopiesFailed) rmSync(doubt, { force: true });
     else writeFileSync(doubt, '');
-    if (isDoubted || !(error instanceof Error)) throw error;
+    if (haveCopiesFailed || !(error instanceof Error)) throw error;
     const text = `${copiesFail}, so the next executor tries the current files: ${error.message}`;
     throw new Error(text, { cause: error });
   }
 }
 
-/** The name that the operator has given. It is in a file beside or above the jobs module, since a flag would outlive a reload. */
+/**
+ * The release name that the operator has given. It is in a file beside or above the jobs module, since a flag would
+ * outlive a reload.
+ */
 export function releaseNameOf(entry: string): string | undefined {
   const [file] = above(fileURLToPath(entry), 'muster-release.txt');
   const name = file && readFileSync(file, 'utf8').trim();

@@ -1,3 +1,5 @@
+// Gives a workflow step the source of the jobs module as this process loaded it, so that it can find the code it uses.
+
 import { readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { isAbsolute, join } from 'node:path';
@@ -12,7 +14,7 @@ export interface LoadedFiles {
   read(path: string): string;
   /** The file that `from` gets by importing or requiring a name. Undefined: it is no file. */
   resolve(from: string, name: string, isRequired: boolean): string | undefined;
-  /** Makes a later import give what `read` has given, although the file has changed since this process began. */
+  /** Makes later imports load the version that `read` has returned, even if the file has changed since. */
   hold(): Promise<void>;
 }
 

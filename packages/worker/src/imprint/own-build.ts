@@ -1,3 +1,6 @@
+// Tells which build of Muster this executor runs (the installed one, or a copy that the node has kept), and whether a
+// jobs module would import another one.
+
 /** The folder with the `node_modules` of a kept build. Executors recognise by its name that they run from one. */
 export const keptFolder = 'muster-kept-build';
 

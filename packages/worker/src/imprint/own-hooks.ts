@@ -1,4 +1,6 @@
-/** Makes jobs import the muster packages that their executor runs, and lets those find the libraries of the jobs. */
+// Loader hooks that make jobs import the muster packages that their executor runs, and let those packages find the
+// libraries of the jobs.
+
 import { insideOwn, isMuster, keptFolder } from './own-build.ts';
 import type { Hook } from './register.ts';
 import { either } from './register.ts';

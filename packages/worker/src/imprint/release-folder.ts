@@ -1,3 +1,5 @@
+// Keeps jobs in the folder of their own release when a deployment switches a symbolic link such as `current`.
+
 import { orUndefined } from '@muster/base';
 import { lstatSync, realpathSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
@@ -17,7 +19,7 @@ export function releaseFolderOf(jobs: string, directory: string | undefined): st
   return undefined;
 }
 
-/** If the folder is gone, jobs stay where the link leads now. */
+/** Changes the working directory to the release's folder. If that is gone, jobs stay where the link leads now. */
 export function enterRelease(folder: string | undefined): void {
   // oxlint-disable-next-line no-restricted-globals -- an executor enters its directory before it loads user code
   if (folder !== undefined) orUndefined(() => process.chdir(folder));

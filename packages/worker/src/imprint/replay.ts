@@ -1,3 +1,6 @@
+// Makes `import` and `require` load the saved copies (the imprint) of a jobs module's files instead of the files on
+// disk. It registers hooks.ts for ES modules, and patches Node's CommonJS loader.
+
 import fs from 'node:fs';
 import Module, { createRequire } from 'node:module';
 import { dirname, extname, isAbsolute, resolve as resolvePath } from 'node:path';
@@ -97,7 +100,10 @@ function namesPaths(options: unknown): boolean {
   return (options as { readonly paths?: unknown } | undefined)?.paths !== undefined;
 }
 
-/** A compiler reads the file itself. Under the name of the copy, it would miss the project's options and put that name into stacks. */
+/**
+ * Runs `load` while `fs.readFileSync` returns the copy for `path`, since a compiler reads the file itself. Under the
+ * copy's name, it would miss the project's options and put that name into stacks.
+ */
 function readingCopy(module: CompiledModule, path: string, copy: string, load: () => unknown): void {
   const { readFileSync } = fs;
   const compile = module._compile.bind(module);

@@ -1,3 +1,6 @@
+// Takes the imprint of a jobs module: finds its source files by following their imports, copies them, and records how
+// each import resolved. Later executors replay it to run the same version.
+
 import { orUndefined } from '@muster/base';
 import { lstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -97,11 +100,11 @@ export async function takeImprint({ dir, entry, since, named, folder }: TakeOpti
       if (url !== undefined && (kind === 'm' || !/\.(?:[cm]?ts|tsx)$/.test(entry))) imported.set(found, url);
       paths.add(found);
       source.imports.push(found);
-      // That says which file the name stands for.
+      // Its package.json decides which file the name resolves to.
       if (!name.startsWith('.')) paths.add(packageOf(found).file);
       for (const link of linksTo(found, name, path)) stamps[link] = stampOf(link);
     }
-    // Those that it has required by a computed name.
+    // Adds the files that it has required by a computed name.
     for (const { filename } of cache[path]?.children ?? []) source.imports.push(filename);
   }
   for (const [path, url] of imported) {
@@ -110,7 +113,7 @@ export async function takeImprint({ dir, entry, since, named, folder }: TakeOpti
     const namespace = (await import(url).catch(() => undefined)) as object | undefined;
     if (namespace !== undefined) names[path] = Object.keys(namespace).filter((name) => name !== 'default');
   }
-  // A name that somebody has forgotten to change must not hide other code.
+  // The digest is always included, so that changed code is a new release even if its name was not updated.
   const release = `${named ? `${named}+` : ''}${digestOf(main, sources)}`;
   const imprint: Imprint = { entry, release, folder, stamps, copies, names, imports, requires };
   writeFileSync(imprintFile(dir), JSON.stringify(imprint));

@@ -1,3 +1,5 @@
+// Imports a user's module that may be TypeScript, with the project's `tsx` or `ts-node` where Node cannot run it alone.
+
 /* oxlint-disable no-restricted-globals -- this shell sets up the loader of its process */
 import { orUndefined } from '@muster/base';
 import { existsSync, readFileSync } from 'node:fs';
@@ -12,7 +14,7 @@ const typeScript = /\.(?:[cm]?ts|tsx)$/;
 const ownCompiler =
   /(?:^|\s)(?:--(?:experimental-)?loader\b|(?:-r|--require|--import)[=\s](?:\S*[/@"])?(?:tsx|ts-node|swc|esbuild|jiti|tsimp)\b)/;
 
-/** Undefined: nobody has asked yet. */
+/** Whether `tsx` was loaded. Undefined: not tried yet. */
 let hasTsx: Promise<boolean> | undefined;
 
 /** Imports a module of the user, which may be TypeScript. @throws what the import throws; an error that says what to install */

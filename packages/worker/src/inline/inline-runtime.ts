@@ -20,7 +20,7 @@ export class InlineRuntime extends Runtime {
     this.#ran = options.ran;
   }
 
-  /** Nobody can kill the agent for a job. */
+  /** Sends no busy heartbeats, since the agent is never killed for a job. */
   override step(): void {}
 
   override inside<T>(task: RunningTask, run: () => T): T {

@@ -1,3 +1,5 @@
+// Sets up inline jobs, which run in the agent's own process, and routes their uncaught errors to them.
+
 import { resolve } from 'node:path';
 import type { Clock } from '@muster/rexi';
 import type { Executors, Task } from '../contract/executor.ts';

@@ -1,3 +1,5 @@
+// The public types of `ctx`, the context that every job receives as its second argument.
+
 import type { Queued, Trace } from '@muster/rexi';
 import type { KeyLike, ObjectRef } from '@muster/store';
 import type { JobHandle } from './cluster.ts';

@@ -1,5 +1,6 @@
-// An executor passes one of these to `next()` if it takes many partial groups at once. Only `yield*` passes the argument on to `partials`,
-// so a job that reads its groups still gets them one by one.
+// The symbols by which an executor asks `partials` for many partial groups at once. It passes one to the job's
+// `next()`. Only `yield*` forwards that argument to `partials`, so a job that reads its groups still gets them one by
+// one.
 import type { Slicer } from '@muster/rexi';
 
 /** Asks for rows `{ block }`, which go to the caller of `reduce`. */

@@ -1,3 +1,5 @@
+// Parses and validates, in the agent, the table of jobs that an executor sends after loading the jobs module.
+
 import { orUndefined } from '@muster/base';
 import { maxListed } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';

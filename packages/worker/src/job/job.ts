@@ -1,3 +1,5 @@
+// The public function `job()`, which declares a job with options, and the types of its options, input and result.
+
 import type { ObjectRef } from '@muster/store';
 import type { Isolation } from '../contract/executor.ts';
 import type { JobContext } from './context.ts';

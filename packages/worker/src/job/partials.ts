@@ -1,3 +1,5 @@
+// The public helper `partials`, which pre-aggregates rows inside a job, so that only groups are sent to the caller.
+
 import { badOptions } from '@muster/base';
 import { systemClock } from '@muster/rexi';
 import type { GroupKey, Grouping, GroupPart } from '@muster/rexi/reduction';
@@ -6,9 +8,12 @@ import type { JobContext } from './context.ts';
 import type { Columns } from './handing-over.ts';
 import { inBlocks, inColumns } from './handing-over.ts';
 
-/** So many groups are always held, and more for as long as they stay below the weight. Then they are sent, and counting starts again. */
+/** A table is sent and emptied once it has at least `minGroups` groups and has reached `maxWeight`. */
 const [minGroups, maxWeight] = [10_000, 128 * 2 ** 20];
-/** If keys have hardly repeated in a full table, small ones follow. They are faster, as long as each bucket's share is worth packing. */
+/**
+ * If keys hardly repeated in a full table, the next `smallTables` tables are sent at `smallGroups` groups. That is
+ * faster, as long as each bucket's share is worth packing.
+ */
 const [smallGroups, smallTables] = [64_000, 128];
 /** Number of rows between two checks of the time and the weight, unless the rows are slow. */
 const rowsPerCheck = 1_024;
@@ -71,7 +76,7 @@ export async function* partials<Row, const Key extends GroupKey, Results>(
   yield* handedOver(table);
 }
 
-/** Returns what says after each row whether the table must be sent. */
+/** Returns a function that is called after each row, and says whether the table must be sent. */
 function fullness(table: { readonly size: number; readonly weight: number }): () => boolean {
   let [rows, smallLeft] = [0, 0];
   return () => {
@@ -85,7 +90,9 @@ function fullness(table: { readonly size: number; readonly weight: number }): ()
   };
 }
 
-/** Empties the table. The answer to the first group says how the others are wanted. */
+/**
+ * Yields the table's groups and empties it. The value passed to `next()` after a group selects the form of the others.
+ */
 function* handedOver<Row, Key extends GroupKey, Results>(
   table: GroupTable<Row, Key, Results>,
 ): Generator<GroupPart<Key, Results>, void, unknown> {

@@ -1,4 +1,6 @@
-/** For Muster's own jobs that must know their name and their source: checkpoints. */
+// Lets the loader tell a job under which name it is exported, and from which source files. Only checkpoints (workflow
+// steps) need that.
+
 import type { LoadedFiles } from '../imprint/loaded-files.ts';
 import type { JobContext } from './context.ts';
 

@@ -1,3 +1,5 @@
+// The logger interface of a node, two simple implementations, and the escaping of untrusted text in log lines.
+
 import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
 
@@ -13,7 +15,7 @@ export interface Log {
   /** Whether a line of this level would be written. Check it before building an expensive line. */
   has(level: LineLevel): boolean;
   write(level: LineLevel, message: string, facts?: Facts): void;
-  /** From now on, these are the secrets that no line may show. @internal */
+  /** Sets the secrets that no line may show from now on. @internal */
   withhold?(secrets: readonly string[]): void;
 }
 

@@ -1,3 +1,5 @@
+// The logger of a node: writes JSON or readable lines through pino, which is loaded on first use.
+
 import { createRequire } from 'node:module';
 import type * as Pino from 'pino';
 import { escaped } from './log.ts';

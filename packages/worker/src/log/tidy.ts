@@ -1,3 +1,5 @@
+// Makes the fields of a log line safe to write: plain JSON, limited in size and depth, with secrets hidden.
+
 import { types } from 'node:util';
 import type { Facts } from './log.ts';
 

@@ -1,3 +1,5 @@
+// Installs the tiny init program (init.c) that reaps orphaned processes when a node runs as PID 1 of a container.
+
 import { os } from '@muster/base/os';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -4,9 +4,8 @@ import { processes } from '../reaper/processes.ts';
 export const addon: { readonly hasEnvironmentChanged?: () => boolean; readonly setGrace?: (ms: number) => void } = {};
 
 /**
- * Loads the addon of an executor from this path: addon.c, which starts its watchdog, or job-objects.c.
- * Returns false if that fails, as on a file
- * system that is mounted with `noexec`, or under `--no-addons`.
+ * Loads the addon of an executor from this path: addon.c, which starts its watchdog, or job-objects.c. Returns false if
+ * that fails, as on a file system that is mounted with `noexec`, or under `--no-addons`.
  */
 export function loadAddon(path: string): boolean {
   if (processes.useAddon !== undefined) return processes.useAddon(path);

@@ -6,7 +6,8 @@ import { os } from '@muster/base/os';
 import { processes } from '../reaper/processes.ts';
 import { addons } from './addons.ts';
 
-// The worker's native code. scripts/native.mjs compiles each C source into a module of base64, so that no install script is needed.
+// Writes the worker's native addons to disk, so that they can be loaded. scripts/native.mjs compiles each C source into
+// a module of base64, so that no install script is needed.
 //
 //   addon.c, watchdog.c   become addons.ts: `writeAddon` writes the file in the agent, and `loadAddon` loads it in an executor
 //   job-objects.c         becomes job-objects.ts: `loadJobObjects` loads it on Windows
@@ -39,11 +40,11 @@ export async function loadJobObjects(): Promise<string | undefined> {
   const bytes = Buffer.from(addon, 'base64');
   const folder = join(process.env['LOCALAPPDATA'] ?? tmpdir(), 'muster');
   const path = join(folder, `job-objects-${createHash('sha256').update(bytes).digest('hex').slice(0, 16)}.node`);
-  if (!holds(path, bytes)) place(folder, path, bytes);
-  return holds(path, bytes) && processes.useAddon(path) ? path : undefined;
+  if (!hasContent(path, bytes)) writeAtomically(folder, path, bytes);
+  return hasContent(path, bytes) && processes.useAddon(path) ? path : undefined;
 }
 
-function holds(path: string, bytes: Buffer): boolean {
+function hasContent(path: string, bytes: Buffer): boolean {
   try {
     return readFileSync(path).equals(bytes);
   } catch {
@@ -51,7 +52,7 @@ function holds(path: string, bytes: Buffer): boolean {
   }
 }
 
-function place(folder: string, path: string, bytes: Buffer): void {
+function writeAtomically(folder: string, path: string, bytes: Buffer): void {
   const draft = `${path}.${process.pid}`;
   try {
     mkdirSync(folder, { recursive: true });
@@ -59,6 +60,6 @@ function place(folder: string, path: string, bytes: Buffer): void {
     renameSync(draft, path);
   } catch {
     // Another node may have been faster, and have loaded it.
-    if (holds(draft, bytes)) rmSync(draft, { force: true, maxRetries: 3 });
+    if (hasContent(draft, bytes)) rmSync(draft, { force: true, maxRetries: 3 });
   }
 }

@@ -1,3 +1,6 @@
+// The executor's side of one child request of `ctx.cluster`. It is sent through the agent to the coordinator as a
+// series of asks: `begin`, then `more` for further rows, `news` for progress and log lines, and `leave` to cancel.
+
 import type { Carrier, Trace } from '@muster/base';
 import { badOptions } from '@muster/base';
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
@@ -20,7 +23,7 @@ export interface ChildPort {
   /** Whether `codec` reads the mark of sole keys. */
   readonly readsSole?: boolean;
   readonly holds: ChildBegin['holds'];
-  /** Those of its open requests, which are closed at the job's end. */
+  /** The pins of the owned and borrowed objects in its open requests. They are closed at the job's end. */
   readonly escorts: Set<TransferPin>;
   ask(operation: AskOperation, payload: Uint8Array): Promise<Uint8Array>;
   /** Aborted when the job is aborted, so that its pending requests fail and it can end. */
@@ -68,8 +71,8 @@ export class ChildCall {
   #stop: ((error: ClusterError) => void) | undefined;
   /** A large answer is being fetched. Later answers wait for it, so that notices stay in order. */
   #fetching: Promise<unknown> | undefined;
-  #escorts: readonly TransferPin[] = [];
-  #over = false;
+  #pins: readonly TransferPin[] = [];
+  #isOver = false;
 
   constructor(port: ChildPort, number: number, target: ChildTarget, options: Options) {
     this.#port = port;
@@ -140,7 +143,7 @@ export class ChildCall {
   #escort(messages: readonly object[]): void {
     const escorts = messages.flatMap((message) => pinOf(message) ?? []);
     TransferPin.assertSingle(escorts, this.job);
-    this.#escorts = escorts;
+    this.#pins = escorts;
     for (const escort of escorts) {
       escort.open();
       this.#port.escorts.add(escort);
@@ -161,7 +164,7 @@ export class ChildCall {
 
   /** Cancels the request. May be called twice. */
   cancel(): void {
-    if (this.#over) return;
+    if (this.#isOver) return;
     this.#end();
     const tell = this.#callbacks[onCancel];
     const left = this.#send('ask-aside', { do: 'leave', request: this.#number, ...(tell && { awaitsEnd: true }) });
@@ -175,7 +178,7 @@ export class ChildCall {
       const answered = await Promise.race([answer, stopped]);
       const { head } = answered;
       if ('notices' in head) for (const notice of head.notices ?? []) this.#notify(notice);
-      if (this.#escorts.length > 0 && head.is !== 'rows') this.#conclude(head);
+      if (this.#pins.length > 0 && head.is !== 'rows') this.#conclude(head);
       if (head.is === 'error') throw head.error;
       if (head.is !== 'rows') this.#finish(head);
       return answered;
@@ -200,7 +203,7 @@ export class ChildCall {
     return this.#read(await whole);
   }
 
-  /** For pieces, which the coordinator answers at once. */
+  /** Sends an ask without lending the job's slot. For pieces, which the coordinator answers at once. */
   readonly #aside = async (ask: ChildAsk, body: Uint8Array = empty): Promise<ChildReply> => {
     this.#assertOpen();
     const frame = joinAsk({ head: this.#port.codec.pack(ask), body });
@@ -208,7 +211,7 @@ export class ChildCall {
   };
 
   #assertOpen(): void {
-    if (this.#over) throw new ClusterError('closed', 'The request is over.', { job: this.job });
+    if (this.#isOver) throw new ClusterError('closed', 'The request is over.', { job: this.job });
   }
 
   #read({ head, body }: AskFrame): ChildReply {
@@ -218,7 +221,7 @@ export class ChildCall {
   /** Of several parts, one may have got no job, so that its objects can be sent again. */
   #conclude(head: ChildAnswer): void {
     if (!verbsOfOneJob.has(this.#target.verb)) return;
-    for (const escort of this.#escorts) escort.concluded(head.is === 'error' ? (head.error as Error) : undefined);
+    for (const escort of this.#pins) escort.concluded(head.is === 'error' ? (head.error as Error) : undefined);
   }
 
   #finish(head: ChildAnswer): void {
@@ -228,15 +231,15 @@ export class ChildCall {
   }
 
   #end(): void {
-    this.#over = true;
+    this.#isOver = true;
     this.#forget?.();
-    for (const escort of this.#escorts) if (this.#port.escorts.delete(escort)) escort.close();
+    for (const escort of this.#pins) if (this.#port.escorts.delete(escort)) escort.close();
   }
 
   /** A callback that throws cancels its request. */
   async #receiveNotices(): Promise<void> {
     try {
-      for (let over = false; !over && !this.#over;) {
+      for (let over = false; !over && !this.#isOver;) {
         const { head } = await this.#send('ask-aside', { do: 'news', request: this.#number });
         if (head.is !== 'news') return;
         over = head.over;

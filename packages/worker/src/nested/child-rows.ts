@@ -1,3 +1,5 @@
+// The row streams that a job gets from `ctx.cluster`, e.g. from `stream` or `scatter`.
+
 import type { RowSource, ValueCodec } from '@muster/rexi';
 import { RowReader } from '@muster/rexi';
 import type { ChildReply, ChildCall, Options } from './child-call.ts';

@@ -41,7 +41,7 @@ type Fold = (result: unknown, row: unknown) => unknown;
  */
 export class JobCluster implements Caller {
   readonly jobs: unknown;
-  /** The open calls of actors, but for those with a signal, whose caller reckons with their end. */
+  /** The open calls of actors, except those with a signal, whose caller expects that they can be cancelled. */
   readonly #openMessages: Set<ChildCall> = new Set();
   readonly #port: ChildPort;
   #actors: unknown;

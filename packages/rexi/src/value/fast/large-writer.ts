@@ -13,31 +13,31 @@ const nothing = Buffer.alloc(0);
  */
 export class LargeWriter extends PlainWriter {
   protected override written: Set<object> = new Set();
-  readonly #most: number;
+  readonly #sizeLimit: number;
   #isBusy = false;
   /** The memory that the last value needed, in bytes. */
-  #likely = 0;
+  #lastSize = 0;
 
   constructor(limits: ValueLimits) {
     super(limits);
-    this.#most = Math.min(limits.bytes, this.maxBytes);
+    this.#sizeLimit = Math.min(limits.bytes, this.maxBytes);
   }
 
-  /** The caller owns the result. Undefined: the value is one for the codec. */
+  /** Returns the packed value, which the caller owns. Undefined: the general codec must pack it. */
   pack(value: unknown): Buffer | undefined {
     // Getters may pack other values meanwhile.
     if (this.#isBusy) return undefined;
     this.#isBusy = true;
     try {
-      this.bytes = largeMemory.take(minLarge, this.#likely);
+      this.bytes = largeMemory.take(minLarge, this.#lastSize);
       this.begin(1);
-      if (!this.write(value, this.#most)) return void largeMemory.release(this.bytes);
+      if (!this.write(value, this.#sizeLimit)) return void largeMemory.release(this.bytes);
       this.bytes[0] = HEADER;
-      this.#likely = this.at;
+      this.#lastSize = this.at;
       return largeMemory.fit(this.bytes, this.at);
     } finally {
       this.bytes = nothing;
-      // A set that is cleared would keep each of these values until the next full collection.
+      // A new set, because a cleared one would keep these values in memory until the next full collection.
       this.written = new Set();
       this.#isBusy = false;
     }

@@ -6,7 +6,7 @@ import { Ext, HEAVY, MAX_FIELDS, MAX_RECORDS, unfitField } from '../wire.ts';
 /** The size of an empty binary, the smallest value with a weight. */
 const emptyBinary = 2;
 
-/** Smaller parts of a value may occur any number of times. In bytes. */
+/** Objects smaller than this, in bytes, are not tracked in `written`, so they may occur any number of times. */
 const minRemembered = 256;
 
 /** The lowest id of a record. */
@@ -17,14 +17,14 @@ interface Layout {
   readonly keys: readonly string[];
   /** The definition of the record, which its first values follow. */
   readonly definition: Uint8Array;
-  /** The last message with its definition, and its id there. */
+  /** The last message that defined this layout, and the layout's record id in that message. */
   message: number;
   id: number;
   /** The layouts of the records in its fields. */
   readonly inner: Layouts;
 }
 
-/** The layout that was last written at each position. The next value probably has the same one there. */
+/** The layout that was last written at each position. The next value probably has the same layout there. */
 type Layouts = (Layout | undefined)[];
 
 /**
@@ -39,17 +39,21 @@ export abstract class PlainWriter extends ScalarWriter {
   /** No message of this size can have too many items, so they need not be counted. */
   protected readonly maxBytes: number;
   /**
-   * The large parts that were written. A value that has one twice is left to the codec, which weighs it without a copy: written out, a
-   * small value could be huge. Undefined: the limit is low enough.
+   * The large objects that were written. A value that contains one of them twice is left to the codec, which measures
+   * it without a copy: written out, a small value could be huge. Undefined: the size limit is too low for that to
+   * matter.
    */
   protected written: Set<object> | undefined;
   #layouts: Layout[] = [];
-  #usual: Layouts = [];
+  #rootLayouts: Layouts = [];
   #message = 1;
   /** The first `#records` of these are the records that the message defines, in the order of their ids. */
   readonly #defined: Layout[] = [];
   #records = 0;
-  /** Whether each record of the message had the keys of the last one at its position. The next one is then written without a look ahead. */
+  /**
+   * Whether every record of the message so far had the same keys as the previous record at its position. If so, the
+   * next record is written without comparing its keys first.
+   */
   #isUniform = true;
 
   constructor(limits: ValueLimits) {
@@ -58,42 +62,45 @@ export abstract class PlainWriter extends ScalarWriter {
     this.maxBytes = Math.floor((limits.items * emptyBinary) / HEAVY);
   }
 
-  /** Begins another message, which knows none of the records. */
+  /** Begins a new message, in which no record is defined yet. */
   protected begin(at: number): void {
     this.at = at;
     this.#message++;
     this.#records = 0;
     this.#isUniform = true;
-    // Values with ever new keys would otherwise find no room for theirs.
+    // Empty a full cache, or layouts with new keys could never be added.
     if (this.#layouts.length === MAX_RECORDS) this.#forget();
   }
 
-  /** Both at once: otherwise a forgotten layout is still found at its position, and keeps all that were inside it in memory. */
+  /**
+   * Clears both caches. Otherwise a dropped layout would still be found by position, and keep its inner layouts in
+   * memory.
+   */
   #forget(): void {
     this.#layouts = [];
-    this.#usual = [];
+    this.#rootLayouts = [];
   }
 
-  /** Adds a value unless the message would then exceed `most` bytes. False: nothing was added. */
-  protected write(value: unknown, most: number): boolean {
-    if (most > this.maxBytes) return false;
-    this.limitTo(most);
+  /** Adds a value unless the message would then exceed `sizeLimit` bytes. False: nothing was added. */
+  protected write(value: unknown, sizeLimit: number): boolean {
+    if (sizeLimit > this.maxBytes) return false;
+    this.limitTo(sizeLimit);
     const wasUniform = this.#isUniform;
-    return this.#whole(value) || (wasUniform && !this.#isUniform && this.#whole(value));
+    return this.#writeOrUndo(value) || (wasUniform && !this.#isUniform && this.#writeOrUndo(value));
   }
 
   /** Writes all of the value, or nothing. */
-  #whole(value: unknown): boolean {
+  #writeOrUndo(value: unknown): boolean {
     const { at } = this;
     const records = this.#records;
     this.written?.clear();
     try {
-      if (this.#value(value, 0, this.#usual, 0)) return true;
+      if (this.#value(value, 0, this.#rootLayouts, 0)) return true;
     } catch {
-      // The codec says what a getter has thrown.
+      // A getter has thrown. The codec reports that error.
     }
     this.at = at;
-    // Their definitions were among the bytes that are taken back.
+    // Undefine the records whose definitions were in the discarded bytes.
     while (this.#records > records) this.#defined[--this.#records]!.message = 0;
     return false;
   }
@@ -132,7 +139,7 @@ export abstract class PlainWriter extends ScalarWriter {
     if (prototype === Object.prototype || prototype === null)
       return this.#record(value as Record<string, unknown>, depth, last, place);
     if (prototype === Array.prototype) return Array.isArray(value) && this.#list(value, depth, last, place);
-    // The walk warns of shared memory.
+    // Shared memory is left to `Walk`, which rejects it in arguments.
     if (prototype === Buffer.prototype || prototype === Uint8Array.prototype)
       return !((value as Uint8Array).buffer instanceof SharedArrayBuffer) && this.binary(value as Uint8Array);
     return prototype === Date.prototype && this.date(value as Date);
@@ -151,7 +158,8 @@ export abstract class PlainWriter extends ScalarWriter {
     if (!(layout.message === this.#message ? this.token(layout.id) : this.#define(layout))) return false;
     const { keys, inner } = layout;
     let at = 0;
-    // V8 finds the fields of this loop without a look-up. They may be other ones than expected, or a getter has changed them.
+    // V8 reads the fields in this loop without a look-up. The keys are still compared: they may differ from the layout,
+    // or a getter may have changed them.
     for (const key in value) {
       if (!Object.prototype.hasOwnProperty.call(value, key)) continue;
       if (key !== keys[at]) return this.#differs();

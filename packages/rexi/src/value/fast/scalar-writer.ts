@@ -19,7 +19,7 @@ function bufferOf(bytes: number): Buffer {
   return (size === pooledBytes ? pool.pop() : undefined) ?? Buffer.allocUnsafeSlow(size);
 }
 
-/** The size of what stands in front of a text of so many bytes. */
+/** The size of the msgpack header of a string with `size` bytes. */
 function textHead(size: number): number {
   return size < 0x20 ? 1 : size < 0x100 ? 2 : size < 0x1_0000 ? 3 : 5;
 }
@@ -35,15 +35,15 @@ const numberBytes = new Uint8Array(number.buffer);
  * `npm run bench -- rows --only rows/100B/1node/by-row`.
  */
 export class ScalarWriter {
-  /** Whether something had no room below the limit. */
+  /** Whether a write has failed because it would exceed the limit. */
   isFull = false;
   protected bytes: Buffer = nothing;
   protected at = 0;
   #limit = 0;
   /** The lower one of the buffer's size and the limit. */
   #end = 0;
-  /** What the last buffer held. */
-  #usual = 0;
+  /** The bytes used in the last released buffer. */
+  #lastUsed = 0;
 
   /** Nothing is written beyond this number of bytes. */
   protected limitTo(bytes: number): void {
@@ -52,16 +52,16 @@ export class ScalarWriter {
     this.#end = Math.min(bytes, this.bytes.length);
   }
 
-  /** Gives the buffer back. The next one has room for as much. */
+  /** Returns the buffer to the pool. The next buffer is allocated large enough for as many bytes. */
   protected release(): void {
     spoil(this.bytes);
     if (this.bytes.length === pooledBytes && pool.length < maxPooled) pool.push(this.bytes);
-    this.#usual = this.at;
+    this.#lastUsed = this.at;
     this.bytes = nothing;
     this.#end = 0;
   }
 
-  /** Leaves the buffer to what was written, and begins another one. */
+  /** Switches to a new buffer. The values already written keep the old one. */
   protected renew(size: number): void {
     this.bytes = Buffer.allocUnsafeSlow(size);
     this.at = 0;
@@ -80,9 +80,9 @@ export class ScalarWriter {
     return true;
   }
 
-  /** A buffer of at least this size, with what was written. */
+  /** Returns a buffer of at least `needed` bytes, with a copy of the bytes written so far. */
   protected larger(needed: number): Buffer {
-    const larger = bufferOf(Math.max(needed, this.#usual));
+    const larger = bufferOf(Math.max(needed, this.#lastUsed));
     larger.set(this.bytes.subarray(0, this.at));
     return larger;
   }
@@ -166,7 +166,7 @@ export class ScalarWriter {
     return true;
   }
 
-  /** Half a surrogate pair, or a byte order mark in front, would not arrive. */
+  /** Returns false for a lone surrogate or a leading byte order mark, which would not survive decoding. */
   #longText(text: string): boolean {
     if (!this.room(3 * text.length + 5) && !this.room(Buffer.byteLength(text) + 5)) return false;
     const { bytes, at } = this;
@@ -191,7 +191,7 @@ export class ScalarWriter {
     return true;
   }
 
-  /** Room for the head was made. */
+  /** Writes the header of an array. */
   protected listHead(length: number): boolean {
     if (!this.room(length > 0xffff ? 5 : 3)) return false;
     if (length < 16) this.bytes[this.at++] = 0x90 | length;
@@ -206,7 +206,7 @@ export class ScalarWriter {
     return true;
   }
 
-  /** `token`: the one for a size of one byte. Those for two and four follow it. */
+  /** Writes a type byte and a size. `token` is the type for 1-byte sizes; the types for 2 and 4 bytes follow it. */
   #sizeHead(token: number, size: number): void {
     const { bytes } = this;
     if (size < 0x100) bytes[this.at++] = token;
@@ -220,7 +220,7 @@ export class ScalarWriter {
     bytes[this.at++] = size;
   }
 
-  /** Bytes as they are. */
+  /** Appends raw bytes. */
   protected copy(source: Uint8Array): boolean {
     if (!this.room(source.length)) return false;
     const { bytes } = this;
@@ -231,7 +231,7 @@ export class ScalarWriter {
     return true;
   }
 
-  /** Whole seconds of the next 80 years take 6 bytes, other times of them 10, and all others 15. */
+  /** Dates from 1970 to 2106 take 6 bytes, or 10 with a fraction of a second. All other dates take 15. */
   protected date(value: Date): boolean {
     if (!this.room(15)) return false;
     const time = Date.prototype.getTime.call(value);

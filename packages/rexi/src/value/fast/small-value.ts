@@ -4,7 +4,10 @@ import { minLarge } from '../../large-memory.ts';
 import type { ValueLimits } from '../limits.ts';
 import { Ext, HEADER, HEAVY, MAX_RECORDS } from '../wire.ts';
 
-/** Maximum size in bytes. For larger values, guard and decoder cost little in comparison, until their binaries and texts are large. */
+/**
+ * Values up to this size in bytes are read here, and so are those from `minLarge` on. In between, guard and decoder
+ * cost little in comparison.
+ */
 const maxBytes = 256;
 
 /** The decoder compiles code for the records of each batch, which pays only for more rows, or more items, than these. */
@@ -57,7 +60,7 @@ export class SmallValues {
     return bytes.length <= maxBytes || bytes.length >= minLarge ? this.#read(bytes, 0) : elsewhere;
   }
 
-  /** Returns the rows of a batch that has exactly so many, or `elsewhere`. */
+  /** Returns the rows of a batch that has exactly `count` rows, or `elsewhere`. */
   readRows(bytes: Uint8Array, count: number): unknown[] | typeof elsewhere {
     const rows = count <= maxRows ? this.#read(bytes, -1) : elsewhere;
     return Array.isArray(rows) && rows.length === count ? rows : elsewhere;
@@ -212,7 +215,9 @@ export class SmallValues {
   }
 }
 
-/** A list for each length up to which JavaScript makes a text faster than a call into Node does. */
+/**
+ * Reusable arrays of character codes, one for each length at which JavaScript builds a string faster than Node does.
+ */
 const units = Array.from({ length: 21 }, (_, length) => Array.from({ length }, () => 0));
 
 function asciiBetween(bytes: Buffer, start: number, end: number): string {

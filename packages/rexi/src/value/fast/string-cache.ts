@@ -1,8 +1,8 @@
-/** Longer texts are seldom the same ones. */
-const longest = 32;
+/** Longer strings seldom repeat, and are not cached. */
+const maxLength = 32;
 
-/** A power of two. */
-const places = 256;
+/** The number of cache entries, a power of two. */
+const cacheSize = 256;
 
 /**
  * Reads short ASCII strings that repeat, such as the names of jobs and fields. A look-up among the recent ones costs
@@ -13,19 +13,19 @@ const places = 256;
  * other small shortcuts.
  */
 export class StringCache {
-  readonly #texts: string[] = Array.from({ length: places }, () => '');
+  readonly #texts: string[] = Array.from({ length: cacheSize }, () => '');
 
   /** The text from `start` to `end`. Undefined: it is long, or not ASCII. */
   read(bytes: Uint8Array, start: number, end: number): string | undefined {
     const length = end - start;
-    if (length > longest) return undefined;
+    if (length > maxLength) return undefined;
     let hash = length;
     for (let at = start; at < end; at++) {
       const byte = bytes[at]!;
       if (byte >= 0x80) return undefined;
       hash = (hash * 31 + byte) | 0;
     }
-    const place = hash & (places - 1);
+    const place = hash & (cacheSize - 1);
     const known = this.#texts[place]!;
     if (known.length === length && isAt(bytes, start, known)) return known;
     return (this.#texts[place] = String.fromCharCode(...bytes.subarray(start, end)));
@@ -33,7 +33,7 @@ export class StringCache {
 }
 
 export function isShortAscii(text: string): boolean {
-  if (text.length > longest) return false;
+  if (text.length > maxLength) return false;
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) >= 0x80) return false;
   return true;
 }

@@ -16,15 +16,15 @@ const minRoom = 1_024;
  * also finds the values that are large enough for `LargeWriter`.
  */
 export class ValueWriter extends PlainWriter {
-  readonly #most: number;
+  readonly #sizeLimit: number;
   #isBusy = false;
 
   constructor(limits: ValueLimits) {
     super(limits);
-    this.#most = Math.min(largest, limits.bytes);
+    this.#sizeLimit = Math.min(largest, limits.bytes);
   }
 
-  /** Undefined: the value is one for the codec. */
+  /** Returns the packed value. Undefined: the general codec must pack it. */
   pack(value: unknown): Buffer | undefined {
     // Getters may pack other values meanwhile.
     if (this.#isBusy) return undefined;
@@ -33,7 +33,7 @@ export class ValueWriter extends PlainWriter {
     const start = this.at;
     this.begin(start + 1);
     try {
-      return this.write(value, start + this.#most) ? this.#packed(start) : this.#nothing(start);
+      return this.write(value, start + this.#sizeLimit) ? this.#packed(start) : this.#discard(start);
     } finally {
       this.#isBusy = false;
     }
@@ -44,7 +44,7 @@ export class ValueWriter extends PlainWriter {
     return this.bytes.subarray(start, this.at);
   }
 
-  #nothing(start: number): undefined {
+  #discard(start: number): undefined {
     this.at = start;
   }
 }

@@ -1,9 +1,11 @@
+// Captures and formats the place in user code where a resource was started, for warnings about leftovers.
+
 import type { Clock } from '@muster/rexi';
 
 /** Where user code has started something. Its stack is formatted only when it is read. */
 export type CallSite = Pick<Error, 'stack'>;
 
-/** A stack costs some microseconds, so only this many are taken in so many ms. */
+/** A stack costs some microseconds, so at most `count` are captured per `ms`. */
 const budget = { count: 64, ms: 100 };
 
 /** Enough to get through Muster, Node and a library. */
@@ -11,7 +13,10 @@ const frames = 24;
 
 const ownFolder = folderOf(import.meta.url);
 
-/** Where Muster is: `lib/` of the installed package, or else the bundle that has it. Without a scheme, since a source map makes a path of a URL. */
+/**
+ * Returns Muster's location: `lib/` of the installed package, or else the bundle that contains it. It has no scheme,
+ * since a source map turns a URL into a path.
+ */
 export function folderOf(url: string): string {
   const folder = /^(.*\/lib\/)shared\/[^/]+$/.exec(url);
   return decodeURI((folder?.[1] ?? url).replace(/^file:\/+/, ''));
@@ -27,7 +32,7 @@ export class CallSites {
     this.#clock = clock;
   }
 
-  /** Undefined: too much is being started. */
+  /** Captures the current call site. Undefined: the budget is used up. */
   here(): CallSite | undefined {
     const now = this.#clock.now();
     if (now - this.#since > budget.ms) [this.#since, this.#count] = [now, 0];

@@ -1,3 +1,8 @@
+// Finds and kills the programs that ended jobs have left running in an executor.
+// `follow` wraps Node's ways to start a child, and marks each child with its holder's number in an environment
+// variable. `left` and `kill` map all descendants back to holders, by parent or by that variable. `watchUse` tells idle
+// programs from busy ones.
+
 import type { ChildProcess } from 'node:child_process';
 import childProcess from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
@@ -14,10 +19,16 @@ import { isDue } from './resource-owners.ts';
 import type { CallSite } from './call-sites.ts';
 import { withCallSite } from './call-sites.ts';
 
-/** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
+/**
+ * The variable with the number of the holder that started a program. Descendants inherit it, so they are found even
+ * after leaving their parent.
+ */
 const starterName = 'MUSTER_STARTED_BY';
 
-/** Seconds of processor time that the timers of an idle program may take while a job's work is watched. A server may take some times more. */
+/**
+ * Seconds of processor time that a program may use and still count as idle. A server may use `serverFactor` times as
+ * much.
+ */
 const idleCpu = 0.05;
 const serverFactor = 5;
 /** Bytes that idle servers may read and write meanwhile. */
@@ -32,9 +43,9 @@ type Spawning = ChildProcess & { spawn(options: { envPairs?: string[]; detached?
 export interface ChildProcessesOptions {
   /** Finds all processes that this one has started, however indirectly, and may throw. */
   readonly descendants: (view: ProcessView) => number[];
-  /** Somebody starts a program. Returns where. */
+  /** Called when a program starts. Returns the call site. */
   readonly started: () => CallSite | undefined;
-  /** A child leads a group of its own, or has done so until now. */
+  /** Called when a child that leads its own process group starts, and when it ends. */
   readonly detached?: ((pid: number, hasEnded: boolean) => void) | undefined;
 }
 
@@ -139,7 +150,10 @@ export class ChildProcesses {
     }
   }
 
-  /** A program of an ended holder. `isIdle`: no job runs, so programs of unknown origin count too. Undefined: there is none. */
+  /**
+   * Describes a program that an ended holder has left, if any. `isIdle`: no job runs, so programs of unknown origin
+   * count too.
+   */
   left(isIdle: boolean): string | undefined {
     const ended = [...this.#starters].filter(([, holder]) => holder.isOver);
     if (!this.isDue && !isIdle) return undefined;
@@ -170,7 +184,7 @@ export class ChildProcesses {
     return [...this.#starters.values()].some((holder) => holder.isOver && !this.#counted.has(holder));
   }
 
-  /** Whether a program of such a holder runs, or that cannot be told. */
+  /** Whether a program of a matching holder runs. Also true if the programs cannot be listed. */
   runsFor(isMeant: (holder: Holder | undefined) => boolean): boolean {
     if (![...this.#starters.values()].some(isMeant)) return false;
     return orUndefined(() => [...this.#holders().values()].some(isMeant)) ?? true;
@@ -212,7 +226,10 @@ export class ChildProcesses {
     return new Map(found);
   }
 
-  /** Call this before a program starts, and the result when it has ended. If its holder may stay, so may what has appeared in between. */
+  /**
+   * Call this before a program starts, and the returned function when it has ended. If the holder's programs may stay,
+   * processes that appeared in between are recorded as its daemons.
+   */
   #expectDaemons(holder: Holder | undefined): (() => void) | undefined {
     if (holder === undefined || !mayStay(holder)) return undefined;
     const before = orUndefined(() => this.#holders());
@@ -256,7 +273,10 @@ export class ChildProcesses {
     };
   }
 
-  /** Not with a listener, which the job may remove: without the note of its end, the next owner of the PID would count as ours. */
+  /**
+   * Reports a detached child's start and end. It wraps `emit`, since the job may remove a listener, and a reused PID
+   * would then count as ours.
+   */
   #followDetached(child: ChildProcess, pid: number): void {
     this.#options.detached?.(pid, false);
     const emit = child.emit.bind(child) as (name: string | symbol, ...values: unknown[]) => boolean;

@@ -1,12 +1,14 @@
 import type { Holder } from '../job-contexts.ts';
 
-/** Later data is no answer to the query of a job that has returned, but a heartbeat or the like. In ms. */
+/** Data that arrives later than this after a job's query, in ms, is no answer, but a heartbeat or the like. */
 const answerMs = 10_000;
 
 /** A client with a queue sends the next query within this time after an answer, unless more answers come. In ms. */
 const nextMs = 250;
 
-/** So long after its start, a connection may be logging in, with writes that follow no answer at once. In ms. */
+/**
+ * For this many ms after it opens, a connection may be logging in, with writes that do not directly follow an answer.
+ */
 const loginMs = 1_000;
 
 interface Chain {
@@ -39,7 +41,7 @@ export class ClientQueues {
     this.#chains.set(connection, (this.#last = { job, opener, writtenAt: now, loginEnd: -Infinity }));
   }
 
-  /** Returns the job whose queries it may answer. */
+  /** Records incoming data. Returns the job whose query it may answer. */
   received(connection: object, now: number): Holder | undefined {
     const chain = this.#chains.get(connection);
     if (chain === undefined) return undefined;
@@ -51,7 +53,10 @@ export class ClientQueues {
     return isAnswer ? job : undefined;
   }
 
-  /** Returns the job whose query it may be. `followsData`: it is in the tick of the event loop in which data has arrived. */
+  /**
+   * Records a write by the client itself. Returns the job whose query it may be. `followsData`: data has arrived in
+   * this tick.
+   */
   writtenByClient(connection: object, followsData: boolean, now: number): Holder | undefined {
     const chain = this.#chains.get(connection);
     if (chain === undefined) return undefined;

@@ -1,3 +1,6 @@
+// Detects jobs that keep using a socket after their end. It wraps `connect`, `write` and `emit` of all sockets,
+// attributes the traffic to jobs, and reports late traffic and unanswered commands to `LeftoverCheck`.
+
 import type { Server } from 'node:net';
 import { Socket } from 'node:net';
 import type { Holder } from '../job-contexts.ts';
@@ -35,7 +38,7 @@ interface Connection {
   hasWritten?: boolean;
   /** When it was opened or written to for a job, until anything arrives. */
   askedAt?: number | undefined;
-  /** Of its last write. Undefined: unknown. */
+  /** Whether its last write expects an answer. Undefined: unknown. */
   needsAnswer?: boolean | undefined;
   /** Whether data has arrived in this tick of the event loop; only known while it may be working off a queue. */
   isAnswering?: boolean;
@@ -62,7 +65,7 @@ export class Connections {
   /** When a connection was last written to for a job. */
   askedAt: number = -Infinity;
 
-  /** `anybody` has ended while no job runs. */
+  /** `anybody` is the holder of work that any job may have caused. It counts as ended while no job runs. */
   constructor(follower: Follower, anybody: Holder, now: () => number) {
     this.#follower = follower;
     this.#anybody = anybody;
@@ -81,7 +84,10 @@ export class Connections {
     return ofJobs.length === 0 ? undefined : ofJobs.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
   }
 
-  /** Whether nothing has followed a job's write since that time. Unless it `mustAnswer`, a peer that has never sent anything gets a second. */
+  /**
+   * Whether a job's write after `since` is still unanswered. Unless `mustAnswer`, a peer that has never sent anything
+   * is waited for only one second.
+   */
   awaitsAnswer(since: number, mustAnswer: boolean): boolean {
     return [...this.#connected].some((socket) => {
       const { askedAt = -Infinity, needsAnswer: isNeeded = true } = this.#all.get(socket) ?? {};
@@ -108,7 +114,7 @@ export class Connections {
     );
   }
 
-  /** The stream belongs to the executor. */
+  /** Excludes a stream of the executor itself. */
   ignore(stream: object): void {
     this.#ignored.add(stream);
   }
@@ -158,7 +164,10 @@ export class Connections {
     this.#follower.note(job.hasFailed === true ? job : this.#anybody, activity);
   }
 
-  /** Requests that a client got before it was ready are sent as its own. So that counts if the job that loaded it has failed. */
+  /**
+   * Tracks a Redis command until its reply. A client sends the commands that it got before it was ready in its own
+   * context; these count if the job that loaded the client has failed.
+   */
   #awaitReply(socket: Socket, { opener, user, isShared }: Connection, redis: RedisCommands, chunk: unknown): void {
     const command = redis.sent(chunk);
     const holder = isJob(user) ? user : isShared ? undefined : user?.loader;
@@ -283,7 +292,7 @@ function aroundOnread(socket: Socket, wrap: (chunk: Uint8Array, call: () => unkn
   Reflect.set(socket, key, followed);
 }
 
-/** Libraries unreference what is idle, and what only serves in the background. */
+/** Whether the socket or server keeps the process alive. Libraries unreference idle and background connections. */
 export function hasRef(resource: Socket | Server): boolean {
   const { _handle: handle } = resource as { readonly _handle?: Handle | null };
   return (handle?._parent ?? handle)?.hasRef?.() === true;

@@ -24,7 +24,7 @@ export class HandlerTimers {
     this.#handler = handler;
   }
 
-  /** Those of the handler whose code runs, until that has ended by itself. */
+  /** The timers of the handler whose code is running. Undefined once the handler has ended normally. */
   static get current(): HandlerTimers | undefined {
     const owner = currentOwner() as { readonly timers?: HandlerTimers; readonly state?: string } | undefined;
     const timers = owner?.timers;
@@ -41,7 +41,9 @@ export class HandlerTimers {
     this.#sweepAt = Math.max(sweepFrom, 2 * this.#pending.length);
   }
 
-  /** The promise of a sleep, which never settles after a drop, and then lets go of the code that awaits it. */
+  /**
+   * Wraps the promise of a sleep. After a drop it never settles, so the code that awaits it can be garbage-collected.
+   */
   sleep<T>(slept: Promise<T>): Promise<T> {
     const waiting: { settle?: ((slept: Promise<T>) => void) | undefined } = {};
     const droppable = new Promise<T>((resolve) => (waiting.settle = resolve));
@@ -55,7 +57,7 @@ export class HandlerTimers {
     return droppable;
   }
 
-  /** Also those that start later. */
+  /** Cancels the handler's pending timers, and those that it starts later. */
   drop(): void {
     this.#isDropped = true;
     for (const { drop } of this.#pending.splice(0)) drop();

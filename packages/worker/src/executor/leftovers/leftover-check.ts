@@ -1,3 +1,8 @@
+// Decides whether an executor can be reused after a job, or must be replaced because the job left work running.
+// `follow` installs the trackers of this folder (timers, connections, requests, programs, thread pool), which report to
+// `ResourceOwners`. `check` gives the verdict after a job that ran alone. `#pollNow` finds leftovers later, and beside
+// other jobs. `watchWork` describes what a running job still has open.
+
 import { subscribe } from 'node:diagnostics_channel';
 import { syncBuiltinESMExports } from 'node:module';
 import type { Worker } from 'node:worker_threads';
@@ -27,10 +32,10 @@ import { Watchers } from './watchers.ts';
 /** Sockets and files take a moment to close, so the executor is checked again after these delays in ms. */
 const retryDelaysMs = [1, 10, 50];
 
-/** The same while objects are being released, or the executor loads code of its own. */
+/** The delay in ms while objects are being released, or the executor loads code of its own. */
 const releaseMs = 10;
 
-/** The same while programs die. */
+/** The delay in ms while killed programs exit. */
 const killedMs = 2;
 
 /** Time between two polls in ms: after a job or while something is suspect, and while only idle connections are left. */
@@ -39,16 +44,16 @@ const pollMs = { soon: 100, idle: 1_000 };
 /** How long the thread pool is followed after the last sign of a failed job, while other jobs run. In ms. */
 const afterFailureMs = 3_000;
 
-/** A program that was told to end may be found by so many polls. */
+/** A program counts as a leftover once this many polls in a row have found it, since it may just be exiting. */
 const maxProgramPolls = 3;
 
 /** The most that successful jobs may leave in one executor: timers and requests, open handles, and threads among those. */
 const maxAllowed = { resources: 10_000, handles: 256, threads: 32 };
 
-/** For so many ms after a job that may leave nothing, work of unknown origin counts as that job's. */
+/** For this many ms after a job that may leave nothing, work of unknown origin counts as that job's. */
 const suspicionMs = 5_000;
 
-/** To count resources takes as long as there are timers. So one check is left out for each so many. */
+/** Counting resources takes time in proportion to the timers. So one check is skipped per this many timers. */
 const timersPerSkip = 64;
 
 const aThread = 'a thread';
@@ -110,8 +115,8 @@ export class LeftoverCheck {
   readonly #callSites: CallSites;
   #failedAt = -Infinity;
   /** Whether any job was allowed to leave something. */
-  #allows = false;
-  /** When the last job ended that was not. */
+  #anyMayLeave = false;
+  /** When the last job ended that was not allowed to leave anything. */
   #suspectedAt = -Infinity;
   /** That job, until a check has found nothing. */
   #suspect: Holder | undefined;
@@ -137,7 +142,7 @@ export class LeftoverCheck {
     const { tenants, descendants, detached } = options;
     this.#options = options;
     this.#callSites = new CallSites(options.clock);
-    const isTrusted = (): boolean => this.#allows && options.clock.now() - this.#suspectedAt > suspicionMs;
+    const isTrusted = (): boolean => this.#anyMayLeave && options.clock.now() - this.#suspectedAt > suspicionMs;
     this.#anybody = {
       title: 'a job',
       get isOver() {
@@ -216,7 +221,7 @@ export class LeftoverCheck {
   /** A job has ended. `isChecked`: `check` will be called for it. */
   ended(job: Holder, isChecked: boolean): void {
     if (job.hasFailed === true) this.#failedAt = this.#options.clock.now();
-    if (job.mayLeave === true) this.#allows = true;
+    if (job.mayLeave === true) this.#anyMayLeave = true;
     else [this.#suspect, this.#suspectedAt] = [job, this.#options.clock.now()];
     this.#ends += 1;
     this.#isUnchecked ||= !isChecked;
@@ -251,7 +256,7 @@ export class LeftoverCheck {
 
   /** Whether successful jobs have left threads or programs, to which later ones can hand work. */
   get #hasLeftHelpers(): boolean {
-    if (!this.#allows) return false;
+    if (!this.#anyMayLeave) return false;
     const hasThread = this.#owners.allowed.some(({ what }) => what === aThread);
     return hasThread || this.#childProcesses.runsFor((holder) => holder?.mayLeave === true);
   }
@@ -334,7 +339,7 @@ export class LeftoverCheck {
     if (this.#spoiledBy !== undefined) return tell('spoiled', this.#spoiledBy, false);
     if (processState.areChanged)
       return tell('spoiled', 'a job has changed the working directory, the environment, the umask or the user', false);
-    if (this.#allows && this.#suspect === undefined) return this.#checkBounds(tell);
+    if (this.#anyMayLeave && this.#suspect === undefined) return this.#checkBounds(tell);
     const { left, hasOpened = false } = this.#resources.find(this.#open());
     const why = left === '' ? this.#owners.left() : `a job left ${left} behind`;
     if (why === undefined) return this.#checkPrograms(tell, hasOpened);
@@ -357,7 +362,7 @@ export class LeftoverCheck {
   }
 
   #pollBounds(): string | undefined {
-    const allowed = this.#allows ? this.#owners.allowed : [];
+    const allowed = this.#anyMayLeave ? this.#owners.allowed : [];
     const last = allowed.findLast(({ callSite }) => callSite !== undefined);
     if (allowed.length <= maxAllowed.resources) return undefined;
     return withCallSite(`jobs have left more than ${maxAllowed.resources} timers and requests behind`, last?.callSite);
@@ -413,7 +418,7 @@ export class LeftoverCheck {
     const hasConnections = isIdle && this.#pollConnections();
     this.#poll = undefined;
     if (this.#suspects !== 'none') this.#threadPool?.follow();
-    this.#tellUnfinished(this.#allows && this.#owners.unfinished.length > 0);
+    this.#tellUnfinished(this.#anyMayLeave && this.#owners.unfinished.length > 0);
     const why = this.#owners.poll(clock.now(), isIdle) ?? this.#pollPrograms() ?? this.#pollBounds();
     if (why !== undefined) return found(why);
     if (isIdle && this.#isUnchecked) this.#checkShared();
@@ -464,7 +469,7 @@ export class LeftoverCheck {
     for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
     for (const kind of this.#watchers.open) counts.set(kind, (counts.get(kind) ?? 1) - 1);
     // They come and go, so a baseline could not hold them.
-    const timers = this.#allows ? this.#owners.allowed.filter((each) => each.hasRef !== undefined).length : 0;
+    const timers = this.#anyMayLeave ? this.#owners.allowed.filter((each) => each.hasRef !== undefined).length : 0;
     if (timers > 0) counts.set('Timeout', (counts.get('Timeout') ?? 0) - timers);
     if (this.#workers.size > 0) counts.set('Worker', this.#workers.size);
     else if (this.#keptWorkers.size > 0) counts.delete('MessagePort');
@@ -476,7 +481,10 @@ export class LeftoverCheck {
   }
 }
 
-/** Libraries set timers to close idle connections. A timer without a known place is taken for such a one while there is a pool. */
+/**
+ * Whether losing this leftover deserves a warning. Libraries set timers to close idle connections; while there is a
+ * pool, a timer without a call site is assumed to be one of them.
+ */
 function isLoss(left: OwnedResource): boolean {
   if (left.hasRef === undefined) return true;
   const [line] = linesOf(left.callSite);

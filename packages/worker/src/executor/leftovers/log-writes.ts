@@ -4,7 +4,10 @@ import fs from 'node:fs';
 /** A longer text is no log line, and the thread pool is worth its cost. */
 const maxLine = 16_384;
 
-/** One of so many lines takes the usual way, or a job that awaits line after line would keep its timers and its abort waiting. */
+/**
+ * Every this many lines, one is written asynchronously. Otherwise a job that awaits line after line would block its
+ * timers and its abort.
+ */
 const yieldEvery = 256;
 
 /**

@@ -3,14 +3,16 @@ import type { Owner } from '../job-contexts.ts';
 import { currentOwner, outside } from '../job-contexts.ts';
 import { framesOf, here } from './call-sites.ts';
 
-// A cancelled concurrent handler shares its process with its actor, so only the silence of its timers can stop it. Its async context also
-// reaches into the clients that it calls, and the stack tells their timers from its own. But even its own work may hold a lock, or be the
-// promise that others await. So a muted timer is only held, and fires after all while a running job waits for no timer of its own.
+// Holds back (mutes) the timers of an actor's cancelled concurrent handler. The handler shares its process with its
+// actor, so it cannot be killed.
+// Its async context also reaches into the clients that it calls, so the stack tells their timers from its own. Even its
+// own work may hold a lock, or be a promise that others await. So a muted timer is only delayed, and still fires when a
+// running job waits, but not for a timer of its own.
 
-/** A job counts as waiting for others after so many ms. */
+/** A job counts as waiting for others after this many ms. */
 const patienceMs = 1_000;
 const pollMs = 250;
-/** The oldest ones beyond this number never fire. */
+/** Maximum number of held timers. Beyond it, the oldest are cancelled. */
 const maxHeld = 1_000;
 
 /** A job whose caller waits. */
@@ -84,7 +86,10 @@ export function watchMuting(isSleep: boolean, ms = 0): ((due: Due) => boolean) |
     (owner.host as { readonly mutedTimers: MutedTimers }).mutedTimers.hold(owner, due);
 }
 
-/** A timer is a client's if a package or a method has started it, unless it is a sleep that the handler awaits. */
+/**
+ * Whether the handler itself started the timer. It is a client's if a package or a method started it, unless it is a
+ * sleep that the handler awaits.
+ */
 export function isOwnTimer(frames: readonly string[], handler: string, isSleep: boolean): boolean {
   const names = frames.flatMap((frame) => /at (.+?) \(/.exec(frame)?.[1] ?? []);
   const at = names.findIndex((name) => name.split(/[ .\]]/).includes(handler));

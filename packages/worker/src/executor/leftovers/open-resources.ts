@@ -1,3 +1,5 @@
+// Compares Node's counts of open resources after a job with a baseline, to find leftovers.
+
 /** The number of open resources by kind, with Node's names. */
 export type Open = ReadonlyMap<string, number>;
 
@@ -26,7 +28,7 @@ export type CheckResult =
  * closing it are detected.
  */
 export class OpenResources {
-  /** Those of the jobs module and of values that stay loaded. */
+  /** The resources of the jobs module and of values that stay loaded. */
   #own: Open = new Map();
   /** The same plus those that jobs have opened since. */
   #base: Open = new Map();
@@ -95,7 +97,10 @@ export class OpenResources {
   }
 }
 
-/** Without requests, such as the close of a module's file. They are soon over, and would then hide one of a job. */
+/**
+ * Leaves out requests, such as the close of a module's file. They end soon, and in a baseline would hide a job's
+ * request.
+ */
 function lasting(open: Open): Open {
   return new Map([...open].filter(([kind]) => !kind.includes('Req')));
 }

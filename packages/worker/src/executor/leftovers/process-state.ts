@@ -23,7 +23,7 @@ export class ProcessState {
   /** The same for the jobs module while it loads. */
   #watched: NodeJS.ProcessEnv;
   #isLoaded = false;
-  /** Somebody can write without the proxy, now or later: `process.env` may be kept in a variable. */
+  /** Whether code can write without the proxy, now or later: `process.env` may be kept in a variable. */
   #isExposed: boolean = hasPreloads;
   #isWritten = false;
   #directory = '';
@@ -109,7 +109,10 @@ export class ProcessState {
     this.#wereEqual = false;
   }
 
-  /** Somebody may be about to change something. During a load, all that changes from here to the next microtask is noted as theirs. */
+  /**
+   * Called before a possible change. During a load, the changes from here to the next microtask are attributed to the
+   * running job.
+   */
   #touch(): void {
     if (this.#loads.size === 0) return;
     const holder = currentHolder();
@@ -129,7 +132,7 @@ export class ProcessState {
     return { ...this.#env, [directoryKey]: directory(), [maskKey]: String(this.#umask()) };
   }
 
-  /** Whether anything is not as it was when it settled. */
+  /** Whether anything differs from the baseline. */
   get areChanged(): boolean {
     if (this.#isOtherUser || directory() !== this.#directory) return true;
     if (this.#isMaskWritten && process.umask() !== this.#mask) return true;

@@ -1,4 +1,6 @@
-/** Silence after a write may be a long query, or a message that nobody answers. Common protocols show which it is. */
+// Recognises writes in common protocols (PostgreSQL, MySQL, NATS, AMQP), so that the leftover check can tell whether
+// silence after a write is a long query, or a message that nobody answers.
+
 
 const postgresSync = Buffer.from('S\0\0\0\x04');
 
@@ -18,7 +20,7 @@ const isPostgresQuery = (bytes: Buffer): boolean =>
 const isMysqlQuery = (bytes: Buffer): boolean =>
   bytes.readUInt32LE(0) === bytes.length - 4 && (bytes[4] === 0x03 || bytes[4] === 0x17);
 
-/** One without a subject for the reply. */
+/** A publish without a reply subject. */
 const isNatsMessage = (bytes: Buffer): boolean =>
   (bytes[0] === 0x50 || bytes[0] === 0x48) && /^(?:PUB \S+|HPUB \S+ \d+) \d+\r/.test(bytes.toString('latin1', 0, 300));
 

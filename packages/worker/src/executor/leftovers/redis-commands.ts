@@ -1,3 +1,5 @@
+// Parses just enough of the Redis protocol to tell the leftover check whether a job's commands were all answered.
+
 const [cr, lf, push] = [0x0d, 0x0a, 0x3e];
 
 /** First bytes of values: those with a length in bytes, those with a number of items, and those with a number of pairs. */

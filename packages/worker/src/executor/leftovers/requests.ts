@@ -1,3 +1,6 @@
+// Reports the HTTP requests, servers and UDP sockets that jobs open to the leftover check, mostly through Node's
+// diagnostics channels.
+
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket as UdpSocket } from 'node:dgram';
 import type { ClientRequest } from 'node:http';

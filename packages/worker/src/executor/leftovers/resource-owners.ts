@@ -1,3 +1,6 @@
+// The ledger of the leftover check: records the resources and activity of each job, as the trackers report them through
+// `Follower`, and decides when those of an ended job count as leftovers.
+
 import type { Holder } from '../job-contexts.ts';
 import type { CallSite } from './call-sites.ts';
 import { withCallSite } from './call-sites.ts';
@@ -26,7 +29,7 @@ export interface OwnedResource {
   counts?(): boolean;
 }
 
-/** Something that code of an ended holder has done. */
+/** An action by code of an ended holder. */
 export interface Activity {
   /** For the log: `writes to a connection`. */
   readonly what: string;
@@ -46,7 +49,7 @@ const minPolls = 3;
 /** Activity within this time in ms is one occasion, such as a last request. A second occasion is work that goes on. */
 const occasionMs = 1_000;
 
-/** Per holder and poll. */
+/** Maximum number of recorded activities per holder and poll. */
 const maxActivities = 8;
 
 /** Closed resources are removed from this number on. */
@@ -93,7 +96,7 @@ export class ResourceOwners {
     return [...this.#all].filter((each) => each.holder.mayLeave === true && each.isOpen() && each.hasRef?.() !== false);
   }
 
-  /** Those that would end by themselves. */
+  /** The allowed leftovers that would end by themselves. */
   get unfinished(): OwnedResource[] {
     return this.allowed.filter(endsByItself);
   }
@@ -108,7 +111,7 @@ export class ResourceOwners {
     return own !== undefined && [...own].some((each) => matches(each) && each.isOpen());
   }
 
-  /** Where the first thing began that is left. */
+  /** The call site of the first leftover. */
   get callSite(): CallSite | undefined {
     const isLeft = (each: OwnedResource): boolean => isDue(each.holder) && each.isOpen();
     return [...this.#all].find((each) => isLeft(each) && (each.hasRef?.() ?? each.counts?.() ?? true))?.callSite;
@@ -183,7 +186,7 @@ export class ResourceOwners {
   }
 }
 
-/** Whether nothing of the holder may go on. */
+/** Whether the holder has ended and may leave nothing running. */
 export function isDue({ isOver, mayLeave }: Holder): boolean {
   return isOver && mayLeave !== true;
 }
@@ -197,7 +200,7 @@ function leftBehind({ holder, what, callSite }: OwnedResource): string {
   return withCallSite(`${holder.title} left ${what} behind`, callSite);
 }
 
-/** Receives what user code starts in this process. */
+/** The interface through which the trackers report the resources and activity of user code. */
 export interface Follower {
   /** The holder of the running code, which starts something. Undefined: it is the jobs module, or unknown. */
   holder(): Holder | undefined;

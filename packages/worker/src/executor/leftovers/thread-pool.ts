@@ -8,15 +8,18 @@ const pooled = /^FSREQ|^ZLIB$|REQUEST$|[a-z]/;
 /** Names that match that pattern but are no such work. */
 const others = /^(?:TickObject|Timeout|Immediate|Microtask|MusterJob|HTTPCLIENTREQUEST|UNDICI_\w+)$/;
 
-/** So long after an unreferenced timer has started such work, more of it counts as that timer's. In ms. */
+/**
+ * For this many ms after an unreferenced timer has started such work, the job's work is ignored as background polling.
+ */
 const timerMs = 1_000;
 
-/** Whose work is followed: that of every ended job, only that of failed ones, or nobody's. */
+/** Which jobs are watched: all ended ones, only failed ones, or none. */
 export type Suspects = 'ended' | 'failed' | 'none';
 
 /**
- * Reports what ended jobs hand to Node's thread pool. Node does not list such work while it runs, so a loop over images or passwords
- * looks idle. The hook slows promises down, so it turns itself off as soon as there are no suspects.
+ * Detects file, zlib and crypto work that ended jobs keep handing to Node's thread pool, and reports it to the leftover
+ * check. Node does not list such work, so a job that goes on resizing images or hashing passwords looks idle. The hook
+ * slows promises down, so it turns itself off as soon as there are no suspects.
  */
 export class ThreadPool {
   readonly #hook: ReturnType<typeof createHook>;

@@ -1,3 +1,6 @@
+// Replaces Node's timer functions in an executor, so that the leftover check knows which job started each timer, and
+// the timers of an actor's handler can be muted or dropped.
+
 /* oxlint-disable no-restricted-imports -- it stands in for the timers of user code */
 import timers from 'node:timers';
 import promised from 'node:timers/promises';

@@ -30,7 +30,7 @@ export class Watchers {
     });
   }
 
-  /** The kind of each one that is still open. */
+  /** The kind of each watcher that is still open. */
   get open(): string[] {
     for (const handle of this.#open.keys()) if (handle.hasRef() !== true) this.#open.delete(handle);
     return [...this.#open.values()];

@@ -10,7 +10,9 @@ import { RunningTask } from './running-task.ts';
 /** The arguments of one item, or why the job does not take them. */
 type Checked = Failure | { readonly value: unknown };
 
-/** After so many ms or bytes of results, no further item begins. So the limits of a job are nearly those of each item. */
+/**
+ * After this many ms or bytes of results, no further item begins. So the limits of a job are nearly those of each item.
+ */
 const maxMs = 250;
 const maxBytes = 2 ** 20;
 
@@ -25,14 +27,14 @@ export class BatchTask extends RunningTask {
 
   begin(): void {
     this.host.inside(this, () => {
-      this.#all().catch((error: unknown) => this.fail(thrown(error, this.host.codec)));
+      this.#runItems().catch((error: unknown) => this.fail(thrown(error, this.host.codec)));
     });
   }
 
   /** The running item only gets the signal. */
   protected unwind(): void {}
 
-  async #all(): Promise<void> {
+  async #runItems(): Promise<void> {
     const { clock, tick } = this.host;
     const began = clock.now();
     const until = began + Math.min(maxMs, ((this.context.deadline ?? Infinity) - began) / 4);
@@ -40,7 +42,7 @@ export class BatchTask extends RunningTask {
     let bytes = 0;
     let succeeded = 0;
     for (const packed of this.args as readonly Uint8Array[]) {
-      const outcome = await this.#one(packed);
+      const outcome = await this.#runItem(packed);
       outcomes.push(outcome);
       const lines = this.recentLines();
       if (outcome instanceof Uint8Array) succeeded += 1;
@@ -60,7 +62,7 @@ export class BatchTask extends RunningTask {
   }
 
   /** A value is packed at once, since the next item may change it. */
-  async #one(item: Uint8Array): Promise<Uint8Array | ItemExit> {
+  async #runItem(item: Uint8Array): Promise<Uint8Array | ItemExit> {
     const given = this.#argsOf(item);
     const args = given instanceof Promise ? await given : given;
     if ('code' in args) return this.#exit(args);

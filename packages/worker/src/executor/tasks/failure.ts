@@ -114,7 +114,7 @@ function reduced(error: Error, codec: ValueCodec, room: number = maxErrorBytes /
   return copy;
 }
 
-/** The fields that `plainly` copies. */
+/** The fields that `copyBasics` copies. */
 const basicFields = { name: true, message: true, stack: true };
 
 /** Only name, message and stack, as text of limited length. */

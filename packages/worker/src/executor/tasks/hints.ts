@@ -1,6 +1,6 @@
 import { killedProgramHint } from './killed-program.ts';
 
-/** Causes of causes that are looked at. */
+/** Maximum depth to which `cause` is followed. */
 const maxCauses = 4;
 
 /**

@@ -1,3 +1,5 @@
+// Explains the failure of a job's child process when the kernel has probably killed it for lack of memory.
+
 import { outOfMemory } from '../../contract/out-of-memory.ts';
 import { processes } from '../../reaper/processes.ts';
 

@@ -13,9 +13,9 @@ export interface NoticesOptions {
 const empty = new Uint8Array(0);
 
 /**
- * Sends the notices of a job to the agent. Only one at a time is unconfirmed. Meanwhile, pings are combined, the newest
- * progress replaces older ones, and lines are queued up to a limit. So a job can report any amount without using much
- * memory.
+ * Sends the notices of a job (pings, progress and log lines) to the agent. Only one at a time is unconfirmed.
+ * Meanwhile, pings are combined, the newest progress replaces older ones, and lines are queued up to a limit. So a job
+ * can report any amount without using much memory.
  */
 export class Notices {
   readonly #options: NoticesOptions;

@@ -6,8 +6,8 @@ import type { Host, HostedTask } from '../host.ts';
 const nothing = new Uint8Array(0);
 
 /**
- * If a job connects to the cluster on its own with `connect()`, it may wait for jobs that its own node has to run. So
- * its agent is told when it starts and stops waiting, once for any number of requests.
+ * Tells the agent when a job starts and stops waiting for requests that it made through its own `connect()`. The job
+ * may be waiting for jobs that its own node has to run. The agent is told once for any number of requests.
  */
 export function outsideWaits(host: Pick<Host, 'ask'>, running: () => HostedTask | undefined): JobWaits {
   const waits = new WeakMap<HostedTask, number>();

@@ -16,7 +16,7 @@ import { emptyReport } from '../../wire/report.ts';
 import { asNoJob, outside } from '../job-contexts.ts';
 import { endSpan, startSpan } from './task-span.ts';
 
-// A job inside its executor:
+// The base class of all jobs that run in an executor. It holds a job's state from its start to its reported end:
 //
 //   begin      calls it, as a `FunctionTask`, `StreamTask` or `BatchTask`, with the `ctx` of task-context.ts
 //   abort      asks it to end early
@@ -27,10 +27,10 @@ import { endSpan, startSpan } from './task-span.ts';
 /** Maximum number of printed lines before the agent is informed, because a job may print forever within one tick. */
 const maxUnreportedLines = 256;
 
-/** The timers of a concurrent handler fire for so many ms after its abort, or for `finishMs` if that is longer. */
+/** The timers of a concurrent handler fire for this many ms after its abort, or for `finishMs` if that is longer. */
 const muteMs = 10_000;
 
-/** `Context` makes its `ctx`, with what extensions add. */
+/** A job whose `Context` class builds its `ctx`, with the members that extensions add. */
 export type ExtendedJob = RunnableJob & { readonly Context?: typeof TaskContext };
 
 const none: readonly never[] = [];
@@ -56,7 +56,7 @@ export abstract class RunningTask implements HostedTask {
   waitsFrom: number | undefined;
   hasFailed = false;
   isCutOff = false;
-  /** It has turned out to give rows, so its caller may send the same arguments again. */
+  /** It was called for a value but returned rows, so its caller may send the same arguments again for a stream. */
   isAskedAgain = false;
   /** See `Asker`. */
   room = 0;
@@ -72,12 +72,12 @@ export abstract class RunningTask implements HostedTask {
   #outcome: FromExecutor | undefined;
   #late: LateWork | undefined;
   #span: Span | undefined;
-  /** It has succeeded, and what it has started is no leftover yet. */
-  #goesOn = false;
-  /** It reports its own attempts, and has its own rules for what it leaves behind. */
+  /** It has succeeded, but its late work may still run, and does not count as a leftover yet. */
+  #isFinishing = false;
+  /** It is a workflow step, which reports its own attempts, and has its own rules for leftovers. */
   #isCheckpoint = false;
   #hasFailedItem = false;
-  /** When its timers fall silent, unless its code ends before. */
+  /** From when its timers are muted, unless its code ends before. */
   #mutedAt = Infinity;
 
   constructor({ host, message, job, args, part, resident }: RunOptions) {
@@ -115,7 +115,7 @@ export abstract class RunningTask implements HostedTask {
   }
 
   get isOver(): boolean {
-    return this.state === 'ended' && !this.#goesOn;
+    return this.state === 'ended' && !this.#isFinishing;
   }
 
   /** The next attempt of a queued job or a step must not meet the work of this one. */
@@ -176,7 +176,7 @@ export abstract class RunningTask implements HostedTask {
 
   /** Aborts the job. However it ends, it is reported as `stopped`. */
   abort(reason: string): void {
-    if (this.#goesOn) return this.#giveUp(new ClusterError('cancelled', reason));
+    if (this.#isFinishing) return this.#abortLateWork(new ClusterError('cancelled', reason));
     if (this.state !== 'open') return;
     this.state = 'aborting';
     this.#mutedAt = this.host.clock.now() + Math.max(muteMs, this.job.actor?.rules.finishMs ?? 0);
@@ -185,7 +185,7 @@ export abstract class RunningTask implements HostedTask {
     else this.unwind();
   }
 
-  /** It was aborted before its start, or its code is left to itself. */
+  /** Reports it as stopped without waiting for its code, which has not started or is abandoned. */
   skip(): void {
     const mutedAt = this.#mutedAt;
     this.finish({ type: 'stopped', task: this.id });
@@ -203,7 +203,7 @@ export abstract class RunningTask implements HostedTask {
 
   /** The job fails because of an uncaught error. Its later output is ignored. */
   blame(error: unknown): void {
-    if (this.#goesOn) return this.#late?.failed(error);
+    if (this.#isFinishing) return this.#late?.failed(error);
     if (this.state === 'ended') return;
     this.context.onUncaught?.(error);
     this.fail(thrown(error, this.host.codec));
@@ -211,9 +211,9 @@ export abstract class RunningTask implements HostedTask {
     this.unwind();
   }
 
-  /** Its late work is killed. */
-  #giveUp(reason: Error): void {
-    this.#goesOn = false;
+  /** Aborts its late work. */
+  #abortLateWork(reason: Error): void {
+    this.#isFinishing = false;
     this.hasFailed = this.isCutOff = true;
     this.#signal(reason);
     this.#late?.end();
@@ -278,17 +278,18 @@ export abstract class RunningTask implements HostedTask {
     this.state = 'ended';
     if (this.#span) endSpan(this.#span, this.#outcome, this.context.queued !== undefined, this.host.plainCodec);
     // Resources that a job starts in a resident belong to the resident.
-    this.#goesOn = !this.hasFailed && this.job.kind === undefined && !this.#isCheckpoint;
+    this.#isFinishing = !this.hasFailed && this.job.kind === undefined && !this.#isCheckpoint;
     this.context.close();
     const report = (): void => this.#reportOutcome();
-    this.host.release(this, this.#goesOn ? () => this.host.afterRequests(report) : report);
+    this.host.release(this, this.#isFinishing ? () => this.host.afterRequests(report) : report);
   }
 
   #reportOutcome(): void {
     const outcome = this.#outcome;
     if (outcome === undefined) return;
     this.#outcome = undefined;
-    if (this.#goesOn && (this.hasLatePromises || this.host.hasRequests(this))) this.#answer(outcome as Reply | Last);
+    if (this.#isFinishing && (this.hasLatePromises || this.host.hasRequests(this)))
+      this.#answer(outcome as Reply | Last);
     else this.#leave(outcome);
   }
 
@@ -301,7 +302,7 @@ export abstract class RunningTask implements HostedTask {
   }
 
   #leave(outcome: FromExecutor): void {
-    this.#goesOn = false;
+    this.#isFinishing = false;
     if (this.job.kind === undefined) this.args = undefined;
     this.#notices?.close();
     this.context.removeFiles();

@@ -1,4 +1,5 @@
-// The executor's side of a request of `groups`: one step replaces sending a job's rows, and one replaces the job itself.
+// The executor's side of `groups`, a GROUP BY across nodes. `partitioned` stores a job's partial groups in hash buckets
+// instead of sending its rows. `reduced` runs in place of the job, and merges those buckets.
 import type { Bundle, BundleRow, PageRow, ReducerCommand, ReducerRow } from '@muster/rexi';
 import { ClusterError, Reducer, Slicer } from '@muster/rexi';
 import { StoreError } from '@muster/store';
@@ -6,7 +7,7 @@ import type { Columns } from '../../job/handing-over.ts';
 import { inColumns } from '../../job/handing-over.ts';
 import type { RunningTask } from './running-task.ts';
 
-/** Slices are stored when there are so many bytes of them, in bundles of about the other size. */
+/** Slices are stored once `heldBytes` have accumulated, in bundles of about `bundleBytes`. */
 const [heldBytes, bundleBytes] = [16 * 2 ** 20, 512 * 2 ** 10];
 
 /** Stores the partial groups of a job in bundles at its node, and yields those. Returns their keys. `blocks`: the caller allows them. */
@@ -92,7 +93,7 @@ export async function* reduced(task: RunningTask, order: ReducerCommand): AsyncG
   }
 }
 
-/** @throws the error, unless every node would have it */
+/** Converts an error that every node would have into a row. @throws any other error */
 function refusalOf(error: unknown): BundleRow & ReducerRow {
   if (error instanceof ClusterError && (error.code === 'bad_options' || error.code === 'incomplete'))
     return { code: error.code, refused: error.text };

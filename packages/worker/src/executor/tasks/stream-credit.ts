@@ -65,7 +65,7 @@ export class StreamCredit {
     return this.held < batchRows && this.held < this.#rowsLeft && this.#expected() < this.#credit;
   }
 
-  /** The usual state, told in few steps: a batch has begun and is not `full`, and there is `room`. */
+  /** The fast check for the usual state: a batch has begun and is not `full`, and there is `room`. */
   get isFilling(): boolean {
     const { held } = this;
     return held > 1 && this.#isExact && held < this.#nextRows && this.#minBytes < this.free;
@@ -90,7 +90,7 @@ export class StreamCredit {
     return bytes <= this.#credit || (this.unacked === 0 && rows === 1);
   }
 
-  /** A batch is sent. `weight`: the sum of its rows' sizes as passed to `hold`. */
+  /** Records that a batch is sent. `minBytes`: the sum of its rows' sizes as passed to `hold`. */
   send(rows: number, bytes: number, minBytes: number): void {
     if (!this.fits(rows, bytes) || rows > this.held) throw new RangeError('a batch beyond the window');
     this.held -= rows;

@@ -14,10 +14,10 @@ import type * as Shuffling from './shuffle.ts';
 /** How long single rows wait for more while the consumer is busy, in ms. */
 const maxWaitMs = 2;
 
-/** So many batches that are full of bytes share a write, which wakes agent and coordinator. More would not fit into the socket. */
+/** This many full batches share one write, which wakes agent and coordinator. More would not fit into the socket. */
 const batchesPerTick = 3;
 
-/** Few executors need it, and it is nearly half as large as what all of them load. */
+/** Loaded on demand: few executors need this code, and it would add nearly half to what all of them load. */
 const loadShuffling = async (): Promise<typeof Shuffling> => import('./shuffle.ts');
 let shuffling: Promise<typeof Shuffling> | undefined;
 
@@ -58,7 +58,7 @@ export class StreamTask extends RunningTask {
     this.#rows = new RowBuffer(order.host.codec);
   }
 
-  /** Whether it is only its reader that it waits for. */
+  /** Whether it waits only for its reader. */
   get isAhead(): boolean {
     return this.state === 'open' && this.#generator !== undefined && !this.#pending && !this.#mayPull();
   }
@@ -200,7 +200,7 @@ export class StreamTask extends RunningTask {
     return true;
   }
 
-  /** Writes the row into this batch or the next one. Returns its size in bytes. Undefined: it is one for the codec. */
+  /** Writes the row into this batch or the next one. Returns its size in bytes. Undefined: the row needs the codec. */
   #write(row: unknown): number | undefined {
     const bytes = this.#rows.write(row, this.#flow.free);
     if (bytes !== undefined || !this.#rows.isWritten) return bytes;

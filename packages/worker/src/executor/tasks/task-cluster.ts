@@ -8,7 +8,10 @@ import type { ChildPort } from '../../nested/child-call.ts';
 import type { JobCluster } from '../../nested/job-cluster.ts';
 import { carrierFrom } from './task-span.ts';
 
-/** The cluster handle of one running job, with the objects that it received. */
+/**
+ * Builds `ctx.cluster` for one running job. At the job's end, it closes the open requests and releases the objects that
+ * they returned.
+ */
 export class TaskCluster {
   readonly cluster: JobCluster;
   readonly drained: AbortController = new AbortController();
@@ -16,7 +19,7 @@ export class TaskCluster {
    * Objects that the job owns or borrowed through its requests. They are released at its end, unless it passed them on.
    */
   readonly #held: Disposable[] = [];
-  readonly #escorts: Set<TransferPin> = new Set();
+  readonly #pins: Set<TransferPin> = new Set();
   readonly #task: HostedTask;
   /** Each rejects one of the open requests. */
   readonly #open: Set<(error: Error) => void> = new Set();
@@ -39,7 +42,7 @@ export class TaskCluster {
       codec: gatheredCodec(holding),
       readsSole: host.soleRefs !== undefined,
       holds: task.resident?.heldBy(task),
-      escorts: this.#escorts,
+      escorts: this.#pins,
       ask: (operation, payload) =>
         task.state === 'ended'
           ? Promise.reject(ended(task))
@@ -61,7 +64,9 @@ export class TaskCluster {
     return this.#open.size > 0;
   }
 
-  /** Muster's own jobs leave calls open on purpose. */
+  /**
+   * Lets open calls of actors continue without the job. Not for Muster's own jobs, which leave calls open on purpose.
+   */
   #detachMessages(): void {
     const task = this.#task;
     if (task.isCutOff === true || task.job.kind?.isOwn === true || 'onUncaught' in task.context) return;
@@ -72,7 +77,7 @@ export class TaskCluster {
     this.#detachMessages();
     // Late work would otherwise wait for them until its time is up.
     if (this.#task.hasLatePromises && !this.#task.isOver) for (const reject of this.#open) reject(ended(this.#task));
-    for (const escort of this.#escorts) escort.close();
+    for (const escort of this.#pins) escort.close();
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }
 }

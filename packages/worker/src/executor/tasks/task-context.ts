@@ -1,3 +1,6 @@
+// The implementation of `ctx`, the context that a job gets (see `JobContext`), with internal members for tasks and
+// workflows.
+
 import { shown } from '@muster/base';
 import type { Queued, QueuedPart, ShuffleCommand, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf, withConversion } from '@muster/rexi';
@@ -42,7 +45,7 @@ function partOf(decoded: unknown): JobPart {
   } = decoded as Partial<JobPart> & { term?: number; replicas?: string };
   // A part without a shard only has options.
   const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
-  // Released callers of `reduce` leave out a level that is undefined.
+  // Callers of `reduce` from earlier releases omit an undefined level, and cannot read blocks.
   const takesBlocks = groupLevel === undefined && Object.hasOwn(decoded as object, 'groupLevel');
   return { after, groupLevel, part, shard, shuffle, takesBlocks };
 }
@@ -176,7 +179,10 @@ export class TaskContext implements JobContext {
     };
   }
 
-  /** A job that runs for long would otherwise keep all that it has put. */
+  /**
+   * Lets the object be dropped when its reference is garbage-collected. A long job would otherwise keep all that it has
+   * put.
+   */
   #collectable<T>(ref: ObjectRef<T>): ObjectRef<T> {
     const task = this.#task;
     if (task.host.soleRefs === undefined) return ref;
@@ -227,12 +233,12 @@ export class TaskContext implements JobContext {
     return (key) => task.host.locals.drop(task, key);
   }
 
-  /** For such a job too: no further job may run in this process. */
+  /** For a job that supervises other code: no further job may run in this process. */
   spoilProcess(why: string): void {
     this.#task.host.spoil(why);
   }
 
-  /** For such a job, if it has its process to itself. */
+  /** For a supervising job that has its process to itself: returns a function that describes the work still open. */
   watchWork(allowsPools: boolean): ((ownThreads?: number) => Promise<string>) | undefined {
     const watch = this.#task.host.watchWork(allowsPools);
     if (watch === undefined) return undefined;
@@ -240,7 +246,7 @@ export class TaskContext implements JobContext {
       [await watch(ownThreads), this.#cluster?.isWaiting === true && 'calls in flight'].filter(Boolean).join(', ');
   }
 
-  /** For such a job, which returns its failures and keeps its lines, without their secrets. See `Report`. */
+  /** For a supervising job, which returns its failures and keeps its lines, without their secrets. See `Report`. */
   report({ lines = [], args, error, ...rest }: CheckpointReport): void {
     const { plainCodec: codec } = this.#task.host;
     this.#task.report({
@@ -279,7 +285,7 @@ export class TaskContext implements JobContext {
     this.#cluster?.close();
   }
 
-  /** Its late work has ended too. */
+  /** Removes `tmpDir`, once the job and its late work have ended. */
   removeFiles(): void {
     if (this.#tmpDir !== undefined) removeTmpDir(this.#tmpDir);
   }

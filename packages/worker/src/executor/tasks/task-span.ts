@@ -1,3 +1,5 @@
+// The tracing span of a job in its executor, and the trace context that the job passes on to its requests.
+
 import type { Carrier } from '@muster/base';
 import {
   activeContext,
@@ -43,7 +45,7 @@ export function startSpan(job: RunnableJob, { ref, node, trace, traced, queued }
   return new Span(`process ${queue}`, 'consumer', parent, attributes);
 }
 
-/** An exporter may start timers and requests now, which are no leftovers of the job. */
+/** Ends the span outside the job's context, since an exporter may start timers and requests that are no leftovers. */
 export function endSpan(span: Span, outcome: FromExecutor, isQueued: boolean, codec: ValueCodec): void {
   if (outcome.type === 'failed' && span.isRecording) {
     const { code, detail, message, error } = outcome;
