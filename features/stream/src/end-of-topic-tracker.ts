@@ -1,11 +1,15 @@
+/** Decides for a consumer when a broadcast topic has ended, from the end markers and heartbeats of its producers. */
 import { createHash } from 'node:crypto';
 import { producerTimes } from './brokers.ts';
 import type { Frame } from './frame.ts';
 
-/** No id has it. */
+/** Separates a producer's id from the hash of its name. No id contains this character. */
 const mark = '~';
 
-/** The id of a producer that broadcasts. Its name travels in it, because released consumers would misread a further field. */
+/**
+ * The id of a producer that broadcasts. Its name travels in it, because consumers of earlier releases would misread a
+ * further field.
+ */
 export function idWithName(id: string, name: string | undefined): string {
   if (name === undefined) return id;
   return `${id}${mark}${createHash('sha256').update(name, 'utf16le').digest('base64url').slice(0, 16)}`;
@@ -34,7 +38,7 @@ export class EndOfTopicTracker {
   readonly #known = new Set<string>();
   /** By name, or by id without one: the producer that was the last to appear. */
   readonly #latest = new Map<string, Heard>();
-  /** Those of them that send heartbeats. */
+  /** The producers in `#latest` that send heartbeats. */
   readonly #living = new Set<Heard>();
   #now = 0;
 
@@ -70,7 +74,7 @@ export class EndOfTopicTracker {
     return dead.length > 0 && this.#isOver();
   }
 
-  /** The consumer was cut off, so each producer may have spoken. */
+  /** The consumer was disconnected and may have missed heartbeats, so every producer counts as just heard. */
   missed(): void {
     for (const heard of this.#living) heard.at = this.#now;
   }
@@ -85,7 +89,7 @@ export class EndOfTopicTracker {
     this.#latest.set(name, { producer, state: 'open', at: this.#now });
   }
 
-  /** If it speaks again, it keeps the topic open again. */
+  /** Forgets a producer. If it sends again, it keeps the topic open again. */
   #forget(heard: Heard): void {
     this.#known.delete(heard.producer);
     this.#latest.delete(heard.producer);

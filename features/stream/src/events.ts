@@ -1,3 +1,8 @@
+/**
+ * The interfaces that an event system (memory, Redis, NATS or a user's own) implements: `Publisher` or
+ * `DurablePublisher` for producers, and `Subscriber` with its `Subscription` for consumers.
+ */
+
 /** A message of a topic on its way into an event system. */
 export interface Message {
   readonly bytes: Uint8Array;
@@ -37,8 +42,8 @@ export interface PublishOptions {
 }
 
 /**
- * Sends messages into an event system. This is all that a `StreamProducer` needs of one that broadcasts; one that stores messages
- * implements `DurablePublisher`. Both prove themselves with `eventsSuite`.
+ * Sends messages into an event system. This is all that a `StreamProducer` needs of one that broadcasts; one that
+ * stores messages implements `DurablePublisher`. Test either with `eventsSuite`.
  */
 export interface Publisher {
   /** Named in errors. */
@@ -84,7 +89,10 @@ export interface OpenOptions extends TopicSettings {
   readonly name?: string | undefined;
 }
 
-/** An event system that stores messages until all groups have acknowledged them. Those that come while a topic has no reader wait for its first group. */
+/**
+ * An event system that stores messages until all groups have acknowledged them. Messages that arrive while a topic has
+ * no reader wait for its first group.
+ */
 export interface DurablePublisher extends Publisher {
   /** Prepares a topic. */
   open(topic: string, settings: OpenOptions): Promise<void>;
@@ -144,8 +152,8 @@ export interface CloseOptions {
 /** One reader of a topic. */
 export interface Subscription {
   /**
-   * Waits for messages, and returns 1 to `most` of them, in order. Returns undefined when the topic has ended and its group has
-   * acknowledged everything, or when the subscription was closed.
+   * Waits for messages, and returns 1 to `max` of them, in order. Returns undefined when the topic has ended and its
+   * group has acknowledged everything, or when the subscription was closed.
    * @throws ClusterError `closed` if the event system was closed first
    */
   read(max: number): Promise<readonly Delivery[] | undefined>;

@@ -1,3 +1,4 @@
+/** Encodes and decodes frames, the binary format in which producers put events into the messages of an event system. */
 import { ClusterError, orUndefined } from '@muster/base';
 
 /*
@@ -123,7 +124,7 @@ function decode(frame: Buffer): Frame {
   return { producer, first, isEnd: frame[4] === 1, sign, events };
 }
 
-/** A message that this build cannot read counts as one. */
+/** The number of events in a message. A message that this build cannot read counts as one. */
 export function countIn(bytes: Uint8Array): number {
   return orUndefined(() => decodeFrame(bytes).events.length) ?? 1;
 }

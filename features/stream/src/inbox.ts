@@ -1,3 +1,4 @@
+/** The `Subscription` of the event systems that only broadcast: a bounded buffer between the broker and a consumer. */
 import { ClusterError } from '@muster/base';
 import { brokerClosed } from './brokers.ts';
 import type { Delivery, Subscription } from './events.ts';
@@ -18,7 +19,7 @@ export class Inbox implements Subscription {
   readonly #ping: (() => Promise<unknown>) | undefined;
   #waiting: Delivery[] = [];
   #bytes = 0;
-  /** The events of each message, once somebody has asked. */
+  /** Caches the number of events in each message, for `unread`. */
   readonly #counts = new WeakMap<Delivery, number>();
   #wake: (() => void) | undefined;
   #isClosed = false;
@@ -27,7 +28,7 @@ export class Inbox implements Subscription {
   #interruption: Error | undefined;
   #isCutOff = false;
   #wasCutOff = false;
-  #looks = 0;
+  #cutOffChecks = 0;
   #isPinging = false;
 
   /** `end` stops the event system from sending more. `ping` resolves when the broker has answered. */
@@ -57,14 +58,17 @@ export class Inbox implements Subscription {
   }
 
   wasCutOff(): boolean {
-    if ((this.#looks += 1) % pingEvery === 0) void this.#ask();
+    if ((this.#cutOffChecks += 1) % pingEvery === 0) void this.#pingBroker();
     const was = this.#wasCutOff;
     this.#wasCutOff = this.#isCutOff;
     return was;
   }
 
-  /** A connection to a frozen broker stays, and its `timeout` may be longer than a producer's silence. */
-  async #ask(): Promise<void> {
+  /**
+   * Pings the broker. A connection to a frozen broker stays open, and its `timeout` may exceed the silence after which
+   * a producer counts as dead.
+   */
+  async #pingBroker(): Promise<void> {
     if (this.#isPinging) return void (this.#wasCutOff = true);
     this.#isPinging = true;
     await this.#ping?.().catch((error: unknown) => (this.#wasCutOff ||= isRetryable(error)));

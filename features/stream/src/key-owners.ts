@@ -1,3 +1,7 @@
+/**
+ * Decides which topic or group name owns a broker key, where the encoding of earlier releases gives several names the
+ * same key.
+ */
 import { encodeName } from '@muster/base';
 
 /** Stores `name` as the owner of a key unless it has one, in one step. Returns the owner. */
@@ -9,7 +13,7 @@ type Claim = (name: string) => Promise<string>;
  */
 export class KeyOwners {
   readonly #decided = new Map<string, boolean>();
-  /** Those decisions that the server has made since the last `doubt`. */
+  /** The decisions that the server has confirmed since the last `doubt`. */
   readonly #confirmed = new Set<string>();
 
   /** Whether this topic, or this group of it, owns its released key. Asks the server once. */

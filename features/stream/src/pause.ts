@@ -1,3 +1,4 @@
+/** Helpers for waiting and retrying, which producers, consumers and event systems share. */
 import {
   backoffDelay,
   ClusterError,

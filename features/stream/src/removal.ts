@@ -1,3 +1,7 @@
+/**
+ * Removes the stored values of events in the background, for producers and consumers, and retries while a store is
+ * unavailable.
+ */
 import { messageOf, pause, retry, untilAborted, type Clock } from '@muster/base';
 import { StoreError, type ObjectRef } from '@muster/store';
 import { endsWithin, Pending } from './stopping.ts';
@@ -7,7 +11,7 @@ import { warn } from './warning.ts';
 const patience = 600_000;
 /** Milliseconds for which `close` waits for removals. */
 const closeTimeout = 4_000;
-/** Another attempt of this process would fail in the same way. */
+/** The error codes of a store after which a retry by this process would fail in the same way. */
 const final: ReadonlySet<string> = new Set(['closed', 'bad_key', 'foreign', 'not_owner']);
 
 type RefTo = (key: string) => ObjectRef<unknown>;

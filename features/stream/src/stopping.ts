@@ -1,3 +1,4 @@
+/** Helpers for closing and cancelling: a bounded wait, the error `cancelled`, and a set of pending promises. */
 import { ClusterError, isDoneWithin, type Clock } from '@muster/base';
 
 /** Waits up to `ms` for `work`, and keeps the process alive meanwhile. @returns whether it is over @throws what `work` throws in time */

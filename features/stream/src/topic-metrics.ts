@@ -1,3 +1,4 @@
+/** The per-topic metrics of producers and consumers. */
 import type { Counter, Histogram } from '@muster/metrics';
 import { shared } from '@muster/metrics';
 

@@ -1,3 +1,4 @@
+/** `EngineError`, the error of workflows and their documents, with its codes and the details that it carries. */
 import { hideRetryable, MusterError } from '@muster/base';
 
 /** All errors of the engine and its document: a closed list. `says` describes the error, and `todo` is advice. */

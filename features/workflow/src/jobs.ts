@@ -1,4 +1,4 @@
-// For jobs modules: what a module of checkpoints needs, and not what executes them.
+// The workflow exports for jobs modules: enough to define checkpoints and runs, without the engine that executes them.
 export { checkpoint } from './run/checkpoint.ts';
 export type { CheckpointContext } from './run/attempt.ts';
 export type { CheckpointJob, CheckpointSettings } from './run/checkpoint.ts';

@@ -1,3 +1,4 @@
+/** `BackendError`, the one error type of the connections to Redis, NATS, PostgreSQL and LMDB. */
 import { MusterError } from '@muster/base';
 
 /**

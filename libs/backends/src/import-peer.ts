@@ -1,3 +1,4 @@
+/** Imports the optional client library of a backend, and says what to install if it is missing. */
 import { ClusterError } from '@muster/base';
 
 /** The error codes for a missing module in Node, webpack and Yarn. */
@@ -20,7 +21,8 @@ export async function importPeer<T>(user: string, name: string, load: () => Prom
 }
 
 /**
- * The library's name may also occur in a dependency that it lacks, such as `pg-types`, and in the paths of the importing files.
+ * Whether the library itself is missing. Its name may also occur in that of a missing dependency, such as `pg-types`,
+ * and in the paths of the importing files.
  */
 function isAbout(name: string, message: string): boolean {
   const [lacking = ''] = message.split(/\n| imported from /);

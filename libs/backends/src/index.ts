@@ -1,3 +1,8 @@
+/**
+ * The entry point for what all backends share: their error, option types and helpers. Each connection has its own
+ * entry.
+ */
+
 export { BackendError } from './backend-error.ts';
 export type { BackendErrorCode } from './backend-error.ts';
 export { importPeer } from './import-peer.ts';

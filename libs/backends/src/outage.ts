@@ -1,3 +1,4 @@
+/** Warns once per outage of a backend, so that repeated failures do not fill the log. */
 import type { Clock } from '@muster/base';
 
 /** Minimum time between two reports in ms, so that an unreliable backend does not fill the log. */

@@ -1,3 +1,8 @@
+/**
+ * Inspects an error and its causes, for all backends: finds its message, and recognizes a full disk or a broken
+ * connection.
+ */
+
 /** Maximum number of causes to follow, because they can be circular. */
 const maxCauses = 8;
 

@@ -1,15 +1,16 @@
+/** Decides when a consumer reports the end of its topic while the user's code still holds unsettled events. */
 import type { Clock } from '@muster/base';
 import { isDoneWithin } from '@muster/base';
 import type { Subscription } from '../events.ts';
 import { endsWithin } from '../stopping.ts';
 import { warn } from '../warning.ts';
 
-/** Milliseconds in which no event comes and the user decides about none. */
+/** Timeouts in ms. They run while no event arrives and the user settles none. */
 const patience = {
-  /** Until the end of a broadcast topic is told, if nothing is known about the user. */
+  /** The wait before the end of a broadcast topic is reported, unless the user is known to work concurrently. */
   brief: 1_000,
   usual: 5_000,
-  /** Until other members count as collecting too. The events of one that has died have come by then. */
+  /** After this time, other members are assumed to collect batches too. A dead member's events have arrived by then. */
   members: 60_000,
 };
 
@@ -22,10 +23,10 @@ export class ConcurrencyDetector {
   readonly #topic: string;
   readonly #subscription: Subscription;
   readonly #clock: Clock;
-  #habit: 'unknown' | 'batches' | 'side by side' = 'unknown';
+  #usage: 'unknown' | 'batches' | 'side by side' = 'unknown';
   /** Decisions since the user has last got an event. */
   #inARow = 0;
-  #hasToldEnd = false;
+  #hasReportedEnd = false;
   #hasWarned = false;
 
   constructor(topic: string, subscription: Subscription, clock: Clock) {
@@ -35,7 +36,7 @@ export class ConcurrencyDetector {
   }
 
   get isSideBySide(): boolean {
-    return this.#habit === 'side by side';
+    return this.#usage === 'side by side';
   }
 
   took(): void {
@@ -45,15 +46,15 @@ export class ConcurrencyDetector {
   /** The user has decided about an event, and still holds `handed`. */
   decided(handed: number, isAsking: boolean): void {
     this.#inARow += 1;
-    if (isAsking) this.#habit = 'side by side';
-    else if (this.#habit === 'unknown' && handed === 0 && this.#inARow > 1) this.#habit = 'batches';
+    if (isAsking) this.#usage = 'side by side';
+    else if (this.#usage === 'unknown' && handed === 0 && this.#inARow > 1) this.#usage = 'batches';
   }
 
   /** A broadcast topic has ended, and the user holds events. @returns whether to tell the end, since nothing has changed in time */
   async afterEnd(change: () => Promise<void>): Promise<boolean> {
-    if (this.#hasToldEnd || this.#habit === 'batches') return true;
+    if (this.#hasReportedEnd || this.#usage === 'batches') return true;
     const hasChanged = await endsWithin(change(), this.isSideBySide ? patience.usual : patience.brief, this.#clock);
-    this.#hasToldEnd ||= !hasChanged;
+    this.#hasReportedEnd ||= !hasChanged;
     return !hasChanged;
   }
 
@@ -66,7 +67,7 @@ export class ConcurrencyDetector {
       rest = isFull ? 'open' : await Promise.race([changed, this.#rest(handed)]);
       if (rest === 'changed') return false;
       const isLast = rest === 'here' || (rest === 'elsewhere' && quiet >= patience.members);
-      if (isLast && this.#habit === 'batches') return true;
+      if (isLast && this.#usage === 'batches') return true;
       if (isLast || isFull) break;
     }
     if (!this.#hasWarned)
@@ -88,7 +89,7 @@ export class ConcurrencyDetector {
     }
   }
 
-  /** Looking at a topic that stays open must not keep the process alive. */
+  /** Whether `change` resolves in time. Polling a topic that stays open must not keep the process alive. */
   #comesSoon(change: Promise<void>, holdsProcess: boolean): Promise<boolean> {
     return isDoneWithin(change, { ms: patience.usual, clock: this.#clock, holdsProcess });
   }

@@ -1,3 +1,4 @@
+/** Dead letters: copies events that have failed for good to the topic `TOPIC.dead`, together with their last error. */
 import { ClusterError, messageOf, Semaphore, type Clock } from '@muster/base';
 import { StoreError, type ObjectRef, type Store } from '@muster/store';
 import { checkTopic } from '../arguments.ts';
@@ -51,7 +52,7 @@ const closeTimeout = 5_000;
 const maxErrorLength = 4_096;
 /** Stored values that are in memory at a time, on their way to their copies. */
 const maxCopies = 8;
-/** The store itself says that the value will never be read again. After any other error it may still be there. */
+/** Error codes with which a store says that a value is lost for good. After other errors it may still exist. */
 const gone: ReadonlySet<string> = new Set(['missing', 'evicted', 'server_gone', 'corrupt']);
 
 /**
@@ -123,7 +124,10 @@ export class DeadLetters {
     if (!(await endsWithin(Promise.allSettled(closing), closeTimeout, this.#options.clock))) stop.abort();
   }
 
-  /** Somebody may have removed the group to clear its letters. A producer makes it only once, so later letters would be dropped. */
+  /**
+   * Creates the dead-letter group again, in case an operator has removed it to clear the letters. A producer creates it
+   * only once, so later letters would be dropped.
+   */
   async #haveGroup(signal: AbortSignal): Promise<void> {
     const { publisher, topic, clock } = this.#options;
     if (this.#producers.size === 0 || !isDurable(publisher)) return;
@@ -205,8 +209,8 @@ export class DeadLetters {
 const unlimited = { room: Infinity, behind: Number.MAX_SAFE_INTEGER, lease: Infinity };
 
 /**
- * A value that a codec refuses is not gone, and a store's own codec may decode it to something that cannot be sent. Both stay as
- * they are.
+ * Fetches a stored value for its dead letter. Returns the raw bytes if the codec rejects them, or if the store has its
+ * own codec, whose result may not be serializable.
  */
 async function valueOf(ref: ObjectRef<unknown>, home: Store | undefined, signal: AbortSignal): Promise<unknown> {
   if (home === undefined) return ref.get({ signal });

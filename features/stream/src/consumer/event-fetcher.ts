@@ -1,3 +1,12 @@
+/**
+ * The reading half of a `StreamConsumer`: fetches messages from the subscription, decodes them into events, and hands
+ * those to the user's code in order.
+ *
+ * `#read` fills the queue `#ready` while the window has capacity, and `next` and `receive` take from it. An event
+ * counts towards the window until `release`. Delivery pauses during a backoff (`rest`, `keepPlace`), and while
+ * `PoisonIsolation` runs an event alone. `ReadAhead` sizes the reads, and `ConcurrencyDetector` decides when to report
+ * the end of the topic.
+ */
 import { ClusterError, holdProcess, onAbort, systemClock, type Clock, type Timer } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { decodeFrame, type Frame } from '../frame.ts';
@@ -30,13 +39,13 @@ export interface EventFetcherOptions<T> {
   empty(delivery: Delivery): void;
   /** Calls the event system, for no longer than the consumer is open. */
   tell(call: () => Promise<void> | undefined): Promise<void>;
-  /** Whether a dead letter is under way. Call `changed` when that is over. */
+  /** Whether a dead letter is being written. The consumer calls `changed` when that is done. */
   isBurying(): boolean;
   /** Nothing more will be read. */
   ended(): void;
 }
 
-/** Milliseconds for which a careful consumer keeps a user waiting who asks for a further event. */
+/** The maximum time in ms for which reading one event at a time (`#isCareful`) may block a user who asks for more. */
 const carefulTimeout = 5_000;
 /** A retried event that is overdue by this many milliseconds has gone to another member. */
 const placeMs = 600_000;
@@ -81,9 +90,9 @@ export class EventFetcher<T> {
   /** Why the user gets no more events. */
   #stop: 'closed' | { readonly error: unknown } | undefined;
   #tick: Timer | undefined;
-  /** While it runs, the user gets no event. */
-  #rest: Timer | undefined;
-  /** When the backoff of each event ends that went back at once to keep its place, by its id. */
+  /** The timer of a backoff. While it runs, the user gets no event. */
+  #backoffTimer: Timer | undefined;
+  /** By event id: when the backoff ends, for events that were given back without a delay to keep their order. */
   readonly #due: Map<string, number> = new Map();
   /** Events whose backoff has passed in this consumer. */
   readonly waited: WeakSet<StreamEvent<T>> = new WeakSet();
@@ -112,8 +121,8 @@ export class EventFetcher<T> {
   /** The next event, if the user may have it now. */
   next(): StreamEvent<T> | undefined {
     const event = this.#ready[this.#at];
-    if (event === undefined || this.#stop || this.#rest || this.#yieldedAt === undefined) return undefined;
-    if (this.#due.size > 0 && this.#restsBefore(event)) return undefined;
+    if (event === undefined || this.#stop || this.#backoffTimer || this.#yieldedAt === undefined) return undefined;
+    if (this.#due.size > 0 && this.#startsBackoffFor(event)) return undefined;
     if (!this.#isolation.admits(event, this.#handed)) return undefined;
     if ((this.#taken += 1) % yieldAfter.events === 0) this.#yieldToLoop(this.#yieldedAt);
     this.#at += 1;
@@ -161,14 +170,14 @@ export class EventFetcher<T> {
     const isDry = this.#at === this.#ready.length && this.#retries.size === 0;
     const isHolding = this.#handed > 0 && this.dispatches === 0;
     // Only a broadcast topic ends before its letters are made, and nobody else has their events.
-    if (isDry && this.#end && this.#options.isBurying()) return this.#change(signal);
+    if (isDry && this.#end && this.#options.isBurying()) return this.#waitForChange(signal);
     if (isDry && this.#end)
       return isHolding && this.#options.subscription.retry === undefined
-        ? this.#concurrency.afterEnd(() => this.#change(signal))
+        ? this.#concurrency.afterEnd(() => this.#waitForChange(signal))
         : Promise.resolve(true);
-    if (!isDry || !isHolding) return this.#change(signal);
+    if (!isDry || !isHolding) return this.#waitForChange(signal);
     // The user may finish a batch when the signal says so, and the timer of `AbortSignal.timeout` keeps no process alive.
-    const change = signal ? this.#change(signal).finally(holdProcess()) : this.#change(signal);
+    const change = signal ? this.#waitForChange(signal).finally(holdProcess()) : this.#waitForChange(signal);
     if (this.#concurrency.isSideBySide) return change;
     const isFull = !this.#reading && this.#handed >= this.#options.window();
     return this.#concurrency.beforeEnd(change, this.#handed, isFull);
@@ -192,7 +201,7 @@ export class EventFetcher<T> {
 
   /** Resolves when the user has decided about these events. */
   async decided(events: readonly StreamEvent<T>[]): Promise<void> {
-    while (events.some(({ state }) => state.is === 'handed')) await this.#change(undefined);
+    while (events.some(({ state }) => state.is === 'handed')) await this.#waitForChange(undefined);
   }
 
   release(): void {
@@ -208,16 +217,17 @@ export class EventFetcher<T> {
   /** Hands out nothing for `ms`, so that a backoff changes no order. */
   rest(ms: number): void {
     if (ms <= 0 || this.#stop) return;
-    this.#rest?.cancel();
-    this.#rest = holding(this.#options.clock, ms, () => {
-      this.#rest = undefined;
+    this.#backoffTimer?.cancel();
+    this.#backoffTimer = holding(this.#options.clock, ms, () => {
+      this.#backoffTimer = undefined;
       this.#wake();
     });
   }
 
   /**
-   * Lets a retried event wait here when it has come again, so that its backoff changes no order. Returns false where there is no order
-   * to keep: under `dispatch`, and if another member has tried it, who could get it again too soon.
+   * Lets a retried event wait here when it has come again, so that its backoff changes no order. Returns false where
+   * there is no order to keep: under `dispatch`, and if another member has tried the event, since that member could get
+   * it again too soon.
    */
   keepPlace(event: StreamEvent<T>, ms: number): boolean {
     if (ms <= 0 || this.dispatches > 0 || (event.cameWith > 1 && !this.waited.has(event))) return false;
@@ -230,13 +240,13 @@ export class EventFetcher<T> {
     return true;
   }
 
-  #restsBefore(event: StreamEvent<T>): boolean {
+  #startsBackoffFor(event: StreamEvent<T>): boolean {
     const due = this.#due.get(event.id);
     if (due === undefined) return false;
     this.#due.delete(event.id);
     this.waited.add(event);
     this.rest(Math.ceil(due - this.#options.clock.now()));
-    return this.#rest !== undefined;
+    return this.#backoffTimer !== undefined;
   }
 
   /** Offers a settled event again after `ms`, since its event system has forgotten it. */
@@ -287,7 +297,7 @@ export class EventFetcher<T> {
     this.#isolation.stopWaiting();
     for (const timer of this.#retries) timer.cancel();
     this.#tick?.cancel();
-    this.#rest?.cancel();
+    this.#backoffTimer?.cancel();
     this.#wake();
   }
 
@@ -309,10 +319,10 @@ export class EventFetcher<T> {
     this.#wake();
   }
 
-  async #change(signal: AbortSignal | undefined): Promise<void> {
+  async #waitForChange(signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#options;
     const isHeldUp = this.#isCareful && this.#handed > 0 && !this.#stop;
-    const timer = isHeldUp ? holding(clock, carefulTimeout, () => this.#beBold()) : undefined;
+    const timer = isHeldUp ? holding(clock, carefulTimeout, () => this.#stopBeingCareful()) : undefined;
     this.#ahead?.waits(clock.now());
     await new Promise<void>((resolve) => {
       const forget = signal && onAbort(signal, () => this.#wake());
@@ -322,7 +332,7 @@ export class EventFetcher<T> {
     this.#ahead?.resumes(clock.now());
   }
 
-  #beBold(): void {
+  #stopBeingCareful(): void {
     this.#isCareful = false;
     this.#wake();
   }

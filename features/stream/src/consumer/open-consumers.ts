@@ -1,7 +1,8 @@
+/** Tracks the open consumers of this process, and reports the lag of their groups to the dashboard and the metrics. */
 import { shared } from '@muster/metrics';
 import { systemClock, within } from '@muster/base';
 
-/** A consumer, as far as others in its process want to know it. */
+/** The part of a consumer that the lag reports need. */
 export interface OpenConsumer {
   readonly topic: string;
   readonly group: string | undefined;
@@ -20,7 +21,7 @@ export interface ConsumerGroup {
   readonly behind: number | undefined;
 }
 
-/** Those that have not reached the end of their topic, with their event systems. */
+/** The consumers that have not reached the end of their topic, with their event systems. */
 const opened: Map<OpenConsumer, object> = new Map();
 let isObserved = false;
 
@@ -44,7 +45,7 @@ function groupsOpen(): [OpenConsumer, ...OpenConsumer[]][] {
   return [...groups.values()];
 }
 
-/** An answer that takes longer than this is none, in ms. */
+/** Milliseconds to wait for a broker's answer. */
 const patience = 5_000;
 
 function behindOf(consumer: OpenConsumer): Promise<number | undefined> {
@@ -76,7 +77,9 @@ export function consumerGroups(): Promise<ConsumerGroup[]> {
 const known = new WeakMap<OpenConsumer, number | undefined>();
 const asked = new WeakSet<OpenConsumer>();
 
-/** Metrics are read at once, and brokers answer later: what they say is part of the next page. */
+/**
+ * The last known lag of each group. Metrics are read synchronously, so a broker's answer appears in the next scrape.
+ */
 function lags(): (readonly [topic: string, group: string, behind: number])[] {
   return groupsOpen().flatMap(([one, ...others]) => {
     if (!asked.has(one)) void ask(one, others);

@@ -1,3 +1,6 @@
+/**
+ * Tracks the retries that only this consumer can make, so that `close` can report them or turn them into dead letters.
+ */
 import type { Arrival, StreamEvent } from './stream-event.ts';
 
 interface Retry<T> {
@@ -10,7 +13,7 @@ export class PendingRetries<T> {
   readonly #isBroadcast: boolean;
   /** By message and index in it. */
   readonly #all = new Map<Arrival | string, Map<number, Retry<T>>>();
-  /** By the events that have come again. */
+  /** The previous error of each redelivered event. */
   readonly #earlier = new WeakMap<StreamEvent<T>, Pick<Retry<T>, 'error'>>();
 
   constructor(isBroadcast: boolean) {

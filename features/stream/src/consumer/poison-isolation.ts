@@ -1,3 +1,7 @@
+/**
+ * Protects a consumer from poison events, which crash the process that handles them. A suspect is an event whose
+ * previous consumer vanished while holding it. Suspects run alone, so that a further crash has one culprit.
+ */
 import type { Clock, Timer } from '@muster/base';
 import type { Delivery } from '../events.ts';
 import { holding } from '../pause.ts';
@@ -5,7 +9,10 @@ import type { StreamEvent } from './stream-event.ts';
 
 /** Milliseconds for which the suspects of one crash together may keep other events waiting. */
 const patience = 5_000;
-/** The same for a suspect that has failed before, or has only one attempt: a neighbour's crash could bury it. */
+/**
+ * The same limit for a suspect that has failed before, or has only one attempt. Another event's crash could make it a
+ * dead letter.
+ */
 const longTimeout = 60_000;
 
 export interface PoisonIsolationOptions {

@@ -1,3 +1,5 @@
+/** Sizes the prefetching of a consumer group's member by the speed at which the user's code handles events. */
+
 /** Milliseconds of work that a consumer fetches ahead. */
 const horizon = 100;
 

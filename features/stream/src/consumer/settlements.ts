@@ -1,3 +1,7 @@
+/**
+ * Sends a consumer's decisions (acks, retries and dead letters) to the event system, and tracks them until they are
+ * confirmed. To "bury" an event is to write its dead letter and then acknowledge it.
+ */
 import { ClusterError, messageOf, retry, untilAborted, type Clock, type SpacedWarnings } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { endsWithin, Pending } from '../stopping.ts';
@@ -16,7 +20,7 @@ export interface SettlementsOptions {
   readonly warn: SpacedWarnings;
   /** No reader needs these messages any more. */
   over(deliveries: readonly Delivery[]): void;
-  /** A dead letter is made. */
+  /** Called when a dead letter has been written. */
   buried(): void;
   /** A failure for which no caller waits. */
   fail(error: unknown): void;
@@ -38,7 +42,7 @@ export class Settlements {
   readonly #stop = new AbortController();
   /** Events whose dead letter is being tried again. */
   #unburied = 0;
-  /** Those, and the ones whose first try runs. */
+  /** Events whose dead letter is being written, on the first try or a later one. */
   #burying = 0;
   #isClosed = false;
   #hasDropped = false;
@@ -72,13 +76,13 @@ export class Settlements {
     return arrival.left === 0 ? this.#pending.add(this.#acknowledgements.add(arrival.delivery)) : nothing;
   }
 
-  /** Tells the event system something else. */
+  /** Makes any other call to the event system, and lets `close` wait for it. */
   async tell(call: () => Promise<void> | undefined): Promise<void> {
     this.#stop.signal.throwIfAborted();
     await this.#pending.add(this.#untilClosed(call() ?? nothing));
   }
 
-  /** `made` hears that the letter is stored. */
+  /** Writes the event's dead letter, and acknowledges the event. Calls `made` when the letter is stored. */
   bury(event: StreamEvent<unknown>, error: unknown, attempts: number, made?: () => void): Promise<void> {
     const reason = messageOf(error); // Now, since its owner may change it.
     return this.#bury(event.arrival, reason, (letters) =>
@@ -170,7 +174,7 @@ export class Settlements {
   }
 }
 
-/** Settings that are refused, such as those of a server that may lose data, would keep a loop from its end for ever. */
+/** Whether to retry. Rejected settings, such as those of a server that may lose data, would be retried for ever. */
 function mayPass(error: unknown): boolean {
   return !(error instanceof ClusterError && error.code === 'bad_options');
 }

@@ -1,3 +1,10 @@
+/**
+ * `StreamConsumer`, with which a service receives the events of a topic and acknowledges, retries or rejects them.
+ *
+ * This file has the options, the loops, the rules for attempts and backoff, and the order of closing. `EventFetcher`
+ * reads events and hands them out. `Settlements` sends the decisions to the event system, `DeadLetters` copies failed
+ * events, and `Removal` deletes stored values that no reader needs. `dispatch` drives a consumer through `Controls`.
+ */
 import {
   anInteger,
   anything,
@@ -153,9 +160,9 @@ const loopTimeout = 1_000;
 const leaveTimeout = 5_000;
 /** This many events that fail in a row look like an outage. */
 const outageAfter = 3;
-/** Why an event is among the dead letters that was delivered too often. */
+/** The error in the dead letter of an event that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
-/** The same for a last `retry` without an error. */
+/** The error in the dead letter after a last `retry` that gave no error. */
 const handedBack = 'its consumer has handed it back';
 
 interface NotedRetry extends Pick<StreamConsumerOptions, 'attempts' | 'backoff'> {
@@ -176,9 +183,9 @@ export interface Controls<T> {
   widen(count: number): void;
   /** Makes `close` wait for this work, within its 10 s for decisions. */
   expect(work: Promise<unknown>): void;
-  /** The event has failed, and a stop has cut off its next attempt. */
+  /** Records a pending retry: the event has failed, and a stop has prevented its next attempt. */
   owe(event: StreamEvent<T>, error: unknown): void;
-  /** Why the event was owed before it came again. Undefined: it was not. */
+  /** The error that `owe` recorded before the event was redelivered, if any. */
   wasOwed(event: StreamEvent<T>): { readonly error: unknown } | undefined;
   /** A plain `retry()` of this event is only noted from now on, so that later events of its key stay behind it. */
   retryInPlace(event: StreamEvent<T>): void;
@@ -191,7 +198,10 @@ export interface Controls<T> {
 
 const controls = new WeakMap<object, unknown>();
 
-/** The consumer of an event system that has closed last. A loop may open a new one after each error, which then knows as much. */
+/**
+ * The failure count of each event system's last closed consumer. A loop may open a new consumer after each error, and
+ * that one continues the count.
+ */
 const closedLast = new WeakMap<
   Subscriber,
   { readonly topic: string; readonly group: unknown; readonly failedInARow: number }
@@ -342,7 +352,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
         if (this.#beyondWindow > before) this.#fetcher.changed();
       },
       expect: (work) => this.#settlements.expect(work),
-      owe: (event, error) => this.#owe(event, error),
+      owe: (event, error) => this.#addPendingRetry(event, error),
       wasOwed: (event) => this.#pendingRetries.before(event),
       retryInPlace: (event) => {
         if (options.ordered !== false) this.#inPlace.set(event, undefined);
@@ -497,7 +507,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (this.#dropped.size > 0) throw droppedRetries(this.topic, this.#dropped);
   }
 
-  /** The subscription has ended and left the group behind, so it takes another one. */
+  /** Removes the group after an earlier `close`. That needs a new subscription. */
   async #removeGroup(closed: Promise<void>): Promise<void> {
     await closed.catch(() => {}); // Its caller has heard that.
     const { subscriber, topic, group } = this.#options;
@@ -533,11 +543,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       // A copy, since others may get the same bytes.
       decode: (bytes) => codec.decode(Buffer.from(bytes), true),
       refTo: (key, arrival) => lent({ ref: this.#ref<T>(key), store, isStored }, arrival),
-      acknowledge: (event) => noted(event) ?? this.#acknowledge(this.#asked(event, 'acknowledge')),
-      retry: (event, options) => noted(event) ?? this.#retryAsked(this.#asked(event, 'retry'), options),
+      acknowledge: (event) => noted(event) ?? this.#acknowledge(this.#warnIfTooLate(event, 'acknowledge')),
+      retry: (event, options) => noted(event) ?? this.#retryAsked(this.#warnIfTooLate(event, 'retry'), options),
       reject: (event, error, attempts) =>
         noted(event) ??
-        this.#reject(this.#asked(event, 'reject'), error, isInteger(attempts) ? attempts : event.attempt),
+        this.#reject(this.#warnIfTooLate(event, 'reject'), error, isInteger(attempts) ? attempts : event.attempt),
     };
   }
 
@@ -558,7 +568,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /** Warns once if the user's decision comes too late, and the event's fate is the opposite of it. */
-  #asked(event: StreamEvent<T>, call: 'acknowledge' | 'retry' | 'reject'): StreamEvent<T> {
+  #warnIfTooLate(event: StreamEvent<T>, call: 'acknowledge' | 'retry' | 'reject'): StreamEvent<T> {
     const { state } = event;
     const isGone = state.is === 'settled' && state.as === 'acknowledged' && call !== 'acknowledge';
     const isBack = state.is !== 'settled' && this.#settlements.isClosed && (call !== 'retry' || this.#isBroadcast);
@@ -576,7 +586,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /** Notes a retry that only this consumer can make. */
-  #owe(event: StreamEvent<T>, error: unknown): void {
+  #addPendingRetry(event: StreamEvent<T>, error: unknown): void {
     const isOwn = this.group === undefined || this.#isBroadcast;
     if (!isOwn || this.#outcomeOf(event)) return;
     if (this.#leaving.signal.aborted) this.#giveUp(event, error);
@@ -597,8 +607,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /**
-   * In an outage, a loop that fails hands its event back at once, so that no other is tried. So the loop that gets it waits, maybe in another process.
-   * `before`: the attempt of this loop's last event, or 0. @returns whether the consumer is still open
+   * Waits out the backoff of a redelivered event. In an outage, a failing loop hands its event back at once, so that no
+   * other event is tried. The loop that gets it next must therefore wait, perhaps in another process.
+   * `before` is the attempt of this loop's previous event, or 0.
+   * @returns whether the consumer is still open
    */
   async #backOff(event: StreamEvent<T>, before: number): Promise<boolean> {
     const [{ backoff }, { signal }] = [this.#options, this.#leaving];
@@ -610,7 +622,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (backoff === 0 || hasWaited || (!isLast && (this.#letsPass || before > 1))) return true;
     this.#warnOfHold(event.attempt - 1);
     const owed = this.#pendingRetries.before(event);
-    if (owed) this.#owe(event, owed.error);
+    if (owed) this.#addPendingRetry(event, owed.error);
     await pause(delayAfter(event.attempt - 1, backoff), { clock: this.#clock, signal, holdsProcess: true });
     this.#pendingRetries.delete(event);
     this.#fetcher.waited.add(event);
@@ -627,7 +639,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     return !this.#isOrdered && this.#failedInARow < outageAfter && this.window > 1;
   }
 
-  /** The first failure may be a `break`. */
+  /** Warns that later events are held up. The first failure is ignored, since it may be a `break`. */
   #warnOfHold(failures: number): void {
     if (!this.#isOrdered && failures > 1 && this.window > 1)
       this.#warn(
@@ -718,7 +730,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const [subscription, { delivery }] = [this.#subscription, event.arrival];
     const counts = !this.#excuses(error) || (!this.#isBroadcast && subscription.handBack === undefined);
     if (counts && event.cameWith >= this.#attempts) return this.#reject(event, error, event.attempt);
-    if (isOwed) this.#owe(event, options.error);
+    if (isOwed) this.#addPendingRetry(event, options.error);
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
     this.#metrics.retried.add();
@@ -768,7 +780,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #remove(over: readonly Delivery[], subscription = this.#subscription): void {
     if (over.length === 0) return;
     const keys = over.flatMap(({ bytes }) => keysIn(bytes));
-    // Without this word, another reader removes them again.
+    // Without this confirmation, another reader removes them again.
     const done = async (): Promise<void> => subscription.removed?.(over).catch(() => {});
     this.#removal.remove((key) => this.#ref(key), keys, done);
   }
@@ -794,7 +806,7 @@ async function subscribed(options: StreamConsumerOptions): Promise<Subscription>
   throw cancelledBy(signal, wasAborted);
 }
 
-/** Without regard to order. A set would allocate for each event. */
+/** Removes an item without keeping the order. A set would allocate for each event. */
 function takeOut<V>(list: V[], item: V): void {
   const last = list.pop() as V;
   if (last !== item) list[list.indexOf(item)] = last;

@@ -1,3 +1,4 @@
+/** `StreamEvent`, the object that a consumer's user gets for each event, and the types that tie it to its consumer. */
 import type { CallOptions, ObjectRef } from '@muster/store';
 import type { Delivery } from '../events.ts';
 import { eventBytes, type Frame, type PackedEvent } from '../frame.ts';
@@ -19,7 +20,7 @@ export interface Arrival {
 
 export type Decision = 'acknowledged' | 'handed back' | 'rejected' | 'retried';
 
-/** An event only moves forward. If it comes again, that is another object. */
+/** The state only moves forward. A redelivered event is a new object. */
 export type EventState =
   | { readonly is: 'fetched' }
   | { readonly is: 'handed' }

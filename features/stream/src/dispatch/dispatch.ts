@@ -1,3 +1,11 @@
+/**
+ * `dispatch`, which runs a job for each event of a `StreamConsumer`, with limited concurrency, retries and order by
+ * key.
+ *
+ * In the class `Dispatch`, `#receive` takes events while a job could start. `#begin` chains each event behind the last
+ * one of its key. `#handle` runs its attempts, and then acknowledges or rejects it. After a stop, `#finish` hands
+ * unfinished events back. The functions at the end drain streamed results and classify errors.
+ */
 import { setMaxListeners } from 'node:events';
 import { Duplex, Readable } from 'node:stream';
 import { isDeepStrictEqual, types } from 'node:util';
@@ -68,8 +76,8 @@ export interface DispatchOptions<T, Args, Result> {
    */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
   /**
-   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has space or a deployment is under way, do not count; the death of
-   * the job's process does. Default 5.
+   * Attempts of one event, before it goes to the dead letters. Temporary errors, as when no node has space or a
+   * deployment is under way, do not count; the death of the job's process does. Default 5.
    *
    * They are counted in memory, so a restart forgets them.
    */
@@ -145,7 +153,7 @@ class Dispatch<T, Args, Result> {
   readonly #handling = new Pending();
   /** Events that are not done with, in their order. */
   readonly #events = new Set<StreamEvent<T>>();
-  /** Those of them that have failed or were retried, with the last error if it is known. */
+  /** The events in `#events` that have failed or were retried, with the last error if it is known. */
   readonly #repeated = new Map<StreamEvent<T>, unknown>();
   /** The last event of each key. */
   readonly #lastOf = new Map<string, Promise<void>>();
@@ -206,11 +214,11 @@ class Dispatch<T, Args, Result> {
     this.#abort(
       new ClusterError('cancelled', `The consumer was closed, and the job did not end within ${patience} ms.`),
     );
-    this.#owe(this.#events);
+    this.#reportPendingRetries(this.#events);
   }
 
   /** These events get no further attempt here. Without a group, nobody else would make it. */
-  #owe(events: Iterable<StreamEvent<T>>): void {
+  #reportPendingRetries(events: Iterable<StreamEvent<T>>): void {
     for (const event of events) {
       const error = this.#repeated.get(event);
       if (this.#repeated.delete(event)) this.#controls.owe(event, error);
@@ -243,7 +251,7 @@ class Dispatch<T, Args, Result> {
     await untilAborted(handled, this.#kill.signal).catch(() => endsWithin(handled, patience, this.#clock));
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#owe(this.#events);
+    this.#reportPendingRetries(this.#events);
     let behind = Number.NaN;
     const back = this.#stop.signal.aborted ? this.#controls.handBack([...this.#events]) : Promise.resolve();
     await endsWithin(
@@ -270,7 +278,7 @@ class Dispatch<T, Args, Result> {
       // A consumer that closes has handed the event back, and says what it could not store.
       .catch((error: unknown) => void (this.#controls.closing.aborted || this.#fail(error)))
       .then(() => {
-        if (this.#repeated.size > 0) this.#owe([event]);
+        if (this.#repeated.size > 0) this.#reportPendingRetries([event]);
         if (event.state.is === 'settled') this.#events.delete(event);
         if (key !== undefined && this.#lastOf.get(key) === handled) this.#lastOf.delete(key);
         if (key !== undefined) this.#widen();
@@ -281,7 +289,7 @@ class Dispatch<T, Args, Result> {
     this.#widen();
   }
 
-  /** While jobs lack keys to run, events that wait for their key do not fill the window. */
+  /** Widens the window while too few keys can run, so that events which wait for their key do not fill it. */
   #widen(): void {
     const hasRoom = this.#lastOf.size - this.#pausing < this.#queue.concurrency && !this.#stop.signal.aborted;
     this.#controls.widen(hasRoom ? this.#lookAhead.size : 0);
@@ -409,7 +417,7 @@ function discard(result: unknown): void {
   else if (result instanceof ReadableStream) result.cancel().catch(() => {});
 }
 
-/** A generator or a stream has only begun when its job returns it. */
+/** Drains a result that is a generator or a stream, since its work has only begun when the job returns it. */
 async function readToEnd(result: unknown, signal: AbortSignal): Promise<void> {
   // Inspecting a lazy value would fetch it.
   if (types.isProxy(result) || !isUnread(result)) return;

@@ -1,3 +1,5 @@
+/** Limits how many extra events `dispatch` prefetches to find other keys, while events wait for their own key. */
+
 /** The limits of prefetching beyond the window. The count is the default of `behind`, so a topic usually holds no more. */
 const max = { events: 10_000, bytes: 64 * 2 ** 20 };
 

@@ -1,3 +1,7 @@
+/**
+ * The state of one consumer group of `MemoryEvents`: its read position, and the messages that it holds or must get
+ * again.
+ */
 import type { Delivery } from '../events.ts';
 
 /** An entry that was handed back. */
@@ -13,7 +17,7 @@ export interface StoredMessage extends Delivery {
   readonly hasObject: boolean;
   /** Milliseconds on the clock at which it was accepted. */
   readonly time: number;
-  /** The same on the monotonic clock. */
+  /** When it was accepted, on the monotonic clock. */
   readonly came: number;
 }
 

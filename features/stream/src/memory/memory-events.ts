@@ -1,3 +1,7 @@
+/**
+ * `MemoryEvents`, the event system for producers and consumers within one process. `Topic` and `Group` hold the state;
+ * this file adds the waiting and the timers.
+ */
 import { aText, ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
 import { aClock, checkKnown } from '../arguments.ts';
 import { awaitsFirstGroup, badPosition, brokerClosed, keepRemains, limitsOf } from '../brokers.ts';
@@ -24,7 +28,7 @@ export interface MemoryEventsOptions {
   readonly clock?: Clock | undefined;
 }
 
-/** Bytes of the largest message. Nothing is copied, so this only keeps mistakes away. */
+/** The size limit of a message, in bytes. Nothing is copied, so the limit only catches mistakes. */
 const largest = 2 ** 30;
 /** Publishes after which the loop yields to timers and signals. A sender of full batches waits for nothing else. */
 const inARow = 64;

@@ -1,3 +1,7 @@
+/**
+ * Counts the attempts of events on JetStream. A reader stores a note when it retries, hands back or begins a message,
+ * and the next reader classifies the redelivery by that note. A `place` is a stream sequence number.
+ */
 import type { Nats } from './connection.ts';
 import type { TopicLayout } from './topic-layout.ts';
 
@@ -98,12 +102,16 @@ export class Attempts {
     this.#layout.dropRecord(sequence).catch(this.#nats.warnOfRefusal);
   }
 
-  /** The server was away, and may have given the same sequences to other records. `sweep` finds these. */
+  /**
+   * Forgets the positions of notes, since a restarted server may have reused them. `sweep` removes those notes later.
+   */
   doubt(): void {
     this.#stored.clear();
   }
 
-  /** Removes notes whose messages are gone, as after a crash or an acknowledgement by a released consumer. */
+  /**
+   * Removes notes whose messages are gone, as after a crash or an acknowledgement by a consumer of an earlier release.
+   */
   async sweep(): Promise<void> {
     const names = await this.#names();
     const first = names.length === 0 ? 0 : ((await this.#layout.info(this.#topic))?.state.first_seq ?? 0);

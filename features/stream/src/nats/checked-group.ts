@@ -1,8 +1,9 @@
+/** Rejects a group's JetStream consumer if its settings could lose events. */
 import type { JetStreamOptions } from '@muster/backends';
 import type { ConsumerConfig, ConsumerInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 
-/** How the streams are kept. */
+/** The storage options of the streams. */
 export interface Kept extends JetStreamOptions {
   readonly storage?: 'file' | 'memory' | undefined;
 }

@@ -1,3 +1,7 @@
+/**
+ * The connection that both NATS event systems use, which turns backend failures into `ClusterError`s. Also encodes the
+ * names of topics and groups as subject tokens.
+ */
 import { BackendError, type BackendErrorCode } from '@muster/backends';
 import { NatsConnection, natsRules } from '@muster/backends/nats';
 import {
@@ -37,7 +41,10 @@ const codes: Readonly<Record<BackendErrorCode, ErrorCode>> = {
   refused: 'bad_options',
 };
 
-/** The part of a subject, or of a stream's name, that stands for a topic or a group, as it was released. */
+/**
+ * The part of a subject, or of a stream's name, that stands for a topic or a group, in the encoding of earlier
+ * releases.
+ */
 export function tokenOf(name: string): string {
   return name.replaceAll(/[^A-Za-z0-9_-]/g, (sign) => `=${Buffer.from(sign).toString('hex')}`);
 }

@@ -1,10 +1,15 @@
-/** How far a consumer has delivered: its count of deliveries, to all its readers, and the last place. */
+/**
+ * Finds the messages that a JetStream reader lost in transit when its connection broke, so that it can get them in
+ * order.
+ */
+
+/** How far a consumer has delivered: its count of deliveries to all its readers, and the last sequence number. */
 export interface Delivered {
   readonly consumer_seq: number;
   readonly stream_seq: number;
 }
 
-/** After so many deliveries in a row, a reader assumes that it is the only member of its group again. */
+/** After this many deliveries in a row, a reader assumes that it is the only member of its group again. */
 const alone = 1_000;
 /** The maximum number of sequence numbers in one gap. */
 const widest = 100_000;
@@ -32,7 +37,7 @@ export class Gaps {
     return (this.#since?.length ?? 0) > 0;
   }
 
-  /** Whether this reader has its group for itself, and has heard all that was delivered by then. */
+  /** Whether this reader is the only member of its group, and has received all deliveries up to the given count. */
   isAloneUpTo({ consumer_seq: count }: Delivered): boolean {
     return !this.isOpen && this.#inRow >= alone && (this.#last?.consumer_seq ?? 0) >= count;
   }

@@ -1,3 +1,7 @@
+/**
+ * The messages that a JetStream reader holds, and helpers to acknowledge them or give them back (NAK). A `place` is a
+ * stream sequence number.
+ */
 import type { Delivery } from '../events.ts';
 import { endsWithin } from '../stopping.ts';
 import type { Note, Sent } from './attempts.ts';
@@ -38,7 +42,10 @@ export function nakAfter(ms: number): string {
   return delay > 0 ? `-NAK ${JSON.stringify({ delay })}` : '-NAK';
 }
 
-/** The server counts answers in order, but later than it answers a flush. So the last one asks for a reply. */
+/**
+ * Sends `answer` for each message, and waits until the server has processed them. It does that in order, but later than
+ * it answers a flush, so the last answer asks for a reply.
+ */
 export async function answerAll(nats: Nats, all: readonly Pick<Held, 'reply'>[], answer: string): Promise<void> {
   const last = all.at(-1);
   if (last === undefined) return;

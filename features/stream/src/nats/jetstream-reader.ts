@@ -1,3 +1,18 @@
+/**
+ * The `Subscription` on JetStream: reads a topic as one member of a consumer group.
+ *
+ * - Reading: `read` sends pull requests. `#hear` puts arriving messages in `#waiting`, and in `#held` until they are
+ *   settled.
+ * - Redeliveries: before any is returned, `#gather` fetches them all, and `#resolveAttempts` counts their attempts and
+ *   sorts them.
+ * - Settling: `acknowledge` sends acks. `#giveBack` stores a note with the attempt count (see `Attempts`), then sends a
+ *   NAK.
+ * - Recovery: after a lost connection, `Gaps` and `Redelivery` get back the messages that were in transit, and
+ *   `#prepare` creates a lost consumer again.
+ *
+ * A `place` is a stream sequence number. A suspect is a message whose previous reader vanished. A filler is a message
+ * without an event (see `fillLostEnd`). A pass is one run of the `Trimmer`, which deletes acknowledged messages.
+ */
 import { factsOf, hasLeader } from '@muster/backends/nats';
 import { ClusterError, pause, type Timer } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
@@ -22,7 +37,7 @@ export interface JetStreamReaderOptions {
   readonly topic: string;
   readonly stream: StreamInfo;
   readonly group: string;
-  /** As it was when this reader came. */
+  /** The consumer's state when this reader was created. */
   readonly consumer: ConsumerInfo;
   /** The group has only this reader, and ends with it. */
   readonly isTemporary: boolean;
@@ -35,10 +50,10 @@ export interface JetStreamReaderOptions {
 const expires = 5_000;
 /** Milliseconds before a failed or refused request is repeated. */
 const retryAfter = 100;
-/** Milliseconds between two looks for objects that dead producers have left. */
+/** Milliseconds between two searches for objects that dead producers have left. */
 const sweep = 60_000;
-/** Milliseconds between two looks whether other members have finished, when the topic is over. */
-const lastLook = 50;
+/** Milliseconds between two checks whether other members have finished, once the topic has ended. */
+const endPollMs = 50;
 /** Messages that the first request asks for while redeliveries are gathered, and the bytes at which gathering ends. */
 const gathering = { batch: 32, bytes: 64 * 2 ** 20 };
 
@@ -70,7 +85,7 @@ export class JetStreamReader implements Subscription {
   #closing: Promise<readonly Delivery[]> | undefined;
   /** Messages that the server was asked for and has not sent. */
   #asked = 0;
-  /** Bytes that the next messages may have: those of the largest, which count less with each message after it. */
+  /** The expected size of a message in bytes: the largest so far, which decays with each later message. */
   #size: number;
   #timeout: Timer | undefined;
   #beat: Timer | undefined;
@@ -126,7 +141,7 @@ export class JetStreamReader implements Subscription {
       const listening = await nats.listen(this.#inbox, (message) => this.#hear(message));
       this.#undo.push(listening);
       this.#drain = listening.drain;
-      this.#undo.push(await nats.listen(changes, () => this.#look(0)));
+      this.#undo.push(await nats.listen(changes, () => this.#noteUnsent(0)));
       if (!isTemporary) this.#undo.push(await nats.listen(layout.presence(topic, consumer.name), () => {}));
     } catch (error) {
       for (const run of this.#undo) run();
@@ -139,28 +154,28 @@ export class JetStreamReader implements Subscription {
       this.#attempts.doubt();
       this.#gaps.broke();
       this.#redelivery.doubt();
-      this.#doubt();
+      this.#resetRequests();
     };
     const denied = ({ detail }: { readonly detail: string }, subject: string): void => {
       if ([requestsTo(this.#options), this.#inbox, changes].includes(subject))
-        this.#doubt(nats.failure('denied', detail));
+        this.#resetRequests(nats.failure('denied', detail));
     };
     this.#undo.push(nats.connection.observe({ lost, denied }));
-    this.#live();
+    this.#scheduleHeartbeat();
   }
 
-  async read(most: number): Promise<readonly Delivery[] | undefined> {
+  async read(max: number): Promise<readonly Delivery[] | undefined> {
     while (!this.#closing) {
       const mayOvertake = this.#mayGather || this.#gaps.isOvertaken || this.#redelivery.mustCheck;
       if (this.#waiting.length > 0 && this.#unjudged.size === 0 && !mayOvertake) {
-        const found = this.#waiting.slice(0, most);
+        const found = this.#waiting.slice(0, max);
         this.#waiting = this.#waiting.slice(found.length);
         return found;
       }
       try {
         if (this.#gaps.isOpen) await this.#redelivery.closeGap();
         if (this.#redelivery.mustCheck) await this.#redelivery.check();
-        if (this.#unjudged.size > 0) await this.#judge();
+        if (this.#unjudged.size > 0) await this.#resolveAttempts();
         if (this.#mayGather) await this.#gather();
         if (this.#waiting.length > 0) continue;
         await this.#prepare();
@@ -168,8 +183,8 @@ export class JetStreamReader implements Subscription {
         if (this.#waiting.length > 0) continue;
         if (this.#mayBeOver && (await this.#isOver())) return undefined;
         if (this.#gaps.isOpen) continue;
-        if (!this.#closing) this.#ask(most);
-        if (this.#waiting.length === 0 && !this.#mayBeOver && !this.#closing) await this.#change();
+        if (!this.#closing) this.#requestMore(max);
+        if (this.#waiting.length === 0 && !this.#mayBeOver && !this.#closing) await this.#waitForChange();
       } catch (error) {
         if (this.#closing) break;
         this.#mayBeOver = true;
@@ -182,7 +197,7 @@ export class JetStreamReader implements Subscription {
   }
 
   /** Finds out which attempts the redeliveries are, and puts them in their order. */
-  async #judge(): Promise<void> {
+  async #resolveAttempts(): Promise<void> {
     const all = [...this.#unjudged];
     const notes = await Promise.all(all.map(({ place }) => this.#attempts.find(place)));
     const judged = new Map<Held, Held>();
@@ -213,7 +228,7 @@ export class JetStreamReader implements Subscription {
       const state = { isLate: false };
       const timer = nats.clock.after(expires, () => ((state.isLate = true), this.#wake?.()));
       while (this.#waiting.length < goal && this.#endings === endings && !state.isLate && !this.#closing)
-        await this.#change();
+        await this.#waitForChange();
       timer.cancel();
     }
     this.#mayGather = false; // Until one of those that have come is judged.
@@ -233,7 +248,7 @@ export class JetStreamReader implements Subscription {
     const counted = answerAll(nats, plain, ack).catch((error: unknown) =>
       isRetryable(error) ? this.#retrying(() => nats.flush()) : Promise.reject(error),
     );
-    // Who else needs an object is asked when the server has counted this acknowledgement.
+    // Only after the server has processed the ack can we ask whether another group needs the object.
     await Promise.all([
       counted,
       ...objects.map((one) =>
@@ -313,7 +328,9 @@ export class JetStreamReader implements Subscription {
     if (held) await this.#retrying(() => this.#attempts.write(noteOf(held, 'begun')));
   }
 
-  /** The notes come first: a redelivery without one would be a suspect. */
+  /**
+   * Gives messages back to the server. It writes their notes first: a redelivery without one would look like a crash.
+   */
   async #giveBack(some: readonly Held[], step: Note['step'], ms: number): Promise<void> {
     const { nats } = this.#options;
     const all = some.toSorted((a, b) => a.place - b.place);
@@ -400,7 +417,7 @@ export class JetStreamReader implements Subscription {
     if (info) this.#redelivery.count = info.delivered.consumer_seq;
     if (this.#redelivery.mustCheck) await this.#redelivery.check().catch(nats.warnOfRefusal);
     if (info && isAlone) await this.#redelivery.recover(info).catch(nats.warnOfRefusal);
-    await this.#judge();
+    await this.#resolveAttempts();
     await this.#giveBack(
       [...this.#held.values()].filter(({ place, reply }) => reply !== '' && !this.#settling.has(place)),
       'handed back',
@@ -417,8 +434,8 @@ export class JetStreamReader implements Subscription {
       left > 0 && this.#held.size < (info?.num_pending ?? 0) + (info?.num_ack_pending ?? 0);
     ) {
       await this.#prepare();
-      this.#ask(left);
-      await this.#change();
+      this.#requestMore(left);
+      await this.#waitForChange();
       left = (await layout.consumer(topic, group))?.num_pending ?? 0;
     }
     await layout.removeGroup(topic, group);
@@ -482,8 +499,8 @@ export class JetStreamReader implements Subscription {
     return Math.min(Math.max(1, fitting), this.#config?.max_batch || Infinity);
   }
 
-  #ask(most: number): void {
-    const wanted = Math.min(most, this.#maxBatch);
+  #requestMore(max: number): void {
+    const wanted = Math.min(max, this.#maxBatch);
     const batch = wanted - this.#asked;
     // Each request has a bound of bytes of its own, so there must be few of them.
     if (batch <= 0 || batch < wanted / 2) return;
@@ -499,7 +516,7 @@ export class JetStreamReader implements Subscription {
     nats.connection.send(requestsTo(this.#options), text, { reply: this.#inbox });
     this.#timeout?.cancel();
     // The consumer's server may be away, or have forgotten the request.
-    this.#timeout = nats.clock.after(expires + 1_000, () => this.#doubt());
+    this.#timeout = nats.clock.after(expires + 1_000, () => this.#resetRequests());
   }
 
   #hear(message: Msg): void {
@@ -539,13 +556,13 @@ export class JetStreamReader implements Subscription {
     const isFull = /exceeds maxbytes|batch completed/i.test(description);
     const { max_bytes: maxBytes = 0 } = this.#config ?? {};
     const isStuck = isFull && !this.#isServed && maxBytes > 0 && maxBytes <= nats.largest && unsent >= this.#asked;
-    if (code === 404 || code === 408 || (isFull && !isStuck)) return this.#look(unsent, code === 408);
+    if (code === 404 || code === 408 || (isFull && !isStuck)) return this.#noteUnsent(unsent, code === 408);
     // Limits that have changed are read again. Too many waiting requests, a shutdown and a new leader pass.
     const isFinal = isStuck || code === 400 || /push based/i.test(description);
     const detail = `the server refuses to send events: ${code} ${description}`;
     if (/maxwaiting/i.test(description))
       nats.warn(`A group of "${this.#options.topic}" has too many members: ${detail}.`);
-    this.#doubt(nats.failure(isFinal ? 'refused' : 'unreachable', detail));
+    this.#resetRequests(nats.failure(isFinal ? 'refused' : 'unreachable', detail));
   }
 
   #offer(held: Held): void {
@@ -565,19 +582,22 @@ export class JetStreamReader implements Subscription {
       if (!this.#held.has(`${message.place}`)) this.#offer({ ...message, position: `${message.place}`, ...arrival });
   }
 
-  /** So many of the messages that were asked for will not come. They are asked for again, unless the topic is over. */
-  #look(unsent: number, mayBeOver = true): void {
+  /**
+   * Notes that `unsent` of the requested messages will not come. `read` requests them again, unless the topic has
+   * ended.
+   */
+  #noteUnsent(unsent: number, mayBeOver = true): void {
     this.#asked = Math.max(0, this.#asked - unsent);
     this.#mayBeOver ||= mayBeOver;
     this.#wake?.();
   }
 
-  /** Nothing is on its way, and the consumer must be looked at. */
-  #doubt(failure?: unknown): void {
+  /** Treats all open requests as lost, and makes `read` check the consumer again. */
+  #resetRequests(failure?: unknown): void {
     if (this.#asked > 0 || failure !== undefined) this.#redelivery.doubt();
     this.#config = undefined;
     this.#failure ??= failure;
-    this.#look(Infinity);
+    this.#noteUnsent(Infinity);
   }
 
   async #isOver(): Promise<boolean> {
@@ -590,11 +610,11 @@ export class JetStreamReader implements Subscription {
       return this.#waiting.length === 0;
     }
     // The rest is in work, here or at other members, who may hand it back.
-    nats.clock.after(lastLook, () => this.#look(0));
+    nats.clock.after(endPollMs, () => this.#noteUnsent(0));
     return false;
   }
 
-  async #change(): Promise<void> {
+  async #waitForChange(): Promise<void> {
     const other = this.#wake;
     await new Promise<void>((resolve) => {
       this.#wake = () => {
@@ -605,14 +625,16 @@ export class JetStreamReader implements Subscription {
     });
   }
 
-  /** Says that what this reader has is in work, before the server gives it to another one. */
-  #live(): void {
+  /**
+   * Regularly tells the server that the held messages are in progress, so that it does not give them to another reader.
+   */
+  #scheduleHeartbeat(): void {
     const { nats, isTemporary } = this.#options;
     this.#beat = nats.clock.after(ackWait / 3, () => {
       for (const { reply } of this.#held.values()) if (reply !== '') nats.connection.send(reply, '+WPI');
       // Any answer keeps a consumer from expiring while its reader does not read, also one about no message.
       if (isTemporary) nats.connection.send(replyTo(this.#options, 0, 0), '+WPI');
-      this.#live();
+      this.#scheduleHeartbeat();
     });
   }
 
@@ -622,7 +644,7 @@ export class JetStreamReader implements Subscription {
   }
 }
 
-/** Those of the messages that the server has deleted from a stream that is no log, since no group needs them any more. */
+/** Returns the messages that the server has deleted because no group needs them. Only for a stream that is no log. */
 async function deleted(layout: TopicLayout, topic: string, all: readonly Held[]): Promise<readonly Held[]> {
   const isLeft = await Promise.all(all.map(({ place }) => layout.has(topic, place)));
   const absent = all.filter((_, at) => !isLeft[at]);

@@ -1,3 +1,11 @@
+/**
+ * The event system on NATS JetStream, which stores events.
+ *
+ * The class `JetStream` has the producer's side: `open` creates the stream and groups and starts the heartbeats, and
+ * `publish` waits for capacity and resumes interrupted batches. It remembers what it has created, to restore that if
+ * the server loses it. `subscribe` returns a `JetStreamReader`. `list`, `describe`, `removeGroup` and `move` serve
+ * `muster topics`. `TopicLayout` has the names and the requests to the server. A `place` is a stream sequence number.
+ */
 import type { JetStreamOptions } from '@muster/backends';
 import { hasLeader, jetStreamRules, lossIn, riskOf } from '@muster/backends/nats';
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
@@ -77,7 +85,10 @@ interface Known {
   hasFailed?: boolean;
 }
 
-/** Why nothing is published to a topic. `looksAgain`: it reads the settings of the stream of producers anew. */
+/**
+ * Returns why publishing to a topic could lose events, if it could. With `looksAgain`, it rereads the settings of the
+ * producers' stream.
+ */
 type LossOf = (topic: StreamInfo, looksAgain?: boolean) => Promise<string | undefined>;
 
 const dropsAll = ({ state, config }: StreamInfo): boolean =>
@@ -87,10 +98,10 @@ const dropsAll = ({ state, config }: StreamInfo): boolean =>
 interface Progress {
   /** The messages that the server has not confirmed. */
   left: readonly Message[];
-  /** The sequence number of the last one that it has, and when its stream was made. */
+  /** The sequence number of the last confirmed message, and when its stream was created. */
   last: number;
   created: string;
-  /** Those with objects, until it is known whether a reader will get them. */
+  /** The confirmed messages that have objects, until it is known whether a reader will get them. */
   objects: readonly { readonly message: Message; readonly place: number }[];
   readonly unread: Message[];
 }
@@ -116,7 +127,10 @@ interface Living {
 
 /** Bytes that all readers together ask for at a time, twice at most. A server cuts off a client for which 64 MiB wait. */
 const readBytes = 16 * 2 ** 20;
-/** Milliseconds that a machine is away at least after a power cut. The clients of a cluster's other members keep their connections. */
+/**
+ * The minimum downtime of a machine after a power cut, in ms. Clients of a cluster's other servers stay connected, and
+ * do not notice it.
+ */
 const minReboot = 5_000;
 
 /**
@@ -164,7 +178,7 @@ class JetStream implements Topics {
   readonly #opened = new Map<string, Opened>();
   /** By topic and producer. */
   readonly #drafts = new Map<string, ProducerStagedValues>();
-  /** By the batches that have failed, which their producers publish again. */
+  /** The progress of failed batches, which their producers will publish again. */
   readonly #interrupted = new WeakMap<readonly Message[], Progress>();
   /** How often the connection was lost. */
   #losses = 0;
@@ -210,13 +224,13 @@ class JetStream implements Topics {
       this.#remember(topic, await this.#layout.survey(topic).catch(this.#nats.warnOfRefusal));
     const losses = this.#losses;
     await new Producers(this.#layout, topic).add(producer, name);
-    const beat = signsOfLife(this.#nats.clock, () => this.#note(topic, producer), this.#nats.warnOfRefusal);
+    const beat = signsOfLife(this.#nats.clock, () => this.#sendHeartbeat(topic, producer), this.#nats.warnOfRefusal);
     opened.producers.get(producer)?.beat?.cancel();
     opened.producers.set(producer, { name, beat, losses });
   }
 
-  /** Says that a producer lives, unless it has stopped. */
-  async #note(topic: string, producer: string): Promise<void> {
+  /** Sends a producer's heartbeat, unless it has stopped. */
+  async #sendHeartbeat(topic: string, producer: string): Promise<void> {
     const living = this.#opened.get(topic)?.producers.get(producer);
     if (!living?.beat) return;
     const losses = this.#losses;
@@ -249,7 +263,10 @@ class JetStream implements Topics {
     return progress.unread;
   }
 
-  /** Looks again before it refuses, since somebody may have corrected the settings. */
+  /**
+   * Throws if the server's settings could lose events. It rereads them first, since an operator may have corrected
+   * them.
+   */
   async #mustBeSafe(topic: string, known: Known): Promise<void> {
     if ((await this.#lossOf(known.stream)) === undefined) return;
     known.stream = await this.#haveTopic(topic);
@@ -280,7 +297,7 @@ class JetStream implements Topics {
         progress.objects = [];
       }
       if (left.length === 0) return;
-      const room = (): Promise<void> => orUnsent(this.#room(topic, known, options), left, { signal, onUnsent });
+      const room = (): Promise<void> => orUnsent(this.#waitForSpace(topic, known, options), left, { signal, onUnsent });
       // The check after the publication decides. This one spares consumers an event without its value.
       if (left.some(({ hasObject }) => hasObject)) await room().then(() => drafts.check(left));
       await room();
@@ -313,7 +330,7 @@ class JetStream implements Topics {
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
     // The server may have lost the producer's record, without which its drafts count as abandoned.
     const mayBeUnknown = this.#opened.get(topic)?.producers.get(producer)?.losses !== this.#losses;
-    if (mayBeUnknown || drafts.length === 0) await this.#note(topic, producer);
+    if (mayBeUnknown || drafts.length === 0) await this.#sendHeartbeat(topic, producer);
     await this.#draftsOf(topic, producer).record(drafts);
   }
 
@@ -492,7 +509,7 @@ class JetStream implements Topics {
     if (opened.keep) await this.#layout.setKeep(topic, stream, limitsOf(opened.keep));
     for (const [producer, { name, beat }] of opened.producers) {
       if (beat) await new Producers(this.#layout, topic).anchor(producer, name);
-      await this.#note(topic, producer);
+      await this.#sendHeartbeat(topic, producer);
     }
     opened.created = stream.created;
     return stream;
@@ -536,7 +553,7 @@ class JetStream implements Topics {
   }
 
   /** Waits until messages fit. Half of the space is left to other producers, which may check at the same time. */
-  async #room(topic: string, known: Known, { signal, onFull }: PublishOptions): Promise<void> {
+  async #waitForSpace(topic: string, known: Known, { signal, onFull }: PublishOptions): Promise<void> {
     const { clock } = this.#nats;
     if (known.losses !== this.#losses) known.isWhole = false;
     if (known.losses !== this.#losses || clock.now() - known.looked >= trusted)

@@ -1,3 +1,4 @@
+/** Reads and writes the label: Muster's metadata in the description of a JetStream stream or consumer. */
 import type { Keep } from '../brokers.ts';
 
 /** Muster's metadata at the end of the description of a stream or consumer, where it is exactly as durable as they are. */

@@ -1,3 +1,7 @@
+/**
+ * Repairs a JetStream stream that has lost its newest messages in a power cut. It stores and removes fillers (messages
+ * without an event) until the stream's sequence number has caught up with its consumers.
+ */
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import { isRetryable } from '../pause.ts';
 import { endsWithin } from '../stopping.ts';
@@ -55,7 +59,10 @@ async function consumersAt({ nats, layout, topic, known }: Topic): Promise<reado
   return (await Promise.all(asking)).filter((one) => one !== undefined);
 }
 
-/** A start that a user has asked for may be anywhere. Only of 2.9 is it known that it moves such a start back to the end of the stream. */
+/**
+ * The last sequence number that a consumer has seen. A start that the user chose may lie beyond the stream's end, and
+ * only nats-server 2.9 is known to move it back there.
+ */
 function lastSeenBy({ delivered, config }: ConsumerInfo, version: string): number {
   const isAtAskedStart = delivered.consumer_seq === 0 && config.opt_start_seq;
   return isAtAskedStart && !version.startsWith('2.9.') ? 0 : delivered.stream_seq;

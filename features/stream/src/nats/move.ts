@@ -1,3 +1,6 @@
+/**
+ * Implements `muster topics move`, which migrates a JetStream topic to the retention `limits` through a temporary copy.
+ */
 import { isAnswer, stateOf } from '@muster/backends/nats';
 import { badOptions, ClusterError, pause } from '@muster/base';
 import type { ConsumerConfig, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';

@@ -1,3 +1,4 @@
+/** The event system on NATS without JetStream, which broadcasts events and stores nothing. */
 import { checkOptions, ClusterError, encodeName } from '@muster/base';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';

@@ -1,10 +1,17 @@
+/**
+ * Tracks the producers of a JetStream topic through their heartbeat records, to decide when the topic has ended. A new
+ * producer can succeed (replace) one that has left or died. An anchor is a backup of a producer's record.
+ */
 import { encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
 import { draftTtl, isFull } from './staged-values.ts';
 import { anchor, type TopicLayout } from './topic-layout.ts';
 
-/** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
+/**
+ * The record of a producer. A producer of an earlier release has an empty one, sends no heartbeats, and is never
+ * succeeded.
+ */
 interface Registration {
   /** Encoded; `=` for a producer without a name. */
   readonly name?: string;
@@ -33,10 +40,10 @@ const over = '=over';
 export class Producers {
   readonly #layout: TopicLayout;
   readonly #topic: string;
-  /** A time of the server at which it has worked, while a producer had been silent for long. */
-  #missed = 0;
-  /** The last such time. */
-  #looked = 0;
+  /** The server time at which this reader first found a producer overdue while the server was working. */
+  #overdueSince = 0;
+  /** The server time of the last check that found a producer overdue. */
+  #lastOverdueCheck = 0;
   /** For each producer that has only its anchor, the time of the server since which it has had space for its record. */
   readonly #lostAt = new Map<string, number>();
 
@@ -83,7 +90,7 @@ export class Producers {
     if (this.#layout.losesRecords) await this.#layout.record(this.#topic, producer + anchor, recordOf(name, false));
   }
 
-  /** Says that a producer lives, or has left. */
+  /** Writes a producer's heartbeat, or records that it has left. */
   async note(producer: string, name: string | undefined, hasLeft: boolean = false): Promise<void> {
     await this.#layout.renew(this.#topic, producer, recordOf(name, hasLeft));
   }
@@ -142,7 +149,7 @@ export class Producers {
     // A server without space for a sign of life tells no time. Consumers must go on, since they make space.
     const room = Buffer.byteLength(record.subject) + record.data.length;
     const now = await this.#layout.serverTime(room).catch((error: unknown) => {
-      this.#missed = 0; // The producer cannot be heard either, so its grace begins again.
+      this.#overdueSince = 0; // The producer cannot be heard either, so its grace begins again.
       if (isFull(error)) return 0;
       throw error;
     });
@@ -151,9 +158,9 @@ export class Producers {
     const overdue = (this.#lostAt.get(producer) ?? record.time.getTime()) + producerTimes.life - grace;
     if (now <= overdue) return false;
     // The server may have been away or full until now.
-    if (this.#missed <= overdue || now - this.#looked > producerTimes.gap) this.#missed = now;
-    this.#looked = now;
-    return now - Math.max(this.#missed, latest.time.getTime()) >= grace;
+    if (this.#overdueSince <= overdue || now - this.#lastOverdueCheck > producerTimes.gap) this.#overdueSince = now;
+    this.#lastOverdueCheck = now;
+    return now - Math.max(this.#overdueSince, latest.time.getTime()) >= grace;
   }
 
   async #listed(): Promise<string[]> {

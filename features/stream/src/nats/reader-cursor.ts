@@ -1,9 +1,13 @@
+/**
+ * Remembers the position of a JetStream reader without a group, so that it can resume after the server has dropped its
+ * consumer.
+ */
 import { ClusterError } from '@muster/base';
 import type { TopicLayout } from './topic-layout.ts';
 
 /** The position of a reader without a group. The server forgets it if the reader is silent for a minute. */
 export class ReaderCursor {
-  /** The last place that was delivered. */
+  /** The last sequence number that was delivered. */
   #last: number;
   /** The sequence numbers that were delivered and not acknowledged. */
   readonly #open = new Set<number>();
@@ -29,7 +33,10 @@ export class ReaderCursor {
     await layout.haveGroup(topic, group, { position: `${this.#first}` }, true);
   }
 
-  /** The consumer is there. Until then, others were free to delete. @throws ClusterError `fenced` */
+  /**
+   * Once the consumer exists again, checks that no message was deleted while it was missing. @throws ClusterError
+   * `fenced`
+   */
   async confirm(layout: TopicLayout, topic: string): Promise<void> {
     if (this.#wasAway) await this.#mustBeWhole(layout, topic);
     this.#wasAway = false;

@@ -1,3 +1,8 @@
+/**
+ * Keeps a JetStream reader's messages in order after a lost connection, a server restart or a change of leader: finds
+ * the messages whose redelivery the server would delay, and asks for them at once. A `place` is a stream sequence
+ * number.
+ */
 import { hasLeader } from '@muster/backends/nats';
 import type { ConsumerInfo } from '@nats-io/jetstream';
 import { endsWithin } from '../stopping.ts';
@@ -16,7 +21,7 @@ export interface RedeliveryOptions {
   readonly gaps: Gaps;
   /** The messages that the reader holds, by position. */
   readonly held: ReadonlyMap<string, unknown>;
-  /** Redeliveries will come. */
+  /** Called when redeliveries have been requested. */
   readonly reminded: () => void;
 }
 
@@ -30,11 +35,13 @@ export class Redelivery {
   count = 0;
   /** The consumer may have another leader than when messages were given back. */
   #mayBeNew = true;
-  /** The count of a first delivery that may have overtaken them. */
+  /** The delivery count of a first delivery that may have overtaken messages that were given back. */
   #overtaker: number | undefined;
   /** The sequence numbers that this reader has given back, while nobody can have got them again. */
   readonly #back = new Set<number>();
-  /** Those of them of which a leader knows, and those that a first delivery has overtaken since. */
+  /**
+   * The messages in `#back` whose return a leader has confirmed, and those that a first delivery has overtaken since.
+   */
   readonly #awaited = new Set<number>();
   #overtaken: number[] = [];
 
@@ -77,7 +84,10 @@ export class Redelivery {
     this.#overtaker = undefined;
   }
 
-  /** A server that restarts does not know them either. Until it has delivered something, it names no time of the last delivery. */
+  /**
+   * Requests the given-back messages again after a server restart, which forgets them. A restart shows in the missing
+   * time of the last delivery.
+   */
   async remind(info: ConsumerInfo | undefined): Promise<void> {
     if (info === undefined) return;
     if (info.num_ack_pending === 0 && hasLeader(info)) this.#mayBeNew = false;

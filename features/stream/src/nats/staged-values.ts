@@ -72,7 +72,7 @@ export class ProducerStagedValues {
     for (const { draft } of messages) if (draft !== undefined) this.#isOpen.set(draft, false);
   }
 
-  /** Those of events that were never accepted stay: readers remove their objects. */
+  /** Removes the drafts of published events. The other drafts stay, so that readers remove their objects. */
   async forgetPublished(): Promise<void> {
     const published = [...this.#isOpen].filter(([, isOpen]) => !isOpen).map(([number]) => number);
     const names = published.length > 0 && published.length === this.#isOpen.size ? ['*'] : published;
@@ -99,7 +99,10 @@ export async function takeAbandoned(layout: TopicLayout, topic: string): Promise
   return taken.map(({ name, record }) => ({ position: name, bytes: record.data, attempt: 1 }));
 }
 
-/** Forgets the drafts among what a reader has removed the objects of. The position of an event is a plain number. */
+/**
+ * Removes the draft records of deliveries whose objects a reader has removed. Events are skipped: their position is a
+ * plain number.
+ */
 export async function forgetRemoved(
   layout: TopicLayout,
   topic: string,

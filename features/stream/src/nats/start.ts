@@ -1,3 +1,4 @@
+/** Translates the option `from` into the start position of a new JetStream consumer. */
 import type { ConsumerConfig } from '@nats-io/jetstream';
 import { badPosition } from '../brokers.ts';
 import type { From } from '../events.ts';
@@ -23,7 +24,10 @@ export async function startOf(from: From, stream: StartFacts): Promise<Start> {
   return at(Number(from.position));
 }
 
-/** A server of 2.9 cannot search among deleted messages: it begins too early, or crashes if the stream is in memory. */
+/**
+ * Finds the first sequence number at or after a time by bisection. nats-server 2.9 cannot search among deleted
+ * messages: it begins too early, or crashes if the stream is in memory.
+ */
 async function placeOf(time: number, stream: StartFacts): Promise<number> {
   const state = await stream.state();
   let [low, high] = [Math.max(1, state.first_seq), state.last_seq + 1];

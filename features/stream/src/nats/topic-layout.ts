@@ -1,3 +1,13 @@
+/**
+ * How topics are stored in JetStream, and the requests that read and change that state.
+ *
+ * `TopicLayout` names the streams, consumers and subjects (see its comment), creates them (`haveTopic`, `haveGroup`),
+ * and publishes, reads and deletes messages. It also keeps records (`record`, `recorded`, `forget`): named values in
+ * the stream of producers, one per subject. The functions around it interpret the server's reports.
+ *
+ * A `place` is a stream sequence number. A token is a name as it appears in a subject. A log is a stream with the
+ * retention `limits`, from which Muster deletes messages itself.
+ */
 import { reasonOf } from '@muster/backends';
 import {
   consumersOf,
@@ -25,12 +35,12 @@ import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
 import { startOf, type StartFacts } from './start.ts';
 
-/** JetStream says times in nanoseconds. */
+/** Nanoseconds per millisecond. JetStream states times in nanoseconds. */
 const ms = 1_000_000;
 /** Bytes in the name of a stream or consumer. */
 const longestName = 255;
 
-/** Milliseconds after which an event goes to another reader whose reader was not heard. */
+/** Milliseconds of a reader's silence after which its events go to another reader. */
 export const ackWait = 10_000;
 /** Milliseconds for which a stream is taken to be the same one. It can be lost and made anew while the connection stays. */
 export const trusted = 1_000;
@@ -63,7 +73,7 @@ export function isLog(stream: StreamInfo | undefined): boolean {
   return stream?.config.retention === 'limits';
 }
 
-/** Other consumers belong to one reader. */
+/** Whether the consumer is that of a group. Any other consumer belongs to one reader. */
 export function isGroup({ config }: ConsumerInfo): boolean {
   return Boolean(config.durable_name);
 }
@@ -200,7 +210,7 @@ export class TopicLayout {
     return `${this.#nats.prefix}.producers.=clock`;
   }
 
-  /** No released token contains `=_`. */
+  /** The token of a topic, or of a group of it. No token of an earlier release contains `=_`. */
   #token(topic: string, group?: string): string {
     if (this.#only !== undefined && group === undefined) return this.#only;
     const name = group ?? topic;
@@ -389,7 +399,10 @@ export class TopicLayout {
     return `${this.changes(topic)}=read=by=${consumer}`;
   }
 
-  /** A busy reader asks for no messages. But the server says at once if a request has no subscriber. */
+  /**
+   * Whether a group has a live reader. A busy reader requests no messages, so this probes the `presence` subject: the
+   * server says at once if it has no subscriber.
+   */
   async hasReader(topic: string, { name, num_waiting: waiting }: ConsumerInfo): Promise<boolean> {
     if (waiting > 0) return true;
     const request = this.#nats.call((connection) => connection.request(this.presence(topic, name)));
@@ -664,7 +677,10 @@ export class TopicLayout {
     return stream;
   }
 
-  /** Undefined if there is no such thing. @throws ClusterError */
+  /**
+   * Sends a request to the JetStream API. Returns undefined if the stream, consumer or message does not exist.
+   * @throws ClusterError
+   */
   asked<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
     return this.#found((connection) => connection.ask(question));
   }
@@ -717,7 +733,10 @@ export function nameOf(token: string, config: ConsumerConfig | StreamInfo['confi
   return token.replaceAll(escaped, (_, hex: string) => Buffer.from(hex, 'hex').toString());
 }
 
-/** The one header that an event needs, by which the server recognises what it has stored. Written as it travels: the client's own take longer. */
+/**
+ * The header `Nats-Msg-Id`, by which the server drops duplicates. It is encoded here, since the client's headers are
+ * slower.
+ */
 class MessageId {
   readonly #id: string;
 

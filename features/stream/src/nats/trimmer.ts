@@ -1,3 +1,11 @@
+/**
+ * Deletes the messages of a JetStream topic that no consumer needs any more, and finds the stored objects that go with
+ * them.
+ *
+ * One run is a pass: `#trim` asks for the positions of all consumers, and deletes up to the slowest one, or as `keep`
+ * allows. A reader gets the objects back to remove them (`take`). A producer records them for a reader (`leave`).
+ * `soon` schedules a pass in the background. A `place` is a stream sequence number.
+ */
 import { paddingIn } from '@muster/backends/nats';
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import { ClusterError, wallClock, type Timer } from '@muster/base';
@@ -112,7 +120,7 @@ export class Trimmer {
   soon(): void {
     const delay = this.#options.group === undefined ? delays.producer : delays.reader;
     this.#isDue = true;
-    if (this.#timer === undefined || this.#delay > delay) this.#plan(delay);
+    if (this.#timer === undefined || this.#delay > delay) this.#schedulePass(delay);
   }
 
   /**
@@ -145,7 +153,7 @@ export class Trimmer {
     return this.#isDue;
   }
 
-  #plan(delay: number): void {
+  #schedulePass(delay: number): void {
     this.#timer?.cancel();
     if (this.#isClosed) return;
     this.#delay = delay;
@@ -170,7 +178,7 @@ export class Trimmer {
         this.#options.group === undefined ? survey !== undefined && mayShrink(survey) : this.#done.size > 0;
       this.#isDue ||= survey === undefined || isLeft;
       if (this.#isDue && this.#timer === undefined)
-        this.#plan(Math.min(Math.max(2 * this.#delay, delays.reader), delays.max));
+        this.#schedulePass(Math.min(Math.max(2 * this.#delay, delays.reader), delays.max));
       return survey;
     });
     return (this.#running = pass);
@@ -195,7 +203,7 @@ export class Trimmer {
       await this.#deleteUpTo(this.#first, Math.min(this.#passed, upTo), remove);
       await this.#deleteAhead(survey, remove);
     } else await this.#deleteUnlessWaiting(survey, remove);
-    await this.#settleDoubts(remove);
+    await this.#recheckInterruptedDeletions(remove);
     return survey;
   }
 
@@ -302,7 +310,7 @@ export class Trimmer {
     return objects;
   }
 
-  async #settleDoubts(remove: Remove | undefined): Promise<void> {
+  async #recheckInterruptedDeletions(remove: Remove | undefined): Promise<void> {
     const { layout, topic } = this.#options;
     for (const [place, object] of this.#doubtful) {
       const isGone = (await layout.nextObject(topic, place))?.place !== place;

@@ -1,3 +1,4 @@
+/** Implements the producer's option `aggregate`, which combines the values of several `send` calls into one event. */
 import { createHash } from 'node:crypto';
 import { onAbort, type Clock, type Timer } from '@muster/base';
 import { plainCopy } from '@muster/rexi';
@@ -15,7 +16,7 @@ interface Part {
 }
 
 /** Values of which one event is made. */
-interface Together {
+interface Collection {
   readonly parts: Set<Part>;
   bytes: number;
   readonly sent: Promise<void>;
@@ -40,7 +41,7 @@ export interface AggregationOptions {
 /** Collects the values of a topic, and sends one event for all that came together. */
 export class Aggregation {
   readonly #options: AggregationOptions;
-  #next: Together | undefined;
+  #next: Collection | undefined;
 
   constructor(options: AggregationOptions) {
     this.#options = options;
@@ -79,7 +80,7 @@ export class Aggregation {
   }
 
   /** A value can be taken back only before it is aggregated. */
-  #cancellable(together: Together, part: Part, signal: AbortSignal): Promise<void> {
+  #cancellable(together: Collection, part: Part, signal: AbortSignal): Promise<void> {
     together.stop ??= new AbortController();
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => {
@@ -96,11 +97,11 @@ export class Aggregation {
     });
   }
 
-  #begin(): Together {
+  #begin(): Collection {
     const { ms, clock } = this.#options;
-    let resolve: Together['resolve'] = () => {};
+    let resolve: Collection['resolve'] = () => {};
     const sent = new Promise<void>((settle) => (resolve = settle));
-    const together: Together = { parts: new Set(), bytes: 0, sent, resolve, timer: undefined, stop: undefined };
+    const together: Collection = { parts: new Set(), bytes: 0, sent, resolve, timer: undefined, stop: undefined };
     const due = (): void => {
       if (this.#next === together) this.flush();
     };
@@ -119,7 +120,10 @@ function hasFields(metadata: unknown): metadata is object {
   return Object.prototype.toString.call(metadata) === '[object Object]';
 }
 
-/** Only events of the same values may share an id: a consumer that skips repeated events would lose the other values. */
+/**
+ * The id of the combined event. Only events of the same values may share an id, or a consumer that skips duplicates
+ * would lose values.
+ */
 function idOf(parts: readonly Part[]): string | undefined {
   const ids = parts.map(({ id }) => id);
   if (ids.includes(undefined)) return undefined;

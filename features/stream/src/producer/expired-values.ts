@@ -1,3 +1,4 @@
+/** Lets a producer remove the stored values of expired events, while its topic has no consumer to do that. */
 import { ClusterError, type Clock, type Timer } from '@muster/base';
 import type { Store } from '@muster/store';
 import type { Delivery, DurablePublisher } from '../events.ts';

@@ -1,3 +1,4 @@
+/** Makes a producer give up on a full topic when no consumer is there to free space. */
 import { ClusterError, type Clock, type Timer } from '@muster/base';
 import { isDurable, type Publisher } from '../events.ts';
 

@@ -1,3 +1,4 @@
+/** The options of a `StreamProducer`, and their validation. */
 import { aFunction, anInteger, anObject, aText, checkOptions, ClusterError, isObject } from '@muster/base';
 import type { Clock, Entropy, Rule, Rules } from '@muster/base';
 import type { Store } from '@muster/store';

@@ -1,3 +1,9 @@
+/**
+ * A producer's queue of outgoing events for one topic. It forms batches, keeps their order, and bounds their memory.
+ *
+ * `add` queues an event, whose value may still be on its way to the store. `#poll` decides when a batch is due, and
+ * `#publish` sends it. A cancelled event is withdrawn unless it is in flight.
+ */
 import { ClusterError, holdProcess, onAbort, untilAborted, type Clock, type Timer } from '@muster/base';
 import { eventBytes, type PackedEvent } from '../frame.ts';
 import { cancelledBy } from '../stopping.ts';
@@ -54,7 +60,10 @@ export class Outbox {
     this.#options = options;
   }
 
-  /** Called before a value is stored, since nobody would remove that of a refused event. @throws ClusterError `overloaded` */
+  /**
+   * Called before a value is stored, since nobody would remove the value of a refused event. @throws ClusterError
+   * `overloaded`
+   */
   mustHaveRoom(bytes: number): void {
     if (this.#bytes === 0 || this.#bytes + bytes <= this.#options.room) return;
     const text = `${this.#waiting.length} events with ${this.#bytes} bytes wait to be published. Await send(), or raise "room".`;

@@ -1,3 +1,7 @@
+/**
+ * Puts a producer's large values in the store, and records each as a draft until its event is published, so that a
+ * crash leaks no object.
+ */
 import type { Clock, Timer } from '@muster/base';
 import { refHook, storeCodec, type ObjectRef, type PutOptions, type Store } from '@muster/store';
 import type { Draft } from '../events.ts';
@@ -23,7 +27,7 @@ export class StagedValues {
   readonly #options: StagedValuesOptions;
   readonly #taken = new Set<number>();
   readonly #free: number[] = [];
-  /** Those of one tick, which travel together. */
+  /** The drafts of the current tick, which are recorded together. */
   #next: { readonly drafts: Draft[]; readonly recorded: Promise<void> } | undefined;
   #timer: Timer | undefined;
 
@@ -62,7 +66,7 @@ export class StagedValues {
   #take(): number {
     const number = this.#free.pop() ?? this.#taken.size + 1;
     this.#taken.add(number);
-    this.#timer ??= this.#options.clock.after(beat, () => this.#live());
+    this.#timer ??= this.#options.clock.after(beat, () => this.#sendHeartbeat());
     return number;
   }
 
@@ -86,10 +90,10 @@ export class StagedValues {
     return { drafts, recorded };
   }
 
-  #live(): void {
+  #sendHeartbeat(): void {
     this.#timer = undefined;
     if (this.#taken.size === 0) return;
-    this.#timer = this.#options.clock.after(beat, () => this.#live());
+    this.#timer = this.#options.clock.after(beat, () => this.#sendHeartbeat());
     this.#options.record([]).catch(() => {}); // The next one may arrive.
   }
 }

@@ -1,3 +1,11 @@
+/**
+ * `StreamProducer`, with which a service sends values to topics.
+ *
+ * `send` filters, aggregates and encodes a value, puts a large one in the store (`StagedValues`), and queues the event
+ * in its topic's `Outbox`. `#publish` turns a batch into frames, and retries through outages. `close` drains each
+ * topic, and then ends or leaves it. `Sending` is the state of one topic. A sign is a heartbeat, or the notice that the
+ * producer has left.
+ */
 import {
   anything,
   backoffDelay,
@@ -173,7 +181,7 @@ export class StreamProducer implements AsyncDisposable {
 
   #sendOne(topic: string, sending: Sending, value: unknown, options: SendOptions | undefined): Promise<void> {
     try {
-      this.#borrowed.take(); // Those of values that were only measured, or were refused.
+      this.#borrowed.take(); // Drops the references of values that were only measured, or were refused.
       const { metadata, id } = options ? this.#labels(options) : unlabelled;
       if (value instanceof Verbatim) {
         const event = { body: Buffer.from(value.bytes), isKey: false, isVerbatim: true, metadata, id } as const;
@@ -270,14 +278,19 @@ export class StreamProducer implements AsyncDisposable {
     return { metadata: metadata === undefined ? undefined : this.#encoded(metadata), id };
   }
 
-  /** The codec passes bytes on as they are, and the sender may fill them again before they have left. */
+  /**
+   * Encodes a value into bytes of its own. The codec passes bytes through, and the sender may reuse its buffer before
+   * they are sent.
+   */
   #encoded(value: unknown): Uint8Array {
     const encoded = this.#codec.encode(value);
     const isShared = encoded === value || (ArrayBuffer.isView(value) && encoded.buffer === value.buffer);
     return isShared ? Buffer.from(encoded) : encoded;
   }
 
-  /** 0 for a value that cannot travel, of which `aggregate` may still make one that can. */
+  /**
+   * The encoded size of a value. 0 if it is not serializable, since `aggregate` may still turn it into a value that is.
+   */
   #sizeOf(value: unknown): number {
     return orUndefined(() => this.#unresolved.find(() => this.#codec.encode(value)).result.length) ?? 0;
   }
@@ -376,7 +389,7 @@ export class StreamProducer implements AsyncDisposable {
       await sending.opened;
       const { publisher } = this.#options;
       if (isDurable(publisher)) return this.#retrying(() => publisher.end(topic, this.#id), signal);
-      await this.#accepted(topic, sending, [this.#message(sending, [], 'end')], signal);
+      await this.#publishRetrying(topic, sending, [this.#message(sending, [], 'end')], signal);
     }).catch((error: unknown) => {
       void this.#sayLeft(topic, sending);
       throw error;
@@ -392,7 +405,10 @@ export class StreamProducer implements AsyncDisposable {
     await untilAborted(endsWithin(this.#sayLeft(topic, sending), closeTimeout, this.#clock), sending.stop.signal);
   }
 
-  /** Otherwise the event system would go on saying that this producer lives, and no successor could end the topic. */
+  /**
+   * Announces that the producer has left. Otherwise it would still count as alive, and no successor could end the
+   * topic.
+   */
   async #sayLeft(topic: string, sending: Sending): Promise<void> {
     const { publisher } = this.#options;
     try {
@@ -463,7 +479,7 @@ export class StreamProducer implements AsyncDisposable {
     };
     try {
       unread = new Set(
-        await this.#measured(sending.metrics, () => this.#accepted(topic, sending, messages, signal, onUnsent)),
+        await this.#measured(sending.metrics, () => this.#publishRetrying(topic, sending, messages, signal, onUnsent)),
       );
     } finally {
       sending.isPublishing = false;
@@ -492,7 +508,7 @@ export class StreamProducer implements AsyncDisposable {
     return { bytes, number: next, hasObject: events.some(({ isKey }) => isKey), draft: events[0]?.draft };
   }
 
-  #accepted(
+  #publishRetrying(
     topic: string,
     sending: Sending,
     messages: readonly Message[],

@@ -1,3 +1,6 @@
+/**
+ * The connection that both Redis event systems use, and their options. It turns backend failures into `ClusterError`s.
+ */
 import { BackendError, type BackendErrorCode } from '@muster/backends';
 import {
   RedisConnection,
@@ -80,7 +83,7 @@ export class EventsConnection {
     if (text !== undefined) throw new ClusterError('bad_options', text);
     const { name = 'redis', clock, report } = options;
     const opening = RedisConnection.open(options, { kind: `event system "${name}"`, clock, report });
-    return new EventsConnection(options, await opening.catch((error: unknown) => Promise.reject(told(error, name))));
+    return new EventsConnection(options, await opening.catch((error: unknown) => Promise.reject(errorOf(error, name))));
   }
 
   /** Returns a check of the settings of the server that has a key, to be called before each publication. */
@@ -95,7 +98,7 @@ export class EventsConnection {
     return (key) => guard.check(key).catch(this.#fail);
   }
 
-  /** For calls that block, or for listening. */
+  /** Opens a further connection, for calls that block or for listening. */
   another(blocks?: number): EventsConnection {
     return new EventsConnection(this.#options, this.#redis.another(blocks));
   }
@@ -135,11 +138,11 @@ export class EventsConnection {
   }
 
   listen(channel: string, listener: Listener): () => void {
-    const failed = (error: BackendError): void => listener.failed(told(error, this.name) as ClusterError);
+    const failed = (error: BackendError): void => listener.failed(errorOf(error, this.name) as ClusterError);
     return this.#redis.listen(channel, { ...listener, failed });
   }
 
-  /** Ends the calls of this one alone. */
+  /** Ends the calls of this connection only, and leaves the others open. */
   leave(): void {
     this.#isClosed = true;
     this.#redis.leave();
@@ -152,11 +155,11 @@ export class EventsConnection {
 
   readonly #fail = (cause: unknown): never => {
     if (this.#isClosed) throw new ClusterError('closed', `The event system "${this.name}" was closed.`, { cause });
-    throw told(cause, this.name);
+    throw errorOf(cause, this.name);
   };
 }
 
-function told(cause: unknown, name: string): unknown {
+function errorOf(cause: unknown, name: string): unknown {
   if (!(cause instanceof BackendError)) return cause;
   const text = `The event system "${name}" cannot use Redis: ${cause.detail}.`;
   return new ClusterError(codes[cause.code], text, { detail: name, cause });

@@ -1,3 +1,4 @@
+/** The event system on Redis pub/sub, which broadcasts events and stores nothing. */
 import { ClusterError, encodeName, hasLoneSurrogate } from '@muster/base';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';

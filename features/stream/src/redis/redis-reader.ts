@@ -1,3 +1,10 @@
+/**
+ * The `Subscription` on Redis Streams: reads a topic as one member of a consumer group.
+ *
+ * `#poll` takes the events that are due for redelivery, or else blocks in XREADGROUP for new ones. Acks, retries and
+ * hand-backs are Lua scripts (`scripts.ts`). `#sendHeartbeat` also cleans up after dead readers. After a lost reply,
+ * `#handBackMissed` returns the events that never arrived.
+ */
 import { isRefusal, type Script } from '@muster/backends/redis';
 import { backoffDelay, ClusterError, pause, type Timer } from '@muster/base';
 import { brokerClosed, inTime, notHandedBack } from '../brokers.ts';
@@ -29,7 +36,7 @@ const times = {
   look: 500,
   /** The first poll after the last event, which is often followed by the end. The next ones come twice as late each. */
   firstLook: 50,
-  /** The same after the end, while some events are not acknowledged. */
+  /** Between two polls after the topic's end, while some events are not acknowledged. */
   lastLook: 50,
 };
 
@@ -66,13 +73,13 @@ export class RedisReader implements Subscription {
   /** Bytes of the largest event that may come next, as far as it is known. */
   #largest = 0;
   /** Events that one read asks for at most. It shrinks when an answer has not arrived in time, and grows again slowly. */
-  #pace = Infinity;
+  #maxPerRead = Infinity;
   /** The topic has ended, and the group has acknowledged everything. */
   #isOver = false;
   /** Ends a read that waits for events. */
   #stop: (() => void) | undefined;
   #nextPoll = 0;
-  /** Milliseconds without a new event after which this reader looks. */
+  /** Reads in a row that returned no event. The next read blocks longer for each. */
   #emptyReads = 0;
   #beat: Timer | undefined;
   /** The events that this reader holds, by position. */
@@ -110,14 +117,14 @@ export class RedisReader implements Subscription {
     while (!this.#isClosed && !this.#isOver) {
       if (this.#refusal) throw this.#refusal;
       try {
-        const found = await this.#untilOver(this.#poll(Math.min(max, this.#pace, 2 ** 30)));
-        this.#pace += 1;
+        const found = await this.#untilOver(this.#poll(Math.min(max, this.#maxPerRead, 2 ** 30)));
+        this.#maxPerRead += 1;
         for (const { position, isPlain = false } of found ?? []) this.#held.set(position, { isPlain });
         if (found === undefined || found.length > 0) return found;
       } catch (error) {
         if (this.#isClosed) break;
-        if (isRetryable(error)) this.#pace = Math.ceil(this.#fitting(max) / 4);
-        await this.#mend(error);
+        if (isRetryable(error)) this.#maxPerRead = Math.ceil(this.#fitting(max) / 4);
+        await this.#recover(error);
       }
     }
     if (this.#isInterrupted && !this.#isOver) throw brokerClosed(this.#options.connection.name);
@@ -146,7 +153,7 @@ export class RedisReader implements Subscription {
 
   onAbandoned(remove: (deliveries: readonly Delivery[]) => void): void {
     this.#remove = remove;
-    this.#tell();
+    this.#reportAbandoned();
   }
 
   async retry({ position }: Delivery, ms: number): Promise<void> {
@@ -226,7 +233,7 @@ export class RedisReader implements Subscription {
     if (now >= this.#nextPoll) {
       type Due = [found: Again[], next: number, state: number, largest: number, held: number];
       const arrived = this.#held.size;
-      this.#nextPoll = Infinity; // A hand-back during this look brings it forward.
+      this.#nextPoll = Infinity; // A hand-back during this poll brings it forward.
       const [found, next, state, largest, held] = await blocking.run<Due>(
         scripts.again,
         this.#keys,
@@ -254,10 +261,13 @@ export class RedisReader implements Subscription {
 
   /** Redis limits an answer only by the number of events. */
   #fitting(max: number): number {
-    return Math.min(max, this.#pace, Math.ceil(scripts.pageBytes / this.#largest));
+    return Math.min(max, this.#maxPerRead, Math.ceil(scripts.pageBytes / this.#largest));
   }
 
-  /** Events that the server has given to this reader, and that have not arrived. Reading them again would count an attempt. */
+  /**
+   * Hands back the events that the server has assigned to this reader but that never arrived. Reading them again would
+   * count an attempt.
+   */
   async #handBackMissed(): Promise<void> {
     const { blocking, key, group, consumer } = this.#options;
     for (let after = '-'; ;) {
@@ -272,14 +282,14 @@ export class RedisReader implements Subscription {
     this.#mayMiss = false;
   }
 
-  /** After a restart the server may know neither stream nor group. */
-  async #mend(error: unknown): Promise<void> {
+  /** Recovers from a failed read. Joins the group again if a restarted server has lost it. */
+  async #recover(error: unknown): Promise<void> {
     this.#mayMiss = true;
     this.#nextPoll = 0;
     const { connection, group } = this.#options;
     if (isRefusal((error as Error).cause, 'NOGROUP')) {
       const joining = connection.run(scripts.join, this.#keys, group, '0', this.#options.consumer, '1');
-      if ((await joining.catch((next: unknown) => this.#mend(next))) === -1) throw takenForDead();
+      if ((await joining.catch((next: unknown) => this.#recover(next))) === -1) throw takenForDead();
     } else if (isRetryable(error)) await pause(50, { clock: connection.clock, holdsProcess: true });
     else if (!this.#isClosed) throw error;
   }
@@ -306,15 +316,15 @@ export class RedisReader implements Subscription {
       isAgain ? '1' : '0',
     );
     this.#left = deliveriesIn(await connection.run(scripts.sweep, [...this.#keys, ...needed]));
-    this.#tell();
+    this.#reportAbandoned();
   }
 
-  #tell(): void {
+  #reportAbandoned(): void {
     if (this.#remove && this.#left.length > 0) this.#remove(this.#left.splice(0));
   }
 }
 
-/** The parts leave in one tick, in their order. */
+/** Splits deliveries among several script calls, which are sent in order within one tick. */
 function inParts<T>(all: readonly Delivery[], call: (some: readonly Delivery[]) => Promise<T>): Promise<T[]> {
   const { perCall } = scripts;
   const length = Math.ceil(all.length / perCall);
@@ -338,7 +348,7 @@ function pairs(list: readonly unknown[]): [unknown, unknown][] {
   return list.flatMap((name, at) => (at % 2 === 0 ? [[name, list[at + 1]] as [unknown, unknown]] : []));
 }
 
-/** Positions and messages in turn. */
+/** Decodes a script's reply, in which positions and messages alternate. */
 export function deliveriesIn(list: unknown): Delivery[] {
   return pairs(list as unknown[]).map(([position, bytes]) => ({
     position: String(position),

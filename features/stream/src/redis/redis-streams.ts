@@ -1,3 +1,8 @@
+/**
+ * The event system on Redis Streams, which stores events. The class has the producer's side, the calls of `muster
+ * topics`, and the mapping of names to keys. `subscribe` returns a `RedisReader`. The logic on the server is in
+ * `scripts.ts`.
+ */
 import { asBuffer, ClusterError, encodeName, systemEntropy, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
 import {
@@ -59,7 +64,7 @@ export async function redisStreams(options: RedisEventsOptions = {}): Promise<Du
   return redisTopics(options);
 }
 
-/** The same, with the calls for `muster topics`. */
+/** Like `redisStreams`, with the calls for `muster topics`. */
 export async function redisTopics(options: RedisEventsOptions): Promise<Topics> {
   const connection = await EventsConnection.open(options, ({ cluster, prefix = '' }) => {
     if (cluster && /^[^{]*\{\}/.test(prefix))
@@ -152,7 +157,7 @@ class RedisStreams implements Topics {
     return [];
   }
 
-  /** Readers do this too, but the dead one may have been the last. */
+  /** Removes dead readers without a group. Readers do this too, but the dead one may have been the last. */
   async #dismissDead(key: string): Promise<void> {
     const needed = await this.#connection.run<Buffer[]>(scripts.ungrouped, keysOf(key), `${readerTtl}`);
     if (needed.length > 0) await this.#connection.run(scripts.dismiss, [...keysOf(key), ...needed]);
@@ -297,7 +302,10 @@ class RedisStreams implements Topics {
     return String(await this.#connection.write(scripts.claim, keysOf(key, 'owners'), field, kind)) === kind;
   }
 
-  /** Redis gets names as UTF-8, in which half of a surrogate pair is U+FFFD. It is asked each time, since it may have lost the owners. */
+  /**
+   * Whether this name owns its key. Redis gets names as UTF-8, in which half of a surrogate pair is U+FFFD. It is asked
+   * each time, since it may have lost the owners.
+   */
   async #owns(key: string, topic: string, group?: string): Promise<boolean> {
     if (!Buffer.from(group ?? topic).includes('\ufffd')) return true;
     const name = encodeName(group ?? topic);

@@ -1,3 +1,7 @@
+/**
+ * The Lua scripts with which `redisStreams` changes a topic atomically. `shared` has the functions that all scripts
+ * use, and the comment above it describes the keys. Each script's comment lists its arguments and its reply.
+ */
 import { redisScript, type Script } from '@muster/backends/redis';
 import { producerTimes } from '../brokers.ts';
 
@@ -341,7 +345,7 @@ for _, each in ipairs(groups()) do names[#names + 1] = each[2] end
 return names
 `);
 
-/** group or an empty text, name. Answers with the owner. */
+/** Claims a key for a name. Arguments: group or an empty text, name. Answers with the owner. */
 export const claim: Script = script(`
 evenIfFull()
 rewrite()
@@ -349,7 +353,10 @@ call('HSETNX', key('owners'), ARGV[1], ARGV[2])
 return call('HGET', key('owners'), ARGV[1])
 `);
 
-/** producer, 1 if it has opened the topic: the server may have lost that; 1 if it only leaves. */
+/**
+ * Ends or leaves a topic. Arguments: producer; 1 if it has opened the topic, which the server may have lost; 1 if it
+ * only leaves.
+ */
 export const end: Script = script(`
 evenIfFull()
 rewrite()
@@ -366,7 +373,10 @@ if call('EXISTS', key('drafts:' .. ARGV[1])) == 1 then call('ZADD', key('drafts'
 else call('ZREM', key('drafts'), ARGV[1]) end
 `);
 
-/** producer, milliseconds after which it counts as dead; then number and message of each draft */
+/**
+ * Records drafts. Arguments: producer, milliseconds after which it counts as dead, then number and message of each
+ * draft.
+ */
 export const draft: Script = script(`
 for i = 3, #ARGV, 2 do call('HSET', key('drafts:' .. ARGV[1]), ARGV[i], ARGV[i + 1]) end
 call('ZADD', key('drafts'), now() + ARGV[2], ARGV[1])
@@ -422,7 +432,7 @@ expire()
 return answer
 `);
 
-/** producer, milliseconds for which its last message stays known */
+/** Renews the record of a producer's last message. Arguments: producer, milliseconds for which it stays. */
 export const remember: Script = script(`
 local had = call('GET', key('last:' .. ARGV[1]))
 if had then call('SET', key('last:' .. ARGV[1]), had, 'PX', ARGV[2]) end
@@ -452,7 +462,10 @@ for _, producer in ipairs(call('ZRANGEBYSCORE', key('drafts'), 0, now())) do nee
 return needed
 `);
 
-/** Milliseconds for which a reader counts as alive. Answers with the keys that `dismiss` needs; with none if each reader has a group. */
+/**
+ * Lists the readers without a group. Argument: milliseconds for which a reader counts as alive. Answers with the keys
+ * that `dismiss` needs; with none if each reader has a group.
+ */
 export const ungrouped: Script = script(`
 evenIfFull()
 local needed = {}
@@ -472,13 +485,19 @@ isUnattended = true
 removeDeadTemporaries()
 `);
 
-/** group. Answers how many events it has not acknowledged. Redis 6.2 has no lag, and later ones often do not know it, or are wrong. */
+/**
+ * Argument: group. Answers how many events it has not acknowledged. Redis 6.2 has no lag, and later ones often do not
+ * know it, or are wrong.
+ */
 export const behind: Script = script(`
 local info = find(ARGV[1])
 return info and behind(info) or 0
 `);
 
-/** group. Answers 1 if the topic is over for it, 2 if the producers have ended and its members hold events, and otherwise 0. */
+/**
+ * Argument: group. Answers 1 if the topic is over for it, 2 if the producers have ended and its members hold events,
+ * and otherwise 0.
+ */
 export const state: Script = script('return stateOf(ARGV[1])');
 
 /** Answers with the stored events and the open producers, then name and lag of each group. */
@@ -499,7 +518,7 @@ end
 return names
 `);
 
-/** group. Answers with its consumers, or with nothing if there is no such group. */
+/** Argument: group. Answers with its consumers, or with nothing if there is no such group. */
 export const members: Script = script(`
 if not find(ARGV[1]) then return false end
 local names = {}
@@ -508,8 +527,9 @@ return names
 `);
 
 /**
- * group, position after which it begins (empty: the default), consumer, 1 if that has joined before. Answers 1 if it is new, 2 if it has
- * also skipped events whose objects are left to `sweep`, and -1 if it was removed because its reader seemed dead.
+ * Joins a group, and creates it if needed. Arguments: group, position after which it begins (empty: the default),
+ * consumer, 1 if that has joined before. Answers 1 if it is new, 2 if it has also skipped events whose objects are left
+ * to `sweep`, and -1 if it was removed because its reader seemed dead.
  */
 export const join: Script = script(`
 evenIfFull()
@@ -528,9 +548,10 @@ return #over > 0 and 2 or 1
 `);
 
 /**
- * group, consumer, most. Answers with events that are due again, as position, message, attempt and 1 for a suspect; when the next one is
- * due; whether the topic has ended: 1, or 2 while the group has not acknowledged some events; `largest`; and how many events the
- * consumer had before. Redis sorts equal times by text, in which 1-10 is before 1-2, so all of the last millisecond are sorted here.
+ * Takes redeliveries. Arguments: group, consumer, maximum count. Answers with events that are due again, as position,
+ * message, attempt and 1 for a suspect; when the next one is due; whether the topic has ended: 1, or 2 while the group
+ * has not acknowledged some events; `largest`; and how many events the consumer had before. Redis sorts equal times by
+ * text, in which 1-10 is before 1-2, so all of the last millisecond are sorted here.
  */
 export const again: Script = script(`
 evenIfFull()
@@ -571,7 +592,10 @@ local next = call('ZRANGE', key('again:' .. group), 0, 0, 'WITHSCORES')[2]
 return { found, next and math.max(0, next - time) or -1, stateOf(group), largest(), held }
 `);
 
-/** group, positions, with m before those whose message surely names no object. Answers with the messages whose objects are to be removed, each behind its position, and with the state as `again` does. */
+/**
+ * Acknowledges events. Arguments: group, positions, with m before those whose message surely names no object. Answers
+ * with the messages whose objects are to be removed, each behind its position, and with the state as `again` does.
+ */
 export const acknowledge: Script = script(`
 local group = table.remove(ARGV, 1)
 evenIfFull()
@@ -589,7 +613,7 @@ expire()
 return { over, stateOf(group) }
 `);
 
-/** group, consumer, position, milliseconds */
+/** Counts an attempt, and schedules a redelivery. Arguments: group, consumer, position, milliseconds. */
 export const retry: Script = script(`
 evenIfFull()
 local held = find(ARGV[1]) and heldBy(ARGV[1], ARGV[2], ARGV[3])
@@ -598,7 +622,7 @@ call('HDEL', key('suspects'), ARGV[3] .. ' ' .. ARGV[1])
 giveBack(ARGV[1], ARGV[3], held[4], ARGV[4] == '0' and 0 or now() + ARGV[4])
 `);
 
-/** group, consumer, milliseconds, positions */
+/** Schedules redeliveries without counting an attempt. Arguments: group, consumer, milliseconds, positions. */
 export const handBack: Script = script(`
 evenIfFull()
 if not find(ARGV[1]) then return end
@@ -609,15 +633,15 @@ for i = 4, #ARGV do
 end
 `);
 
-/** group, consumer, position */
+/** Marks a suspect as begun, so that a crash counts as an attempt. Arguments: group, consumer, position. */
 export const begin: Script = script(`
 evenIfFull()
 if find(ARGV[1]) and heldBy(ARGV[1], ARGV[2], ARGV[3]) then call('HSET', key('suspects'), ARGV[3] .. ' ' .. ARGV[1], 1) end
 `);
 
 /**
- * group; consumer, or an empty text for a caller that removes no objects; 1 to remove the group. Answers with the messages whose
- * objects are to be removed, each behind its position.
+ * Takes a consumer out of its group. Arguments: group; consumer, or an empty text for a caller that removes no objects;
+ * 1 to remove the group. Answers with the messages whose objects are to be removed, each behind its position.
  */
 export const depart: Script = script(`
 call('DEL', key('alive:' .. ARGV[2]))

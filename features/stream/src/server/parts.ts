@@ -1,3 +1,5 @@
+/** Packs the messages of one publish into a single object for the object server, and unpacks them. */
+
 /** Joins messages into one object: the length of each (u32, little-endian) before its bytes. */
 export function joined(messages: readonly Uint8Array[]): Buffer {
   const object = Buffer.allocUnsafeSlow(messages.reduce((sum, { length }) => sum + 4 + length, 0));

@@ -1,3 +1,7 @@
+/**
+ * The event system that broadcasts through the local object server. Each publish is stored for a minute as the topic's
+ * next numbered object (see `TopicSequences`), and each reader waits for the next number.
+ */
 import { backoffDelay, ClusterError, pause, systemClock, systemEntropy, type Clock } from '@muster/base';
 import { StoreError, type ServerConnector } from '@muster/store';
 import { serverConnector, type ServerConnectorSettings } from '@muster/store/server';

@@ -66,7 +66,7 @@ export class TopicSequences {
     }
   }
 
-  /** For newcomers of earlier builds. */
+  /** Writes `last` now and then, where new clients of earlier builds look for their start. */
   async note(at: number): Promise<void> {
     if (at % 16 !== 0) return;
     const key = this.keyOf('last');

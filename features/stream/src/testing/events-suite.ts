@@ -1,3 +1,4 @@
+/** The conformance test suite for event systems, built-in or written by users. */
 import { refuseUnknown } from '@muster/base';
 import type { Check, EventSystem } from './messages.ts';
 import assert from 'node:assert/strict';

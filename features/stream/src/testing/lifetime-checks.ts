@@ -1,3 +1,4 @@
+/** The part of `eventsSuite` that tests when an event system lets the stored objects of its messages be removed. */
 import assert from 'node:assert/strict';
 import { MemoryConnector, Store } from '@muster/store';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';

@@ -1,3 +1,4 @@
+/** Types and helpers that the checks of `eventsSuite` share. */
 import assert from 'node:assert/strict';
 import { isDurable, type Delivery, type DurablePublisher, type Message, type Subscription } from '../events.ts';
 import type { Publisher, Subscriber } from '../events.ts';

@@ -1,3 +1,4 @@
+/** Sends dead letters back to their original topic, for the command `muster topics`. */
 import { encodeName, isObject, systemClock, systemEntropy, within, type Clock } from '@muster/base';
 import { findStore, IdSource, ObjectRef, refHook, storeCodec, StoreError, storeNameOf } from '@muster/store';
 import { decodeName, type Topics } from '../brokers.ts';
@@ -9,7 +10,7 @@ import { unbound } from '../unbound.ts';
 export interface ResendOptions {
   /** Only the letters of this group. */
   readonly group?: string | undefined;
-  /** Most letters to send. */
+  /** The maximum number of letters to send. */
   readonly limit?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly clock?: Clock | undefined;
@@ -120,7 +121,10 @@ function objectionTo({ event, letter }: Opened, groups: readonly string[]): stri
 
 const valueIsGone = 'their values are gone';
 
-/** The letter's object goes with the letter, so the event needs a copy. */
+/**
+ * Gives the event its own copy of a stored value, since the letter's object is removed with the letter. A string says
+ * why that is impossible.
+ */
 async function withOwnValue(event: PackedEvent, signal: AbortSignal | undefined): Promise<PackedEvent | string> {
   if (!event.isKey) return event;
   const key = Buffer.from(event.body).toString();
@@ -135,7 +139,7 @@ async function withOwnValue(event: PackedEvent, signal: AbortSignal | undefined)
 
 async function remove(letters: Subscription, over: readonly Delivery[]): Promise<void> {
   await drop(over);
-  await letters.removed?.(over).catch(() => {}); // Without this word, another reader removes them again.
+  await letters.removed?.(over).catch(() => {}); // Otherwise another reader removes them again.
 }
 
 async function drop(messages: readonly { readonly bytes: Uint8Array }[]): Promise<void> {

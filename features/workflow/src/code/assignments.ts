@@ -1,4 +1,7 @@
-/** Finds what a statement does to the variables of its module while that is loaded. */
+/**
+ * Finds the assignments that a top-level statement makes to its module's variables while the module loads. The hash of
+ * a step's code (`code-hash.ts`) follows them to learn where a value comes from.
+ */
 import type { Loaders, Reference } from './references.ts';
 import { localsOf, partsOf, referenceOf, referencesIn, usesOf } from './references.ts';
 import type { Syntax } from './syntax.ts';
@@ -41,7 +44,7 @@ export function assignmentsIn(statement: Syntax, loaders: Loaders): Assignment[]
   return all.filter((each) => !ofLocals.has(each)).map((each) => withSetting(each, [...ofLocals], loaders));
 }
 
-/** Functions may never be called, so what they do does not count. */
+/** Yields the assignments within a node, with the code around each. It skips functions, which may never be called. */
 function* placedIn(
   node: Syntax,
   loaders: Loaders,
@@ -61,7 +64,7 @@ function* placedIn(
   for (const child of late ?? childrenOf(node)) yield* placedIn(child, loaders, inside);
 }
 
-/** By this node itself, not by its children. */
+/** The assignments that this node makes itself, without those of its children. */
 function madeBy(node: Syntax, loaders: Loaders): Assignment[] {
   const { type, left, right, callee, operator, arguments: [first, second, third] = [] } = node;
   const method = callee?.type === 'MemberExpression' ? (keyOf(callee) ?? '') : '';
@@ -110,8 +113,9 @@ function changedWith(node: Syntax): Syntax[] {
 }
 
 /**
- * Adds the root as a head, without the statements that have no say in this assignment. The value stays apart, since
- * only a member of it may count. In its place the root lists the local variables that it uses, and the value has their numbers.
+ * Adds the root as a head, without the statements that do not affect this assignment. The value stays apart, since only
+ * a member of it may count. In its place the root lists the local variables that it uses, and the value has their
+ * numbers.
  */
 function withSetting(placed: Placed, ofLocals: readonly Placed[], loaders: Loaders): Assignment {
   const { root, locals, value, heads } = placed;
@@ -141,7 +145,10 @@ function withSetting(placed: Placed, ofLocals: readonly Placed[], loaders: Loade
   }
 }
 
-/** With what `kept` has in the place of its keys, and without the statements that have no say. */
+/**
+ * Copies a node, replacing the keys of `kept` with their values, and dropping statements that do not affect the
+ * assignment.
+ */
 function only(kept: ReadonlyMap<Syntax, Syntax>, hasSay: (node: Syntax) => boolean, node: Syntax): Syntax {
   if (kept.has(node) || isFunction(node)) return kept.get(node) ?? node;
   const rest = withChildren(node, (child) =>
@@ -151,7 +158,7 @@ function only(kept: ReadonlyMap<Syntax, Syntax>, hasSay: (node: Syntax) => boole
   return rest.type === 'BlockStatement' && first !== undefined && second === undefined ? first : rest;
 }
 
-/** Each assignment asks about all statements of its root. */
+/** Caches `jumps`, since each assignment checks all statements of its root. */
 const leaving = new WeakMap<Syntax, boolean>();
 
 function leaves(node: Syntax): boolean {
@@ -189,7 +196,7 @@ function described(descriptor: Syntax | undefined): Syntax | undefined {
   return only?.type === 'ReturnStatement' ? only.argument : undefined;
 }
 
-/** Of a function, or of the only method of an object. */
+/** The body of a function, or of the only method of an object. */
 function bodyOf(node: Syntax): Syntax {
   return (((node.properties?.[0]?.value ?? node) as Syntax).body as Syntax | undefined) ?? node;
 }

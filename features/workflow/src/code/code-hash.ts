@@ -1,4 +1,10 @@
-/** Hashes all code that an export of the jobs module uses, and nothing else, so that a workflow notices when a step has changed. */
+/**
+ * Hashes all code that an export of the jobs module uses, and nothing else, so that a workflow notices when a step has
+ * changed.
+ *
+ * `Code` parses the files and caches the hashes. `Walk` starts at one export, follows its references through variables,
+ * members and imports, and hashes the normalized text of the code that it reaches.
+ */
 import { createHash } from 'node:crypto';
 import type { Origin } from './assignments.ts';
 import { isPlainAssignment } from './assignments.ts';
@@ -21,7 +27,10 @@ type Path = readonly string[];
 
 type Member = Reference & { readonly module: Module };
 
-/** Ends the paths of objects that contain themselves. A shorter path only makes more count. */
+/**
+ * The maximum length of a member path, which ends the walk in objects that contain themselves. Cutting a path only adds
+ * code to the hash.
+ */
 const longestPath = 8;
 
 /** The names of a project's own files, as opposed to packages. */
@@ -48,7 +57,7 @@ export class Code {
     return this.#hashes.get(name);
   }
 
-  /** Whether this export may load a file for what that does. @throws as `hashOf` */
+  /** Whether this export may load a file for its side effects. @throws as `hashOf` */
   runsScripts(name: string): boolean {
     this.hashOf(name);
     return this.#withScripts.has(name);
@@ -78,7 +87,7 @@ class Walk {
   readonly #holders: Member[] = [];
   /** The members that methods read from their `this`. */
   readonly #ofThis: Set<string> = new Set();
-  /** Those of them that are still to be followed. */
+  /** The members in `#ofThis` that are still to be followed. */
   readonly #waiting: Member[] = [];
   /** Files that count as a whole. */
   readonly #scripts: Set<Module> = new Set();
@@ -288,7 +297,7 @@ class Walk {
   }
 }
 
-/** A global stays one, although the module sets a member of it. */
+/** Whether the module declares this variable. Setting a member of a global does not declare it. */
 function isDeclared(module: Module, name: string): boolean {
   return module.originsOf(name).some(({ at }) => at.length === 0);
 }

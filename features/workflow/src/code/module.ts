@@ -16,7 +16,7 @@ export class Module {
   readonly effects: Reference[] = [];
   /** Without its imports. */
   readonly statements: readonly Syntax[];
-  /** It exports nothing, so it is loaded for what it does. */
+  /** Whether it exports nothing, and so is loaded for its side effects. */
   readonly isScript: boolean;
   readonly isCommonJs: boolean;
   /** Also if it was compiled to CommonJS. */

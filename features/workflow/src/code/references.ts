@@ -1,4 +1,7 @@
-/** Finds what a piece of code uses from outside of itself. */
+/**
+ * Finds the outer variables and modules that a piece of code refers to, and the scopes of its own variables. The hash
+ * of a step's code follows these references.
+ */
 import type { Syntax } from './syntax.ts';
 import { calledBy, childrenOf, isFunction, keyOf, nameOf } from './syntax.ts';
 
@@ -51,7 +54,7 @@ function isLoad({ type, callee }: Syntax, loaders: Loaders): boolean {
   return type === 'ImportExpression' || (type === 'CallExpression' && isLoader(callee, loaders));
 }
 
-/** The files that functions load without taking anything from them, and so for what they do. Undefined: a computed name. */
+/** The files that functions load only for their side effects. Undefined: a computed name. */
 export function* scriptsIn(node: Syntax, loaders: Loaders, isLate: boolean = false): Generator<Reference | undefined> {
   if (isLate && isLoad(node, loaders)) {
     const name = fileOf(node, loaders);

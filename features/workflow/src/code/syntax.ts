@@ -72,7 +72,10 @@ const ignored: ReadonlySet<string> = new Set([
 const wrappers = /^(?:TS(?:As|Satisfies|NonNull|Instantiation)Expression|TSTypeAssertion|ChainExpression)$/;
 const nothing = /^(?:EmptyStatement|TS(?:InterfaceDeclaration|TypeAliasDeclaration|Declare\w+|IndexSignature))$/;
 
-/** Stored hashes depend on this form. So it has no property that is false or empty, which a later parser may add. */
+/**
+ * Normalizes a parsed node. Stored hashes depend on this form, so it omits false and empty properties, which a later
+ * parser may add.
+ */
 function normalized(value: unknown, aliases: readonly string[]): unknown {
   if (Array.isArray(value)) return value.map((item) => normalized(item, aliases)).filter((item) => item !== undefined);
   if (typeof value !== 'object' || value === null) return value;
@@ -106,7 +109,7 @@ function fromLeft(node: Syntax): Syntax {
   return { ...right, left: fromLeft({ ...node, right: right.left as Syntax }) };
 }
 
-/** The quotes of a key are a matter of style, and the limits of a checkpoint are no part of its work. */
+/** Removes the quotes of keys, and the settings of `checkpoint()` calls. Neither changes what the code does. */
 function withoutSettings(node: Syntax, aliases: readonly string[]): Syntax {
   if (node.key !== undefined && node.computed !== true)
     return { ...node, key: { type: 'Key', name: keyOf(node) ?? '' } };
@@ -146,7 +149,7 @@ export function keyOf({ key, property = key, computed }: Syntax): string | undef
   return computed === true && property?.type !== 'Literal' ? undefined : nameOf(property);
 }
 
-/** Of an identifier, or of a literal in its place. */
+/** The name of an identifier, or the text of a literal in its place. */
 export function nameOf(node: Syntax | undefined): string | undefined {
   return node?.type === 'Literal' ? String(node.value) : node?.name;
 }
@@ -169,7 +172,7 @@ function isNode(part: unknown): part is Syntax {
   return typeof part === 'object' && part !== null && 'type' in part;
 }
 
-/** Variables are numbered, since bundlers give them other names when other code is added. */
+/** Serializes a node for hashing. Variables are numbered, since bundlers rename them when other code is added. */
 export function textOf(node: Syntax, variableOf: (identifier: Syntax) => unknown): string {
   const numbers = new Map<unknown, number>();
   return JSON.stringify(node, function (this: Syntax, key, value: unknown) {

@@ -19,11 +19,14 @@ interface Noted extends Change {
 
 interface Layer {
   content: Values | Noted;
-  /** So many more changes may wait above it. Then a copy costs no more than they have. */
+  /**
+   * How many more changes may be stacked on this layer before it is flattened. This keeps the cost of copying constant
+   * per change.
+   */
   readonly capacity: number;
 }
 
-/** Fewer are copied at once. */
+/** A record with fewer fields than this is copied immediately. */
 const manyFields = 32;
 
 const layers = new WeakMap<NodeRecord, Layer>();
@@ -76,7 +79,7 @@ function valuesOf(layer: Layer): Values {
   return layer.content;
 }
 
-/** Fields that are `undefined` are not there. */
+/** Drops the fields whose value is `undefined`. */
 export function without(fields: Fields): Fields {
   const entries = Object.entries(fields);
   return entries.some(([, value]) => value === undefined)

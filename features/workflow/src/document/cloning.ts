@@ -10,7 +10,10 @@ import { isPlain } from './values.ts';
 const proxies: WeakSet<object> = new WeakSet();
 let isAllowed = false;
 
-/** Must precede the first question, since `structuredClone(await …)` looks the function up before it waits. */
+/**
+ * Wraps the global `structuredClone`. Call it before the first read, since `structuredClone(await …)` looks the
+ * function up before it waits.
+ */
 export function allowCloning(): void {
   if (isAllowed) return;
   isAllowed = true;
@@ -33,8 +36,8 @@ export function cloneableProxy<T extends object>(target: T, handler: ProxyHandle
 }
 
 /**
- * A node that `postMessage` and `v8.serialize` accept, which cannot be told to try again. They read all its properties in their order.
- * A caller that does so gets a plain copy of the watched `fields`, and so has read all of them.
+ * A node that `postMessage` and `v8.serialize` accept, which cannot be wrapped to retry. They read all its properties
+ * in their order. A caller that does so gets a plain copy of the watched `fields`, and so has read all of them.
  */
 export function cloneableNode(given: DocumentNode, fields: DocumentNode['fields']): DocumentNode {
   const { fields: _, ...others } = given;

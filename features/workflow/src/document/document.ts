@@ -1,3 +1,6 @@
+/**
+ * `Document`, the user's handle of the tree that a workflow's steps share: reads, transactions, watching and export.
+ */
 import { readPage } from '../pages.ts';
 import { systemEntropy, refuseUnknown, type Entropy } from '@muster/base';
 import { EngineError } from '../errors.ts';

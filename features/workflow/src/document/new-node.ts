@@ -14,7 +14,7 @@ export interface NewNode {
   readonly children?: readonly NewNode[] | undefined;
 }
 
-/** One level of it. */
+/** One validated node of such a tree. Its children are validated when they are called. */
 export interface Level {
   readonly type: string;
   readonly name: string;
@@ -68,7 +68,10 @@ export function checkName(name: unknown): void {
     });
 }
 
-/** `isAnyName`: it is for no document. @throws EngineError `bad_options` */
+/**
+ * Validates the top level of a node to insert. `isAnyName` skips the checks of names and types, for a tree that goes
+ * into no document. @throws EngineError `bad_options`
+ */
 export function levelOf(node: unknown, isAnyName: boolean = false): Level {
   if (Array.isArray(node)) return isNested(node) ? imported('', node) : imported('', { value: node });
   if (!isRecord(node) || hidesContent(node)) throw wrongValue('a node must be an object', node);

@@ -25,7 +25,10 @@ export function keyBetween(before: string | undefined, after: string | undefined
 /** A key that is so much longer than its neighbour comes from many insertions at one place. */
 const runDigits = 6;
 
-/** Stays close to the longer key, and so leaves room for the next ones: halving the gap would add a digit for every six. */
+/**
+ * A key between two others that stays close to the longer one. That leaves space for further insertions, whereas
+ * halving the gap would add a digit for every six.
+ */
 function beside(before: string, after: string): string {
   const same = sameDigits(before, after);
   const radix = BigInt(base);
@@ -59,7 +62,7 @@ function between(before: string, after: string): string {
   }
 }
 
-/** Keys get long where insertions halve one gap again and again, so it compares by halves. */
+/** The length of the common prefix. It bisects, since keys get long where insertions halve one gap repeatedly. */
 function sameDigits(one: string, other: string): number {
   let [same, max] = [0, Math.min(one.length, other.length)];
   while (same < max) {
@@ -70,7 +73,9 @@ function sameDigits(one: string, other: string): number {
   return same;
 }
 
-/** Never ends with 0: nothing fits between `x` and `x0`. */
+/**
+ * The last digits of a key, derived from the node's id. They never end with 0, since nothing fits between `x` and `x0`.
+ */
 function suffixOf(id: string): string {
   const hash = priorityOf(id);
   const [a, b, c] = [hash % base, Math.floor(hash / base) % base, 1 + (Math.floor(hash / base ** 2) % (base - 1))];

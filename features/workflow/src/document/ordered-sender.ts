@@ -1,3 +1,5 @@
+/** Sends a transaction's queries and its commit to the document's owner in order, with a bounded number in flight. */
+
 /** The maximum number of one transaction's questions in flight. The owner's mailbox also has to take the messages of its run. */
 const maxInFlight = 64;
 

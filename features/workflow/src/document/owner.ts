@@ -1,6 +1,9 @@
 /**
- * The owner of a document: it answers queries, merges transactions, and keeps recent revisions. It does no I/O. Only events change the
- * document; a durable actor records them, and the in-process document applies them at once.
+ * The owner of a document: it answers queries, merges transactions, and keeps recent revisions. It does no I/O. Only
+ * events change the document; a durable actor records them, and the in-process document applies them at once.
+ *
+ * A draft is an open transaction: the owner applies its operations to a private tree, and answers its queries (`ask`)
+ * from that. `merge` checks it for conflicts and returns an event, and `apply` makes that event the next revision.
  */
 import { inspect } from 'node:util';
 import { EngineError } from '../errors.ts';
@@ -47,7 +50,7 @@ export interface NodeChange {
   readonly node: DocumentNode | undefined;
 }
 
-/** All that has changed since the last one. */
+/** The changes of nodes since the previous item of `watch`. */
 export interface DocumentChange {
   readonly revision: number;
   readonly changes: readonly NodeChange[];
@@ -156,7 +159,10 @@ export class DocumentOwner {
     this.#drafts.delete(id);
   }
 
-  /** `kept` has revisions that somebody keeps beside the recent ones. */
+  /**
+   * Applies an event, which makes the next revision. `kept` is the tree to restore, if its revision may not be a recent
+   * one.
+   */
   apply(event: DocumentEvent, kept?: Tree): void {
     const revision = this.#revision + 1;
     if (event.is === 'commit') {

@@ -1,3 +1,6 @@
+/**
+ * `DocumentPort`, the interface through which a document handle reaches its owner, and its in-process implementation.
+ */
 import type { DocumentChange, Draft } from './owner.ts';
 import { DocumentOwner, UnknownDraft } from './owner.ts';
 import type { Question } from './queries.ts';
@@ -7,7 +10,7 @@ export type OwnerReply = { readonly revision: number; readonly value: unknown } 
 
 /** The connection to the owner of a document, in this process or on a cluster. */
 export interface DocumentPort {
-  /** No message lies between, so no limit of messages applies. */
+  /** The owner is in this process, so the size limits of messages do not apply. */
   readonly isLocal?: boolean;
   /** @throws EngineError */
   ask(question: Question, draft?: Draft): Promise<OwnerReply>;

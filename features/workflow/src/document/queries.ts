@@ -1,4 +1,9 @@
-/** Answers queries on a document's tree: nodes by id, children, descendants and paths. */
+/**
+ * Answers queries on a document's tree: nodes by id, children, descendants and paths.
+ *
+ * `answer` takes a `Question`. `below` and `walk` list children and descendants in pages, `found` evaluates a path step
+ * by step, and `substituted` fills the `%{path}` placeholders of a text.
+ */
 import { createHash } from 'node:crypto';
 import { isInteger, isObject } from '@muster/base';
 import { EngineError } from '../errors.ts';
@@ -15,7 +20,7 @@ export interface Filter {
   readonly type?: string | undefined;
   /** Levels below the node. Default: all for `descendants`. */
   readonly depth?: number | undefined;
-  /** At most so many. Up to 10,000. Default: all. */
+  /** The maximum number of nodes, up to 10,000. Default: all. */
   readonly count?: number | undefined;
   /** The id of the last node of the page before. */
   readonly after?: string | undefined;
@@ -112,7 +117,7 @@ export function ensuredId(parent: string, name: string, attempt: number = 0): st
   return createHash('sha256').update(text).digest('base64url').slice(0, 20);
 }
 
-/** Nodes that were renamed or moved keep their ids. There may be many, so it searches by halves. */
+/** Finds an unused id for `ensure`. Renamed and moved nodes keep their ids, and there may be many, so it bisects. */
 function freeId(tree: Tree, parent: string, name: string): string {
   const isTaken = (attempt: number): boolean => recordIn(tree, ensuredId(parent, name, attempt)) !== undefined;
   let [taken, free] = [-1, 0];

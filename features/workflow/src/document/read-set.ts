@@ -45,7 +45,10 @@ export class ReadSet {
     this.#note(at, question, () => notFound);
   }
 
-  /** Fields that note which of them are looked at, also those that are not there. So others may change the rest. */
+  /**
+   * Wraps a node's fields in a proxy that records each read, also of a missing field. Changes to unread fields are then
+   * no conflict.
+   */
   watched(at: number, { id, fields }: DocumentNode): Fields {
     const noteRead = (field?: string): void =>
       this.#note(at, { is: 'field', id, field }, () => digestOf(lookAt(fields, field)));
@@ -127,7 +130,10 @@ function lookAt(fields: Fields, field: string | undefined): unknown {
   return field === undefined ? Object.keys(fields).toSorted() : own(fields, field);
 }
 
-/** Fields of nodes count only when they are looked at, and `ensure` tells nothing but an id. */
+/**
+ * The part of an answer that counts for conflicts. It omits fields, which count only when they are read, and keeps only
+ * the ids for `ensure`.
+ */
 function essenceOf(question: Question, value: unknown): unknown {
   if (!hasNodes(question) || !Array.isArray(value)) return value;
   const nodes = value as (Pick<DocumentNode, 'id' | 'type' | 'name' | 'parent'> | undefined)[];

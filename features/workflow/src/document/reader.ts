@@ -1,3 +1,4 @@
+/** The read methods of a workflow's document, which `Document` and `Transaction` share. */
 import { refuseUnknown } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { wrongValue } from './new-node.ts';

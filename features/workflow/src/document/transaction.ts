@@ -1,3 +1,11 @@
+/**
+ * `Transaction`, the client's side of an optimistic transaction on a workflow's document.
+ *
+ * Writes (`insert`, `set`, `move`, `remove`) are validated, copied and buffered as operations. A read (a question)
+ * carries the unsent operations to the document's owner, and its answer goes into the `ReadSet`. `commit` sends the
+ * remaining operations with the read set, and the owner merges them or reports a conflict. If the owner has forgotten
+ * the transaction, all operations are sent again.
+ */
 import { refuseUnknown } from '@muster/base';
 import { shallowLimits, valueLimits } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
@@ -71,7 +79,7 @@ export class Transaction extends Reader {
   readonly #options: TransactionOptions;
   readonly #operations: Operation[] = [];
   /** Number of operations that the owner has received. */
-  #told: number = 0;
+  #sentCount: number = 0;
   readonly #sender: OrderedSender = new OrderedSender();
   /** By node, the `set` that can take more fields: it has not left this object, and no path has changed since. */
   readonly #sets: Map<string, Assign> = new Map();
@@ -86,13 +94,12 @@ export class Transaction extends Reader {
   #base: number | undefined;
   /** The owner has lost that revision, so later answers are of another one. */
   #hasMoved: boolean = false;
-  /** A question has failed with it. Its caller may start again, so this transaction must not commit. */
+  /** The conflict with which a question has failed. Its caller may start again, so this transaction must not commit. */
   #conflict: EngineError | undefined;
   /** The result of its commit. The owner forgets commits after a while. */
   #revision: number | undefined;
   #state: 'open' | 'committed' | 'aborted' = 'open';
 
-  /** `before`: changes that it sees as its own. */
   constructor(options: TransactionOptions) {
     super();
     this.#options = options;
@@ -227,7 +234,7 @@ export class Transaction extends Reader {
     if (this.#options.isOfCheckpoint) return this.#base ?? 0;
     const first = await this.#options.port.commit(this.draft());
     if (typeof first === 'number') return first;
-    this.#told = 0;
+    this.#sentCount = 0;
     const second = await this.#options.port.commit(this.draft());
     if (typeof second === 'number') return second;
     throw new EngineError('unavailable', { detail: 'the owner has forgotten the transaction twice' });
@@ -256,7 +263,7 @@ export class Transaction extends Reader {
   }
 
   #draft(whole: boolean, hasReadSet: boolean, to?: number): Draft {
-    const from = whole ? 0 : this.#told;
+    const from = whole ? 0 : this.#sentCount;
     const { scope, port } = this.#options;
     // The size is a lower bound, so a wide margin stays free.
     const maxReadBytes = port.isLocal ? Infinity : Math.max(1_024, (valueLimits.bytes - this.#size.bytes) / 3);
@@ -292,13 +299,16 @@ export class Transaction extends Reader {
         if (isNoted) this.#readSet.answered(at, question, answer.value);
         return answer;
       },
-      () => at > this.#told || this.#base === undefined,
+      () => at > this.#sentCount || this.#base === undefined,
     );
     this.#options.onAsk?.(reply);
     return await reply;
   }
 
-  /** An error does not say of which revision it is. An owner that forgets this transaction would begin it anew, and never ask again. */
+  /**
+   * Sends the first question, which fixes the revision. An error names no revision, so after `not_found` it fixes one
+   * and asks again. Otherwise an owner that forgets this transaction would begin it anew without checking that read.
+   */
   async #sendFirst(question: Question, at: number): Promise<Answer> {
     try {
       return await this.#send(question, at);
@@ -329,13 +339,13 @@ export class Transaction extends Reader {
     };
     let answered = await send(false, false);
     if ('again' in answered) {
-      this.#told = 0;
+      this.#sentCount = 0;
       answered = await send(true, false);
     }
     if ('again' in answered)
       throw new EngineError('unavailable', { detail: 'the owner has forgotten the transaction twice' });
     this.#base = Math.min(this.#base ?? Infinity, answered.revision);
-    this.#told = Math.max(this.#told, at);
+    this.#sentCount = Math.max(this.#sentCount, at);
     return { value: answered.value, at };
   }
 

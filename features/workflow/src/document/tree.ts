@@ -1,4 +1,7 @@
-/** The tree of records as persistent maps. Each change returns a new tree; the one before stays as it was. */
+/**
+ * The immutable tree of a workflow's document: its node records, and indexes of children and names. Each change returns
+ * a new tree.
+ */
 import type { Change, SortedMap } from './sorted-map.ts';
 import { changesBetween, getIn, lastIn, mapOf, putIn, rangeIn, removeIn, sizeOf } from './sorted-map.ts';
 import { keyBetween } from './order-key.ts';

@@ -49,7 +49,10 @@ export interface Size {
   badKey?: string;
 }
 
-/** Weighs each part only once. @throws EngineError `bad_options` if shared parts make a value exceed the limits when it is written out */
+/**
+ * Measures a value, visiting each shared part only once. @throws EngineError `bad_options` if shared parts make a value
+ * exceed the limits when it is written out
+ */
 export function checkShared(value: unknown, limits: ValueLimits = largeLimits): void {
   const weights = new Map<object, readonly [items: number, bytes: number]>();
   let [items, bytes] = [0, 0];
@@ -74,7 +77,7 @@ export function checkShared(value: unknown, limits: ValueLimits = largeLimits): 
   weigh(value);
 }
 
-/** A copy is checked for shared parts only once it has so many bytes, so that ordinary ones pay nothing. */
+/** A copy is checked for shared parts only once it has this many bytes, so that ordinary ones pay nothing. */
 const uncheckedBytes = 2 ** 18;
 
 /** Copies fields for the owner, and adds to `size`. `other` copies instances of other classes. @throws as `checkShared` */
@@ -129,7 +132,10 @@ export function storedFields(
   return Object.fromEntries(Object.entries(fields).map(([field, value]) => [noted(storedName(field)), copy(value)]));
 }
 
-/** Of the same class. Instances inside of it are shared. `name` and `code` may be getters that answer only for the original. */
+/**
+ * Copies an error, and keeps its class. Instances inside it are shared. `name` and `code` may be getters that work only
+ * on the original.
+ */
 export function copiedError(error: Error): Error {
   const made = new Error(error.message);
   const size = { bytes: 0, items: 0, levels: 0 };
@@ -176,7 +182,7 @@ function binary(kind: string, bytes: Buffer): unknown {
   return new View(buffer);
 }
 
-/** A value as JSON can hold it: all but texts, switches, `null` and ordinary numbers become `[kind, content]`. */
+/** A value as JSON can hold it: all but strings, booleans, `null` and ordinary numbers become `[kind, content]`. */
 export function tagged(value: unknown, other: (value: unknown) => unknown): unknown {
   const above = new Set<unknown>();
   const tag = (each: unknown): unknown => {

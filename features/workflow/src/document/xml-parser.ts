@@ -9,7 +9,7 @@ export const illegal: RegExp = /[\0-\x08\v\f\x0e-\x1f\ufffe\uffff\p{Cs}]/gu;
 
 export interface ParsedXml {
   readonly top: Element;
-  /** Each name and text of the elements has to pass this. */
+  /** Restores the characters that were hidden from the parser. Apply it to each name and text of the elements. */
   readonly plain: (text: string) => string;
 }
 

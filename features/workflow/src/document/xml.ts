@@ -1,6 +1,7 @@
 /**
- * Trees as XML. An element is a node: its tag is the type, `name` the name, its text the field `text`, and all other attributes are
- * fields. Fields that are no texts have an element of their own, `<_field name="disks">2</_field>`, with JSON.
+ * Converts the nodes of a workflow's document to and from XML. An element is a node: its tag is the type, `name` the
+ * name, its text the field `text`, and all other attributes are fields. Fields that are no texts have an element of
+ * their own, `<_field name="disks">2</_field>`, with JSON.
  */
 import { survivesJson } from '@muster/base';
 import { isDeepStrictEqual } from 'node:util';
@@ -80,7 +81,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value.search(illegal) === -1;
 }
 
-/** Whether it comes back from the inside of an element. */
+/** Whether a value survives the round trip as the text of an element. */
 function isInner(value: unknown): value is string {
   return isText(value) && value !== '' && value === value.trim();
 }

@@ -1,4 +1,8 @@
-/** Decides whether a completed checkpoint is still the one that is registered. */
+/**
+ * Detects whether a workflow's completed checkpoints (steps) have changed since they ran. It compares their stored
+ * fingerprints with the registered ones, and decides for each change whether to keep the step, repeat it, or refuse to
+ * run.
+ */
 import { createHash } from 'node:crypto';
 import { types } from 'node:util';
 import type { Checkpoint } from './registration.ts';
@@ -26,7 +30,7 @@ export interface Fingerprint extends CodePrint {
   readonly next?: readonly string[] | undefined;
   /** The hash of its declared paths and resources. */
   readonly uses: string;
-  /** The same, whatever their order. Earlier releases did not record it. */
+  /** Like `uses`, but independent of their order. Earlier releases did not record it. */
   readonly usesSorted?: string | undefined;
   /** Somebody has accepted that it is not registered any more. */
   readonly isRetired?: boolean | undefined;
@@ -47,7 +51,7 @@ export interface Completed {
 
 /** The facts from which a plan is made. */
 export interface Known {
-  /** Each behind those that it waits for. */
+  /** The registered checkpoints, each after its dependencies. */
   readonly checkpoints: readonly Checkpoint[];
   /** In the order of their completion. */
   readonly completed: readonly Completed[];
@@ -104,7 +108,7 @@ export interface Changes {
   readonly changed: ReadonlyMap<string, Change>;
   /** Completed checkpoints that may have changed, since an earlier release knew their code only together with its module. */
   readonly doubted: ReadonlySet<string>;
-  /** Checkpoints whose code or version is known better now. */
+  /** Completed checkpoints whose stored fingerprint gets a more exact code hash or version. */
   readonly renewed: readonly Completed[];
 }
 
@@ -155,7 +159,10 @@ function treatmentOf({ treatment, mayBeRenamed }: Change, choice: Treatment | un
   return choice === 'keep' && mayBeRenamed === true ? 'refuse' : (choice ?? treatment);
 }
 
-/** A name is often that of the job too, and a deployment may edit more than the name. So any one likeness counts. */
+/**
+ * The change for a completed checkpoint that is no longer registered. It looks for a renamed one with the same job,
+ * code or arguments. One match is enough, since a deployment may edit more than the name.
+ */
 function absenceOf(name: string, before: Fingerprint, { checkpoints, completed, codeOf }: Known): Change {
   const done = new Set(completed.map((step) => step.name));
   const open = checkpoints.filter((checkpoint) => !done.has(checkpoint.name));
@@ -212,7 +219,10 @@ function hasOtherCode(before: CodePrint, now: CodePrint): boolean {
   return now.parsed !== undefined && before.parsed !== now.parsed;
 }
 
-/** Another order is a change only if the checkpoint now waits for one that has waited for it. A new one before it is none. */
+/**
+ * Describes a reversed dependency: the checkpoint now waits for one that used to wait for it. No other reordering is a
+ * change.
+ */
 function reversal({ checkpoints, completed }: Known, name: string): string | undefined {
   const earlier = new Set([name]);
   for (const { name: other, after } of checkpoints.toReversed())

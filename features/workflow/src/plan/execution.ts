@@ -54,7 +54,7 @@ interface Step {
   attempt: number;
   retries: number;
   repetitions: number;
-  /** Number of checkpoints that had committed when its attempt began. */
+  /** The number of checkpoints that had committed when its attempt began. */
   seen: number;
   /** Number of its dependencies that are not done. */
   missing: number;
@@ -70,7 +70,7 @@ export class Execution {
   #active: number = 0;
   #commits: number = 0;
   #failed: string[] = [];
-  #order: 'go' | 'pause' | 'cancel' = 'go';
+  #command: 'go' | 'pause' | 'cancel' = 'go';
   #status: RunStatus = 'running';
 
   constructor(options: ExecutionOptions) {
@@ -100,7 +100,7 @@ export class Execution {
   }
 
   get mayStart(): boolean {
-    return this.#order === 'go' && (this.#failed.length === 0 || !this.#options.stopOnError);
+    return this.#command === 'go' && (this.#failed.length === 0 || !this.#options.stopOnError);
   }
 
   stateOf(name: string): StepState {
@@ -116,17 +116,17 @@ export class Execution {
   take(event: ExecutionEvent): Effect[] {
     if (this.#status !== 'running') return [];
     const effects = this.#take(event);
-    return [...effects, ...this.#go()];
+    return [...effects, ...this.#startReadySteps()];
   }
 
   #take(event: ExecutionEvent): Effect[] {
     if (event.is === 'begin') return [];
     if (event.is === 'pause') {
-      if (this.#order === 'go') this.#order = 'pause';
+      if (this.#command === 'go') this.#command = 'pause';
       return [];
     }
     if (event.is === 'cancel') {
-      this.#order = 'cancel';
+      this.#command = 'cancel';
       // A commit that has begun is waited for: whether it is in the document decides whether it is completed.
       const running = [...this.#steps.values()].filter(({ state }) => state === 'running');
       for (const step of running) step.state = 'stopping';
@@ -159,7 +159,7 @@ export class Execution {
     // It has lost against another checkpoint, which each of them can bring about only once.
     if (isConflict && step.seen < this.#commits) step.repetitions += 1;
     const kind = again && step.repetitions > 0 ? 'repetitions' : 'retries';
-    if (this.#order === 'cancel') this.#leave(step, 'cancelled');
+    if (this.#command === 'cancel') this.#leave(step, 'cancelled');
     else if (step[kind] > 0 && !isFinal) {
       step[kind] -= 1;
       this.#leave(step, 'waiting');
@@ -175,7 +175,7 @@ export class Execution {
     this.#active -= 1;
   }
 
-  #go(): Effect[] {
+  #startReadySteps(): Effect[] {
     const effects: Effect[] = [];
     const max = this.mayStart ? this.#options.concurrency : 0;
     while (this.#active < max) {
@@ -195,7 +195,7 @@ export class Execution {
   #end(): Exclude<RunStatus, 'running'> {
     const states = [...this.#steps.values()].map(({ state }) => state);
     if (states.every((state) => state === 'done')) return 'completed';
-    if (this.#order === 'cancel') return 'cancelled';
+    if (this.#command === 'cancel') return 'cancelled';
     return this.#failed.length > 0 ? 'failed' : 'paused';
   }
 

@@ -1,4 +1,7 @@
-/** Decides what an execution will do, from the registered and the completed checkpoints. */
+/**
+ * Plans an execution of a workflow: compares the registered checkpoints (steps) with the completed ones, and decides
+ * which to keep, undo, run or hold.
+ */
 import { engineCodes, EngineError } from '../errors.ts';
 import type { Change, Changes, Known } from './changes.ts';
 import { changesOf, followersOf, unkept } from './changes.ts';

@@ -11,7 +11,10 @@ export class Progress {
     this.#total = [...this.#weights.values()].reduce((sum, weight) => sum + weight, 0);
   }
 
-  /** A checkpoint has reached so many percent. A repeated one begins anew, while the run stays where it is. */
+  /**
+   * Records a checkpoint's percentage, and returns that of the run. A repeated checkpoint starts anew, but the run's
+   * progress does not fall.
+   */
   take(name: string, percent: number): number {
     const weight = this.#weights.get(name) ?? 0;
     const now = (weight * Math.min(100, Math.max(0, percent))) / 100;

@@ -1,3 +1,4 @@
+/** Validates the checkpoints (steps) that a workflow registers, and computes the dependencies between them. */
 import { anInteger, aSwitch, aText, checkOptions, shown, type Rule, type Rules } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { checkPattern, overlap } from '../document/scope.ts';
@@ -23,7 +24,10 @@ export interface CheckpointOptions {
   readonly retryDelay?: number | undefined;
   /** Milliseconds after which an attempt is killed, and has failed. The wait for an executor counts; snapshots and undoing do not. Default: no limit. */
   readonly timeout?: number | undefined;
-  /** Stands for its code. Raising it undoes and repeats the completed checkpoint, and all that were completed later. */
+  /**
+   * A version that replaces the hash of its code. Raising it undoes and repeats the completed checkpoint, and all that
+   * were completed later.
+   */
   readonly version?: string | number | undefined;
   /** A job that undoes what this one has done outside of the document. It gets the same arguments, and must tolerate half-done work. */
   readonly compensate?: string | undefined;
@@ -154,7 +158,10 @@ function checkpointOf(name: string, options: CheckpointOptions, after: readonly 
   return { name, job, args, version, after, estimate, ...attempts, compensate, reads, writes, resources, because: {} };
 }
 
-/** Checkpoints that would disturb each other run in the order of their registration. */
+/**
+ * Adds dependencies between checkpoints that share a resource or a written path, so that they run in the order of
+ * registration.
+ */
 function ordered(checkpoints: readonly Checkpoint[]): Checkpoint[] {
   const places = new Map(checkpoints.map(({ name }, at) => [name, at]));
   const words = Math.ceil(checkpoints.length / 32);
@@ -194,7 +201,10 @@ function disturbance(one: Checkpoint, other: Checkpoint): string | undefined {
   return read === undefined ? undefined : `one reads ${read}, and the other writes it`;
 }
 
-/** A loop may change a value anew for each checkpoint. A value that cannot be sent stays as it is, and is refused later. */
+/**
+ * Copies a value, since the caller may change it for the next checkpoint. A value that cannot be sent stays as it is,
+ * and is refused later.
+ */
 export function copyOf<T>(value: T): T {
   checkShared(value); // Also within instances, which are not copied but hashed.
   return storedFields({ value }, { bytes: 0, items: 0, levels: 0 }, (other) => other)['value'] as T;

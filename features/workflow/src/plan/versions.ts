@@ -1,4 +1,4 @@
-/** Orders the versions of a checkpoint. A raised one undoes work, so no order is guessed. */
+/** Compares two versions of a checkpoint. Raising a version undoes work, so an unclear order is never guessed. */
 
 const dotted = /^v?\d+(?:\.\d+)*$/;
 const decimal = /^\d+(?:\.\d+)?$/;

@@ -1,4 +1,7 @@
-/** Decides what to record when somebody accepts a change, or marks a checkpoint as done. */
+/**
+ * Decides what `Engine.accept` and `Engine.markDone` record: a new fingerprint for a changed checkpoint, or a
+ * checkpoint as completed.
+ */
 import type { Completed, Known } from '../plan/changes.ts';
 import { fingerprintOf } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';

@@ -1,4 +1,10 @@
-/** Runs one attempt of a workflow's step inside its executor, and reports its progress, log lines and result. */
+/**
+ * Runs one attempt of a workflow's step inside its executor, and reports its progress, log lines and result.
+ *
+ * The interfaces are the messages between the engine and the step's job. `perform` builds the step's context, captures
+ * its output in a file (the spool), runs its function, and waits for work that it did not await. `Notices` sends
+ * progress and new lines to the engine meanwhile.
+ */
 import { shortened } from '@muster/base/text';
 import { orUndefined, systemClock, systemEntropy, type Entropy, type Timer } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
@@ -56,7 +62,7 @@ export interface RunRequest {
   readonly secrets?: Readonly<Record<string, string>>;
   /** If it fails, it says so in a notice and waits to be killed. Work that it has begun must not go on beside what undoes it. */
   readonly awaitsKill?: boolean;
-  /** The engine knows lines that say `of` which attempt they are. */
+  /** The engine accepts lines that earlier attempts have left on the node, which name their attempt in `of`. */
   readonly takesLeft?: boolean;
   /** Milliseconds after which it is killed. The wait for an idle timer must not use them up. */
   readonly timeout?: number;
@@ -92,7 +98,7 @@ export interface Notice {
   readonly lines?: number;
   /** The lines since the notice before. A later notice may replace this one on its way. */
   readonly news?: readonly SpooledLine[];
-  /** The next notice comes within so many milliseconds, unless the process is blocked. */
+  /** The next notice comes within this many milliseconds, unless the process is blocked. */
   readonly nextMs?: number;
   /** It has failed, and waits to be killed. */
   readonly error?: FailureText;
@@ -253,8 +259,8 @@ class Notices {
   constructor(spool: Spool, send: (notice: Notice) => void) {
     this.#spool = spool;
     this.#send = send;
-    this.#tell();
-    this.#later();
+    this.#sendNotice();
+    this.#schedulePoll();
   }
 
   progress(percent: unknown, text: unknown): void {
@@ -265,26 +271,26 @@ class Notices {
       ...(isNumber && { percent: Math.min(100, Math.max(0, percent)) }),
       ...(text !== undefined && { text: shortened(masked(shown(text), this.#spool.forms), maxTextLength) }),
     };
-    if (!this.#hasNews) this.#tell();
+    if (!this.#hasNews) this.#sendNotice();
   }
 
   fail(error: FailureText): void {
     this.#progress = { ...this.#progress, error };
-    this.#tell();
+    this.#sendNotice();
   }
 
-  /** Its lines arrive even if the result cannot travel. */
+  /** Sends the last lines, so that they arrive even if the result cannot be serialized. */
   end(): void {
     this.#poll();
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
-  #later(): void {
+  #schedulePoll(): void {
     this.#timer = systemClock.after(pollMs, () => {
       this.#quiet += 1;
       this.#poll();
-      this.#later();
+      this.#schedulePoll();
     });
   }
 
@@ -293,10 +299,10 @@ class Notices {
     const isDue = count > this.#count || this.#hasNews || this.#quiet >= quietPolls;
     this.#count = count;
     this.#hasNews = lines.length > 0;
-    if (isDue) this.#tell(lines);
+    if (isDue) this.#sendNotice(lines);
   }
 
-  #tell(news: readonly SpooledLine[] = []): void {
+  #sendNotice(news: readonly SpooledLine[] = []): void {
     this.#quiet = 0;
     this.#send({ ...this.#progress, lines: this.#count, news, nextMs: pollMs * quietPolls });
   }
@@ -311,7 +317,10 @@ function ids(entropy: Entropy): () => string {
   };
 }
 
-/** A spool serves only while its attempt's node lives, so a temporary directory does if the node has no other. */
+/**
+ * The directory for spools. A spool is needed only while its node lives, so a temporary directory is enough if the node
+ * has no other.
+ */
 function spoolsOf(ctx: JobContext): string {
   return orUndefined(() => ctx.dataDir) ?? ctx.nodeDir ?? ctx.dataDir;
 }

@@ -1,3 +1,7 @@
+/**
+ * `checkpoint()`, which turns a user's function into a step of a workflow. The resulting job answers three requests of
+ * the engine: describe its code, run an attempt, and return an attempt's log lines.
+ */
 import { refuseUnknown } from '@muster/base';
 import { rowsName } from '@muster/rexi';
 import type { JobContext, JobLimits } from '@muster/worker/jobs';
@@ -15,7 +19,10 @@ export interface CheckpointSettings {
   readonly limits?: JobLimits;
   /** Checks the arguments before anything runs: returns or throws what is wrong with them. */
   readonly check?: (args: never) => string | undefined | void;
-  /** Stands for its code. Raising it undoes and repeats the completed checkpoint, and all that were completed later. */
+  /**
+   * A version that replaces the hash of its code. Raising it undoes and repeats the completed checkpoint, and all that
+   * were completed later.
+   */
   readonly version?: string | number;
 }
 
@@ -155,7 +162,7 @@ const codes: WeakMap<object, Promise<Code>> = new WeakMap();
 function codeIn(files: () => Promise<LoadedFiles>): Promise<Code> {
   const code = codes.get(files) ?? import('../code/code-hash.ts').then(async (made) => new made.Code(await files()));
   codes.set(files, code);
-  // It may be back after an installation.
+  // Try again next time: a missing parser may be back after an installation.
   code.catch(() => codes.delete(files));
   return code;
 }

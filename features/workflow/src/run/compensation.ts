@@ -25,7 +25,10 @@ export interface CompensationOptions {
 /** Levels of a token: the event around it needs the others. */
 const tokenLevels = shallowLimits.depth - 5;
 
-/** The message that completes a checkpoint has its tokens twice, and then it is too late. @throws EngineError `bad_options` */
+/**
+ * Checks the size of snapshot tokens early. The message that completes a checkpoint carries them twice, and failing
+ * there would be too late. @throws EngineError `bad_options`
+ */
 function checkTokens({ before }: { readonly before: Tokens }, resource: string): void {
   const size = { bytes: 0, items: 0, levels: 0 };
   storedFields(before, size, (other) => other);
@@ -89,7 +92,7 @@ export class Compensation {
     return { name: now.name, job: now.job, args: now.args, compensate: now.compensate, resources: [], before: {} };
   }
 
-  /** Before something outside of the document changes, it must be known how that is now. */
+  /** Takes and records the snapshots of a checkpoint's resources, before it changes them. */
   async begin(checkpoint: Checkpoint): Promise<void> {
     const { name, job, args, compensate, resources } = checkpoint;
     if (compensate === undefined && resources.length === 0) return;
@@ -152,7 +155,7 @@ export class Compensation {
     });
   }
 
-  /** Each resource goes back once, to before the earliest of the steps, which is the last in the list. */
+  /** Restores each resource once, to its state before the earliest of the steps, which is the last in the list. */
   async #restore(steps: readonly Begun[], others: readonly Snapshot[] = []): Promise<void> {
     const own = steps.flatMap(({ resources, before = {}, takenWith }) =>
       resources.map((resource) => ({ resource, token: before[resource], args: takenWith?.[resource] })),

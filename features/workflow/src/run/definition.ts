@@ -1,3 +1,4 @@
+/** `defineRun`, with which a module exports a workflow for `muster run`, and the search for such exports. */
 import type { Engine } from './engine.ts';
 
 /** Marks what `defineRun` returns. A registered symbol, so that two copies of this package understand each other. */

@@ -1,4 +1,7 @@
-/** Asks the nodes about the jobs of a run, without running any of them. */
+/**
+ * Before a workflow runs, asks the nodes to describe its jobs: hash their code and check their arguments. Also checks
+ * that all nodes have the same code where that matters.
+ */
 import { ClusterError } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { Changes, Completed, Known, Treatment } from '../plan/changes.ts';
@@ -72,7 +75,8 @@ export async function describe(options: Describing): Promise<Described> {
 }
 
 /**
- * While only some nodes have new code, chance would decide whether a checkpoint is undone, and with which code it runs again.
+ * Checks that all nodes agree on a change. While only some nodes have new code, chance would decide whether a
+ * checkpoint is undone, and with which code it runs again.
  * @throws EngineError `changed` if the first checkpoint that is not kept would be kept on another node
  */
 export async function checkAgreement(

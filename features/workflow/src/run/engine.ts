@@ -1,3 +1,10 @@
+/**
+ * `Engine`, with which a service registers the checkpoints (steps) of a workflow, and plans or executes it.
+ *
+ * `execute` locks the run (`Ownership`), asks the nodes for the steps' code (`#survey`), makes a plan (`planOf`), and
+ * passes it to a `WorkflowRunner`. `accept` and `markDone` correct the record without running anything. The base class
+ * `Run` has the methods that need no registered steps.
+ */
 import { untracedActor } from '@muster/actor/builtin';
 import {
   aFunction,
@@ -37,7 +44,7 @@ import { RunHandle } from './run-handle.ts';
 import type { ListedRun, Command, ResourceOptions, Resources } from './records.ts';
 
 export interface EngineOptions extends RunOptions {
-  /** Words with which `muster runs resume` continues the run. Default: none. */
+  /** The command line with which `muster runs resume` continues the run. Default: none. */
   readonly command?: readonly string[] | undefined;
 }
 
@@ -76,7 +83,10 @@ const resourceRules: Rules<ResourceOptions> = {
 
 /** Milliseconds that a run waits for the list of runs. */
 const listMs = 2_000;
-/** The same in a job, whose end would cancel the message. Another copy of the service has taken the list over by then. */
+/**
+ * Like `listMs`, inside a job, whose end would cancel the message. Another copy of the service has taken over the list
+ * by then.
+ */
 const jobListMs = 15_000;
 
 /** Holds the commands for an execution until it has a runner. */
@@ -121,7 +131,7 @@ export class Engine extends Run {
    * @throws EngineError `bad_options`
    */
   register(name: string, options: CheckpointOptions = {}): this {
-    this.#idle();
+    this.#assertIdle();
     for (const resource of Array.isArray(options.resources) ? options.resources : [])
       if (!this.#resources.has(resource)) throw bad(`"${name}" names the resource "${resource}", which is not there`);
     this.#registrations.add(name, options);
@@ -135,7 +145,7 @@ export class Engine extends Run {
    * @throws EngineError `bad_options`
    */
   resource(name: string, options: ResourceOptions): this {
-    this.#idle();
+    this.#assertIdle();
     if (!aName.holds(name)) throw bad(`the name of a resource must be ${aName.is}`);
     checkOptions(options, resourceRules, { of: `the resource "${name}"` });
     for (const job of ['snapshot', 'restore'] as const)
@@ -159,7 +169,9 @@ export class Engine extends Run {
     return this.#plan(await this.#survey(await this.facts()), options);
   }
 
-  /** Asks before the run is taken, which would store a run of this name. @throws EngineError `unknown_run` */
+  /**
+   * Checks that the run exists. This must precede taking it, which would create it. @throws EngineError `unknown_run`
+   */
   async #checkKnown(): Promise<void> {
     const { status, completed } = await this.overview();
     if (status === 'unknown' && completed.length === 0) throw new EngineError('unknown_run', { detail: this.run });
@@ -194,7 +206,7 @@ export class Engine extends Run {
   }
 
   async #amend(name: string, completes: boolean, { signal, onWait }: WaitOptions): Promise<void> {
-    this.#idle();
+    this.#assertIdle();
     if (completes) await this.#checkFirst(name, signal);
     else await this.#checkKnown();
     const common = { run: this.run, cluster: this.#cluster, clock: this.clock };
@@ -249,7 +261,7 @@ export class Engine extends Run {
    */
   execute(options: ExecuteOptions = {}): RunHandle {
     checkOptions(options, rules, { of: 'execute' });
-    this.#idle();
+    this.#assertIdle();
     this.#isRunning = true;
     const commands: Commands = { early: [], cancel: new AbortController() };
     const start = async (handle: RunHandle, accept: () => void): Promise<RunResult> => {
@@ -351,7 +363,7 @@ export class Engine extends Run {
     await this.#soon(untracedActor(this.#cluster.actor(runsKind, listKey)).call('list', entry, { timeout: Infinity }));
   }
 
-  /** The list of runs may be on a node that is unavailable, and no run waits long for that. */
+  /** Bounds the wait for the list of runs, which may be on an unavailable node. */
   #soon<T>(answer: Promise<T>): Promise<T | undefined> {
     const ms = this.#job === undefined ? listMs : jobListMs;
     return within(answer, { ms, clock: this.clock }).catch(() => undefined);
@@ -381,17 +393,19 @@ export class Engine extends Run {
     return this.#registrations.size > 0;
   }
 
-  #idle(): void {
+  #assertIdle(): void {
     if (this.#isRunning) throw new EngineError('busy', { detail: 'this engine executes the run now' });
   }
 }
 
-/** A user who has edited a checkpoint may expect it to run. */
+/** Tells the user which changed checkpoints are kept, since the user may expect them to run again. */
 function tellOfKept(handle: RunHandle, { steps }: Plan, { changed }: Changes): void {
   for (const { name, does, why } of steps) if (does === 'keep' && changed.has(name)) tell(handle, `${name}: ${why}`);
 }
 
-/** The log does not keep this line, since only the process that has the run can write there. */
+/**
+ * Emits a line to the handle's listeners. It is not stored, since only the process that has the run can write its log.
+ */
 function tell(handle: RunHandle, message: string): void {
   try {
     handle.emit('line', { number: 1, time: wallClock(), level: 'info', message, checkpoint: '', attempt: 0, node: '' });

@@ -21,7 +21,7 @@ export interface FailureText {
   readonly isFinal?: boolean;
   /** Milliseconds after which a queue is to try again, as `later` asks. */
   readonly later?: number;
-  /** Others have changed what it has read. */
+  /** Another transaction has changed what the checkpoint has read. */
   readonly isConflict?: boolean;
 }
 
@@ -58,7 +58,7 @@ export function adviceForQueue(thrown: readonly (FailureText | undefined)[]): { 
   return { final, ...(isLater && { later: Math.max(...delays) }) };
 }
 
-/** `forms`: of the secrets to hide. */
+/** Converts a thrown value for the log. `forms` are the spellings of the secrets to hide. */
 export function textOf(error: unknown, forms: readonly string[] = []): FailureText {
   const safe = (text: string): string => bounded(masked(text, forms));
   const text = (name: string): string | undefined => {
@@ -97,7 +97,10 @@ function causeText(error: unknown): string {
   return details === '' ? text : `${text} ${details}`;
 }
 
-/** Properties that have another place in the log: these always, and the second ones if they are texts or binaries. */
+/**
+ * Properties that `details` omits, since the log shows them elsewhere: `told` always, and `toldTexts` if they are
+ * strings or buffers.
+ */
 const told = new Set(['name', 'message', 'stack', 'final', 'cause', 'error', 'suppressed']);
 const toldTexts = new Set(['code', 'todo', 'stdout', 'stderr']);
 
@@ -150,7 +153,7 @@ function outputOf(error: unknown): string[] {
   });
 }
 
-/** The beginning and the end say most. */
+/** Shortens a long text to its beginning and its end. */
 function bounded(text: string): string {
   const [half, surplus] = [max.characters / 2, text.length - max.characters];
   return surplus <= 0 ? text : `${text.slice(0, half)}[${surplus} characters are left out]${text.slice(-half)}`;

@@ -23,9 +23,9 @@ export class History {
   readonly #names: Set<string> = new Set();
   /** The document before the checkpoint that was undone last, until the document has gone back. */
   #back: Tree | undefined;
-  /** The same of the checkpoint that was undone before that one, if any. */
+  /** The document before the checkpoint that was undone second to last, if any. */
   #undoing: Tree | undefined;
-  /** The writes of others since then. They were told that these are stored, so they must outlast going back. */
+  /** Writes by others during the rollback. They were confirmed as stored, so they must survive it. */
   #updates: Placed[] = [];
   #undone: string[] = [];
 
@@ -72,7 +72,7 @@ export class History {
     return this.#back !== undefined;
   }
 
-  /** Their names. */
+  /** The names of those undone checkpoints. */
   get undone(): string[] {
     return [...this.#undone];
   }
@@ -91,7 +91,7 @@ export class History {
     this.#names.add(step.name);
   }
 
-  /** Those of the `followers` that have read or written what this change of the document affects. */
+  /** Returns the `followers` that have read or written something that this change of the document affects. */
   outdated(followers: readonly string[], before: Tree, tree: Tree): string[] {
     const written = new Set(writtenIn(before, tree));
     const isAffected = (point: Point): boolean =>
@@ -147,7 +147,7 @@ export class History {
     this.#undone = [];
   }
 
-  /** Each tree costs what differs from its neighbour. */
+  /** Returns the snapshot form, in which each tree is stored as its differences from its neighbour. */
   keep(head: Tree): Kept {
     const trees = [...this.#points.map(({ tree }) => tree), head];
     return {

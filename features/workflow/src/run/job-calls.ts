@@ -1,4 +1,9 @@
-/** Calls the jobs of a workflow's steps on the cluster, and collects their log lines, however the jobs end. */
+/**
+ * Calls the jobs of a workflow's steps on the cluster, and collects their log lines, however the jobs end.
+ *
+ * `JobCalls.run` makes one attempt, passes its progress on, classifies a failure, and waits until the job's processes
+ * have ended. `LineReader` takes the lines from the job's notices, and fetches missing ones from its node.
+ */
 import { ClusterError, isDoneWithin, onAbort, pause, systemClock, wallClock, within, type Timer } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
@@ -84,7 +89,7 @@ export class JobCalls {
   async run({ job, request, signal, onNotice, repeatsConflict }: JobCall): Promise<Ended> {
     const lines = new LineReader(this.#cluster, job, request.attempt, this.#log);
     let told: Notice | undefined;
-    /** Of an attempt that waits to be killed. */
+    /** The error of an attempt that has failed, and waits to be killed. */
     let own: FailureText | undefined;
     const stop = new AbortController();
     const forget = onAbort(signal, () => stop.abort(signal.reason));
@@ -130,14 +135,17 @@ export class JobCalls {
       const failure = textOf(error, forms);
       const message = text === undefined ? failure.message : masked(text, forms);
       const todo = end === undefined ? advice[known?.code ?? ''] : undefined;
-      this.#complain(lines, { ...failure, message, stack: '', todo });
+      this.#logFailure(lines, { ...failure, message, stack: '', todo });
       return { is: 'failed', isLost: end === undefined && (known?.retryable ?? false), mayRun, message, node };
     } finally {
       forget();
     }
   }
 
-  /** A job that a draining node has not begun has left nothing to clean up. One that it has killed has the detail `drain`. */
+  /**
+   * Calls the job, and again if a draining node refuses it, since nothing has run then. A job that the drain has killed
+   * has the detail `drain`.
+   */
   async #call(job: string, request: RunRequest, options: CallOptions): Promise<Outcome> {
     for (let refused = 0; ; refused += 1) {
       try {
@@ -152,7 +160,7 @@ export class JobCalls {
   /** The function of the checkpoint has thrown. */
   #failed(lines: LineReader, error: FailureText, mayRun: boolean, repeatsConflict: boolean = false): Ended {
     const { isConflict = false, isFinal = false, message } = error;
-    this.#complain(lines, error, isConflict && repeatsConflict && !isFinal);
+    this.#logFailure(lines, error, isConflict && repeatsConflict && !isFinal);
     return { is: 'failed', isLost: isConflict, isConflict, isFinal, error, mayRun, message, node: lines.node };
   }
 
@@ -170,7 +178,7 @@ export class JobCalls {
     return isDoneWithin(dead, { ms: dyingMs, clock: systemClock }).catch(() => false);
   }
 
-  #complain(from: LineReader, error: FailureText, isRepeated: boolean = false): void {
+  #logFailure(from: LineReader, error: FailureText, isRepeated: boolean = false): void {
     const { message, code, stack, todo, details, cause, output } = error;
     const fields = Object.entries({ code, details, cause, output, stack }).filter(([, text = '']) => text !== '');
     this.#log([
@@ -224,7 +232,7 @@ class LineReader {
     return this.#cursor.after;
   }
 
-  /** The job runs. */
+  /** Takes a notice of the running job, and fetches the lines that it lacks. */
   hear({ lines = 0, news = [], nextMs }: Notice): void {
     if (this.#isStopped) return;
     this.#written = Math.max(this.#written, lines);
@@ -260,7 +268,9 @@ class LineReader {
     await this.#passing;
   }
 
-  /** A process that waits for a command with `execSync` sends no notices, while its file grows. */
+  /**
+   * Fetches lines after `ms` without a notice. A process that blocks in `execSync` sends none, while its file grows.
+   */
   #expect(ms: number): void {
     this.#silence?.cancel();
     this.#silence = systemClock.after(ms, () => {

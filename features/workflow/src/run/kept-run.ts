@@ -48,7 +48,7 @@ export interface KeptRun {
   readonly runs: readonly ListedRun[];
 }
 
-/** Without `from`, all of the tree. */
+/** Returns a tree as its differences from `from`. Without `from`, it has all records. */
 export function keptTree(from: Tree | undefined, tree: Tree): KeptTree {
   const changes = [...differences(from ?? { records: undefined, children: undefined, names: undefined }, tree)];
   return {

@@ -1,5 +1,8 @@
 /* oxlint-disable no-restricted-globals -- it looks at what the process of an attempt is doing */
-/** Tells whether a checkpoint that has returned is done, and whether one that has not returned ever can. */
+/**
+ * Watches a checkpoint's process for two mistakes: work that goes on after its function has returned, and a wait for
+ * standard input that can never end.
+ */
 import { pause, systemClock as clock } from '@muster/base';
 import { createHook } from 'node:async_hooks';
 import fs from 'node:fs';
@@ -7,7 +10,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { EngineError } from '../errors.ts';
 import { noAnswer } from './output.ts';
 
-/** Names the work of the attempt that is open, which takes a moment if there is any. Empty: none. */
+/** Describes the attempt's unfinished work, or returns an empty string. It takes a moment if there is any. */
 type OpenWork = () => Promise<string>;
 
 /** Milliseconds for work that a checkpoint has not awaited. */

@@ -1,6 +1,9 @@
+/**
+ * The log of a workflow run: the types of its lines, their size limits, and `Lines`, which keeps the newest in memory.
+ */
 import { fitting } from '@muster/base';
 
-/** The log of a run: one list of lines from all processes, with a position each. */
+/** The levels of log lines, from the lowest to the highest. */
 
 export const levels = ['debug', 'info', 'warn', 'error'] as const;
 export type Level = (typeof levels)[number];
@@ -39,7 +42,7 @@ export interface RunLine extends LogLine {
 export interface LineFilter {
   /** Begin behind this position. */
   readonly after?: number | undefined;
-  /** At most so many. Default 1000. */
+  /** The maximum number of lines. Default 1000. */
   readonly count?: number | undefined;
   readonly checkpoint?: string | undefined;
   /** This level and those above it. Default: all. */
@@ -51,7 +54,7 @@ export const defaultLines = 1_000;
 /** The most lines that a run keeps. The oldest go first. */
 export const maxLines = 100_000;
 
-/** The same for the characters of their texts. */
+/** The maximum number of characters in all kept lines. */
 const maxCharacters = 2 ** 28;
 
 /** Lines and bytes that share a message, at most. A longer line travels alone. */

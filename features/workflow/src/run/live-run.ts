@@ -1,4 +1,7 @@
-/** The part of a run that its owner keeps in memory only: the process that executes it, its reports, and the listeners. */
+/**
+ * The in-memory state of a workflow run in its owner (a durable actor): which process executes it, the commands for
+ * that process, and its last progress report. Also has the types of the owner's answers.
+ */
 import { onAbort } from '@muster/base';
 import type { DocumentOwner, Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
@@ -101,7 +104,7 @@ export class LiveRun {
   #view: RunView | undefined;
   /** The document of a dry run. */
   #copy: DocumentOwner | undefined;
-  /** That of a compensation. */
+  /** The document that a compensation reads. */
   #toUndo: DocumentOwner | undefined;
 
   constructor(name: string, kept?: KeptRun) {

@@ -1,4 +1,4 @@
-/** Hides the values of secrets in texts. */
+/** Hides the values of a workflow's secrets in log lines and errors, also in quoted and URL-encoded form. */
 import { unescape } from 'node:querystring';
 
 /** Shorter lines of a secret with several lines, such as a brace, say nothing about it. */
@@ -19,13 +19,16 @@ export function formsOf(secrets: Readonly<Record<string, string>> = {}): readonl
   return [...new Set(forms)].filter((form) => form.trim() !== '').toSorted((a, b) => b.length - a.length);
 }
 
-/** Programs take the address of a database apart, or change a part of it. `URL` refuses one with several hosts. */
+/**
+ * Adds the password of a URL as a secret of its own, since programs take addresses apart. `URL` cannot be used: it
+ * refuses several hosts.
+ */
 function withPassword(value: string): string[] {
   const [, password = ''] = /^\s*[\w+.:-]+:\/\/[^/?#:]*:([^/?#]*)@/.exec(value) ?? [];
   return password.length < shortestPart ? [value] : [value, password, unescape(password)];
 }
 
-/** Each part of a URL, and each library, leaves other characters as they are. */
+/** The ways in which a value may be encoded in a URL. They differ by the part of the URL, and by library. */
 function inUrls(value: string): string[] {
   const url = Object.assign(new URL('http://host'), { password: value, search: `?${value}` });
   const usual = encodeURIComponent(value);
@@ -52,7 +55,10 @@ function quoted(value: string): string[] {
   return [json, inspected, inspected.replaceAll("'", "\\'"), ascii, ascii.replaceAll('/', '\\/'), coded(/[&<>]/g)];
 }
 
-/** A thread gets the source of this function, so it must use nothing around it. */
+/**
+ * Replaces each form of a secret with `***`. A thread gets the source of this function, so it must use nothing around
+ * it.
+ */
 export function masked(text: string, forms: readonly string[]): string {
   let rest = text;
   for (const form of forms) rest = rest.replaceAll(form, '***');

@@ -1,4 +1,12 @@
 /* oxlint-disable no-restricted-globals -- the shell around what a checkpoint and its commands print */
+/**
+ * Captures what a checkpoint and its child processes print, and writes it to the attempt's log file (the spool) with
+ * secrets masked.
+ *
+ * `Output` diverts stdout and stderr, and fails prompts that would wait for ever on the empty stdin. `followCommands`
+ * patches `child_process`, so that children that inherit the output write to a `Pipe`. A thread reads that pipe, also
+ * while `execSync` blocks. The functions at the top run in that thread.
+ */
 import { ChildProcess, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import type * as net from 'node:net';
@@ -91,7 +99,7 @@ function relay({ pipe, shared }: RelayData<number>, lines: Splitter, { readSync 
   }
 }
 
-/** The same for a pipe of Windows, which cannot be read without waiting. A message tells of each request. */
+/** Like `relay`, for a Windows pipe, which cannot be read without blocking. Each request comes as a message. */
 function servePipe(
   { pipe, shared }: RelayData<string>,
   lines: Splitter,
@@ -193,7 +201,7 @@ class Pipe {
   }
 }
 
-/** Returns what names the work that has begun since, and is still open. */
+/** Starts watching, and returns a function that describes the work which has begun since and is unfinished. */
 type WatchWork = () => (() => Promise<string>) | undefined;
 
 /** The output of the attempt that runs in this process. */
@@ -262,12 +270,15 @@ export class Output {
     if (this.#pipe !== undefined) this.#spool.lose(await this.#pipe.close());
   }
 
-  /** Errors that nobody catches lose their secrets until then, since work of the attempt may fail after its end. */
+  /**
+   * Stops masking secrets in uncaught errors. It is apart from `end`, since work of the attempt may still fail after
+   * that.
+   */
   stopHiding(): void {
     for (const unhide of this.#unhides) unhide();
   }
 
-  /** The same loader, whose commands keep the output of this process. */
+  /** Wraps a loader, so that the commands which it starts keep the output of this process. */
   sparing<Args extends unknown[], T>(load: (...args: Args) => T): (...args: Args) => Promise<Awaited<T>> {
     return async (...args): Promise<Awaited<T>> => {
       this.#loads += 1;

@@ -1,3 +1,7 @@
+/**
+ * The client of a workflow run's owner, the durable actor that holds its document and log. It retries while the owner
+ * restarts, and streams answers that are too large for one message.
+ */
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
 import { callWithRetry, isPassing, untracedActor } from '@muster/actor/builtin';
 import type { NodeInfo } from '@muster/coordinator';
@@ -183,8 +187,9 @@ export class OwnerClient implements DocumentPort {
 const dials: WeakMap<WithActors, Promise<void> | undefined> = new WeakMap();
 
 /**
- * `connect` resolves with the first node. With a shared log, a message would start the owner there, while it lives on a node that answers a
- * moment later. That second activation would take the log, and not know which process executes the run.
+ * Waits for the nodes that are still being dialled. `connect` resolves with the first node. With a shared log, a
+ * message would start the owner there, while it lives on a node that answers a moment later. That second activation
+ * would take the log, and not know which process executes the run.
  */
 function whenDialled(cluster: WithActors): Promise<void> | undefined {
   if (dials.has(cluster)) return dials.get(cluster);

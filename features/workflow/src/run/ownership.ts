@@ -1,4 +1,10 @@
-/** Holds a run's lock for this process: no other executes the run until this process ends, or takes it over by force. */
+/**
+ * Holds a workflow run's lock for this process: no other process executes the run until this one lets go, or is
+ * replaced by force.
+ *
+ * The lock is an open stream (`#hold`) from the run's owner, a durable actor. Each write carries a fencing token.
+ * `#keepAsking` probes the owner, and `contact` gives a signal that aborts when this process may have lost the run.
+ */
 import { ClusterError, onAbort, pause, type Clock, type Timer } from '@muster/base';
 import { isPassing, untracedActor } from '@muster/actor/builtin';
 import type { Draft } from '../document/owner.ts';
@@ -34,7 +40,10 @@ export interface OwnershipOptions extends WaitOptions {
   readonly onLoss?: (error: unknown) => void;
 }
 
-/** If so many owners in a row lose their log while they wait, the one of the process that executes the run keeps taking it back. */
+/**
+ * If this many owners in a row lose the log while they wait, the owner that the executing process uses keeps taking it
+ * back.
+ */
 const maxDoubts = 3;
 
 /** Milliseconds without the owner after which people are told. */
@@ -126,7 +135,10 @@ export class Ownership {
     );
   }
 
-  /** An owner that is cut off from its log answers nothing, and ends only after the `timeout` of that store, which may be long. */
+  /**
+   * Probes the owner regularly. An owner that is cut off from its log answers nothing, and ends only after the store's
+   * `timeout`, which may be long.
+   */
   async #keepAsking(): Promise<void> {
     const { clock } = this.#options;
     const { signal } = this.#end;
@@ -136,11 +148,11 @@ export class Ownership {
       const asked = clock.now();
       const answer = (await this.#ask(signal).catch(() => undefined)) as Reply | undefined;
       if (answer?.is === 'error') this.#contact.abort();
-      else if (answer !== undefined && this.#notice === undefined) this.#isBack(asked);
+      else if (answer !== undefined && this.#notice === undefined) this.#onOwnerAnswered(asked);
     }
   }
 
-  #isAway({ code, text }: ClusterError): void {
+  #onOwnerLost({ code, text }: ClusterError): void {
     const { clock, onWait } = this.#options;
     this.#notice ??= clock.after(noticeMs, () => onWait?.(`Waiting for the owner of the run. ${text}`));
     // The owner has ended, lacks its log, or has moved, and the next one waits for this process.
@@ -153,8 +165,11 @@ export class Ownership {
     this.#cutOff = this.#silence = this.#notice = undefined;
   }
 
-  /** An answer counts from its question, because this process may have stood still since it was given. */
-  #isBack(asked: number): void {
+  /**
+   * Notes that the owner has answered. The timeout counts from the request, since this process may have been paused
+   * since the answer.
+   */
+  #onOwnerAnswered(asked: number): void {
     const { clock, isDryRun } = this.#options;
     this.#stopTimers();
     if (isDryRun !== true && !this.#end.signal.aborted) {
@@ -209,7 +224,10 @@ export class Ownership {
     this.#stopTimers();
   }
 
-  /** The owner of the run may move or start again, which changes nothing about who has the run. */
+  /**
+   * Keeps the stream of the lock open. It reconnects if the owner moves or restarts, which does not change who has the
+   * run.
+   */
   async #hold(taken: (taken: Taken) => void): Promise<void> {
     const { isForced, isDryRun = false, onCommand, onWait, clock } = this.#options;
     const by = thisProcess();
@@ -239,7 +257,7 @@ export class Ownership {
           else {
             const first = value as Taken;
             this.#token = { fence: first.fence, id: first.id };
-            this.#isBack(asked ?? clock.now());
+            this.#onOwnerAnswered(asked ?? clock.now());
             taken(first);
           }
           isFirst = false;
@@ -248,7 +266,7 @@ export class Ownership {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
-        if (this.fence !== 0 && error instanceof ClusterError) this.#isAway(error);
+        if (this.fence !== 0 && error instanceof ClusterError) this.#onOwnerLost(error);
         if (this.fence === 0 && !hasTold && error instanceof ClusterError && error.detail === 'log') {
           hasTold = true;
           onWait?.(`Waiting for the log of the run. ${error.text}`);

@@ -1,25 +1,32 @@
 /**
- * The timeouts that keep two processes from executing one run at once. With a shared log, a process that cannot reach the owner of a run
- * starts another one, which takes the log and does not know who executes the run. So an owner keeps asking whether it has its log, and starts
- * again if not; and a new one waits for that before it gives the run away.
+ * The timeouts that keep two processes from executing one workflow run at once.
+ *
+ * The owner of a run is its durable actor. With a shared log, a process that cannot reach the owner starts a new owner,
+ * which takes the log and does not know which process executes the run. So each owner checks regularly that it still
+ * holds the log, and restarts if not. A new owner waits for the executing process to reconnect before it lets another
+ * process execute the run.
  */
 import { livenessOf } from '@muster/base/os';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { hostname } from 'node:os';
 import type { Taken } from './live-run.ts';
 
-/** Milliseconds for which a new owner waits. A process that hangs does not come back, and its jobs live so long. */
+/**
+ * How long a new owner waits for the previous executing process to reconnect, in ms. By then the jobs of a hung process
+ * have been killed.
+ */
 export const returnMs: number = defaults.vouch + surelyDeadAfter(defaults);
 
 /**
- * Milliseconds for which jobs go on after the session with the node of their owner, so that a crashed node can start again. But that
- * owner may live, and give the run to another process.
+ * How long jobs continue after the session with the owner's node has ended, in ms. It lets a crashed node restart. It
+ * is limited, since the owner may be alive and give the run to another process.
  */
 export const cutOffMs: number = 5_000;
 
 /**
- * Milliseconds for which jobs go on after their owner has ended, or has last answered. The next one may be on a node that their process
- * does not reach. It waits `returnMs`, and the next process `jobsEndAfter`, but a server of the log may answer for a while after it is cut off.
+ * How long jobs continue after the owner has ended or last answered, in ms. The next owner may be on a node that the
+ * executing process cannot reach. That owner waits `returnMs`, and the next executing process waits `jobsEndAfter`, but
+ * a server of the log may answer for a while after it is cut off.
  */
 export const searchMs: number = 30_000;
 

@@ -36,7 +36,7 @@ export type Tokens = Readonly<Record<string, unknown>>;
 export interface Snapshot {
   readonly resource: string;
   readonly token: unknown;
-  /** Those of its resource when it was taken. Earlier releases did not record them. */
+  /** The arguments of its resource when the snapshot was taken. Earlier releases did not record them. */
   readonly args?: ResourceArgs | undefined;
 }
 
@@ -81,7 +81,10 @@ export type RunEvent =
   | { readonly is: 'undone'; readonly name: string }
   /** The document goes back to where the remaining completed checkpoints have left it. */
   | { readonly is: 'returned' }
-  /** The same where somebody has updated it since: it goes back to how it was before the undone ones. */
+  /**
+   * Like `returned`, if somebody has updated the document since: it goes back to its state before the undone
+   * checkpoints.
+   */
   | { readonly is: 'rewound' }
   | { readonly is: 'tokens'; readonly tokens: Tokens }
   /** A resource is as its token says. */
@@ -115,7 +118,7 @@ export interface ListedRun {
   readonly by: string;
   /** Milliseconds since 1970. */
   readonly time: number;
-  /** Words with which `muster runs resume` continues it. */
+  /** The command line with which `muster runs resume` continues it. */
   readonly command?: readonly string[] | undefined;
   /** The pause that its last execution was to make, if that has not got so far. */
   readonly pauseBefore?: string | undefined;
@@ -131,6 +134,6 @@ export interface Leftovers {
   readonly resources: readonly string[];
   /** The document has changes of checkpoints that were undone. */
   readonly isAhead: boolean;
-  /** Their names. */
+  /** The names of those undone checkpoints. */
   readonly undone: readonly string[];
 }

@@ -1,4 +1,4 @@
-/** Removes a run with its snapshots. */
+/** Removes a workflow run: takes its lock, runs the `discard` job of each snapshot, and deletes its records. */
 import { onAbort, type Clock } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { RunRequest } from './attempt.ts';
@@ -16,7 +16,7 @@ export interface Removal extends WaitOptions {
   readonly run: string;
   readonly clock: Clock;
   readonly secrets: RunRequest['secrets'];
-  /** As this process has registered them. They count more than those of the last execution. */
+  /** The resources that this process has registered. They override those of the last execution. */
   readonly registered: Resources;
 }
 

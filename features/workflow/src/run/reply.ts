@@ -1,4 +1,7 @@
-/** Answers of a run's owner. Errors travel as data, so that nothing of them is lost. */
+/**
+ * The envelope in which a workflow run's owner answers. Errors travel as data, so that their code and conflicts
+ * survive.
+ */
 import { ClusterError } from '@muster/base';
 import { valueLimits } from '@muster/rexi';
 import { UnknownDraft } from '../document/owner.ts';
@@ -27,7 +30,10 @@ export function reply<T>(run: () => T): Reply<T> {
   }
 }
 
-/** Without their values if these could be too much for a message. The caller would not learn that it was a conflict. */
+/**
+ * Drops the values of conflicts if they could be too large for a message. Otherwise the caller would not learn of the
+ * conflict.
+ */
 function carried(conflicts: readonly Conflict[]): readonly Conflict[] {
   const size = { bytes: 0, items: 0, levels: 0 };
   storedFields({ conflicts }, size, (other) => other);

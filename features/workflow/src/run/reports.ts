@@ -17,7 +17,7 @@ export interface Reporting {
   onUncaught?: (error: unknown) => void;
 }
 
-/** The node keeps no more. */
+/** The maximum number of lines in a report. The node keeps no more. */
 export const reportedLines = 20;
 
 export function reportLines(ctx: Reporting, lines: readonly SpooledLine[]): void {
@@ -28,7 +28,10 @@ export function reportLines(ctx: Reporting, lines: readonly SpooledLine[]): void
   if (texts.length > 0) ctx.report?.({ is: 'lines', lines: texts });
 }
 
-/** `forms`: of the secrets, which `failure` is already free of. A conflict only makes the checkpoint run again. */
+/**
+ * Reports a failure, unless it is a conflict, which only makes the checkpoint run again. `forms` are the secrets to
+ * mask in `args`; `failure` is masked already.
+ */
 export function reportFailure(ctx: Reporting, failure: FailureText, args: unknown, forms: readonly string[]): void {
   const { message, stack, cause, isConflict } = failure;
   if (isConflict === true) return;

@@ -1,3 +1,7 @@
+/**
+ * `RunHandle`, which `Engine.execute` returns: the progress events and result of one execution, and its pause and
+ * cancel.
+ */
 import { EventEmitter } from 'node:events';
 import { EngineError, type RunResult } from '../errors.ts';
 import { adviceForQueue, type FailureText } from './failure.ts';
@@ -107,7 +111,7 @@ export class RunHandle extends EventEmitter<RunEvents> {
   }
 }
 
-/** The error itself has stayed on its node, since it may hold secrets. */
+/** Rebuilds an error from its masked text. The original stays on its node, since it may hold secrets. */
 function errorOf({ message, code, stack }: FailureText): Error {
   return Object.assign(new Error(message), code !== undefined && { code }, stack !== '' && { stack });
 }

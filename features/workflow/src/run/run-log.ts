@@ -1,3 +1,4 @@
+/** Filters the log lines of a workflow's execution by level, and sends them to the run's owner in batches. */
 import type { Clock, Timer } from '@muster/base';
 import type { Level, LogLine } from './lines.ts';
 import { areLight, isAtLeast, linesAtOnce } from './lines.ts';
@@ -30,7 +31,7 @@ export class RunLog {
       isAtLeast(level, this.#levels.get(checkpoint) ?? this.#levels.get(undefined) ?? 'info'),
     );
     for (const line of kept) this.#lines.push(line);
-    this.#later();
+    this.#scheduleFlush();
     return kept;
   }
 
@@ -45,10 +46,10 @@ export class RunLog {
     return [];
   }
 
-  /** That message has failed. */
+  /** Takes back lines whose message has failed, to send them again. */
   giveBack(lines: readonly LogLine[]): void {
     this.#lines = [...lines, ...this.#lines];
-    this.#later();
+    this.#scheduleFlush();
   }
 
   /** Resolves when the owner has all lines. @throws whatever sending has thrown; then the lines wait for the next time */
@@ -72,7 +73,7 @@ export class RunLog {
     }
   }
 
-  #later(): void {
+  #scheduleFlush(): void {
     if (this.#lines.length > 0)
       this.#timer ??= this.#clock.after(flushMs, () => void this.flush().catch(() => undefined));
   }

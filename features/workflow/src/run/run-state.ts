@@ -1,6 +1,9 @@
 /**
- * The state of a run: its document, what is completed, its log, and who executes it. Only events change it, so its durable
- * actor can replay them. Each event of an owner names its fence, and events of earlier owners are refused.
+ * The durable state of a workflow run: its document, its completed checkpoints, its log, and which process executes it.
+ * Only events change it, so its actor can replay them. Each message of an executing process names its fence, and those
+ * of earlier processes are refused.
+ *
+ * `complete` and `noted` decide which events to record, `apply` changes the state, and `keep` makes a snapshot.
  */
 import { EngineError } from '../errors.ts';
 import type { Draft } from '../document/owner.ts';
@@ -40,12 +43,12 @@ export class RunState {
   #previous: Tree | undefined;
   /** The snapshots that earlier releases took before any checkpoint. */
   #tokens: Tokens;
-  /** All that were ever taken, by their hash. */
+  /** All snapshots of resources that were ever taken, by their hash. */
   readonly #snapshots: Map<string, Snapshot> = new Map();
   readonly #resources: Map<string, ResourceOptions>;
   readonly #begun: Map<string, Begun>;
   readonly #dirty: Set<string>;
-  /** The last lines that the owner of the run has sent. */
+  /** The number of the last batch of lines from the executing process, to drop duplicates. */
   #batch: number;
   readonly lines: Lines;
   readonly runs: Map<string, ListedRun>;
@@ -289,7 +292,7 @@ export class RunState {
     }
   }
 
-  /** All of it as plain data. */
+  /** Returns the whole state as plain data, for a snapshot. */
   keep(): KeptRun {
     return {
       version: 1,

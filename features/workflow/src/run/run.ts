@@ -1,3 +1,7 @@
+/**
+ * `Run`, the handle with which any process inspects, pauses, cancels or removes a workflow run by its name. Also lists
+ * and removes the runs of a cluster.
+ */
 import { ClusterError, isObject, pause, systemClock, wallClock, refuseUnknown, within, type Clock } from '@muster/base';
 import { isPassing } from '@muster/actor/builtin';
 import { Document } from '../document/document.ts';
@@ -96,7 +100,7 @@ export class Run {
     this.document = new Document(this.client);
   }
 
-  /** No property, so that printing the run shows none of them. */
+  /** A getter, so that printing the run shows no secret. */
   protected get secrets(): RunOptions['secrets'] {
     return this.#secrets;
   }
@@ -120,7 +124,7 @@ export class Run {
     return (await this.client.records('overview')) as Overview;
   }
 
-  /** The same, each time when it has changed. */
+  /** Yields the overview each time it changes. */
   async *follow(signal: AbortSignal = new AbortController().signal): AsyncGenerator<Overview> {
     for (let inRows: true | undefined; !signal.aborted;) {
       try {
@@ -159,7 +163,9 @@ export class Run {
     return status === 'unknown' && !isHeld && (await this.client.log({ count: 1 })).length === 0;
   }
 
-  /** The same, and then new lines as they come, until no process executes the run. @throws EngineError `unknown_run` */
+  /**
+   * Yields the lines of `log`, and then new ones, until no process executes the run. @throws EngineError `unknown_run`
+   */
   async *tail(filter: Omit<LineFilter, 'count'> = {}, signal?: AbortSignal): AsyncGenerator<RunLine> {
     let { after } = filter;
     for await (const { isHeld } of this.follow(signal)) {

@@ -1,3 +1,10 @@
+/**
+ * `runs`, the durable actor that owns each workflow run: its document, its completed checkpoints, its log and its lock.
+ *
+ * The handlers serve the document (`ask`, `commit`, `watch`), the executing process (`hold`, `note`, `complete`), and
+ * observers (`overview`, `follow`, `lines`, `order`). One extra instance keeps the list of all runs. The state is in
+ * `LiveRun`, and `OwnerClient` is the client.
+ */
 import { onAbort, systemClock, systemEntropy } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/actor';
 import { ownActor } from '@muster/actor/builtin';
@@ -24,7 +31,7 @@ export interface Completion extends FencingToken {
 export interface Holding {
   /** A process and its machine, for people. */
   readonly by: string;
-  /** Of a process that had the run before its owner was lost. */
+  /** The fence of a process that had the run before its owner was lost. */
   readonly fence?: number | undefined;
   readonly id?: string | undefined;
   readonly isForced?: boolean | undefined;
@@ -221,7 +228,7 @@ export const runs: Actor = ownActor({
 
     snapshots: async (run: LiveRun) => reply(() => run.snapshots()),
 
-    /** The answer of one of those three, if no message can carry it. */
+    /** Streams the answer of `overview`, `facts` or `snapshots`, if it is too large for one message. */
     async *inRows(run: LiveRun, handler: 'overview' | 'facts' | 'snapshots', ctx: Context) {
       yield* rowsOf(handler === 'facts' ? run.facts(ctx.node) : run[handler]());
     },
@@ -251,7 +258,7 @@ export const runs: Actor = ownActor({
       }
     },
 
-    /** Of the run that lists the others. */
+    /** `list`, `unlist` and `runs` are for the instance that lists all runs. */
     list: async (_run: LiveRun, run: ListedRun, ctx: Context) => reply(() => ctx.record({ is: 'listed', run })),
     unlist: async ({ state }: LiveRun, name: string, ctx: Context) =>
       reply(() => {

@@ -60,7 +60,7 @@ const ended = '"ended"';
 
 export class Spool {
   readonly path: string;
-  /** Of the secrets that no line may show. */
+  /** The spellings of the secrets that no line may show. */
   readonly forms: readonly string[];
   readonly #attempt: Attempt;
   #file: number | undefined;
@@ -92,7 +92,7 @@ export class Spool {
     }
   }
 
-  /** So many lines could not be written. */
+  /** Counts lines that could not be written. */
   lose(count: number): void {
     this.#lost += count;
   }
@@ -285,7 +285,7 @@ function pathOf(dataDir: string, { run, id = '', checkpoint, fence, attempt }: A
   return join(dataDir, 'runs', `${hashOf(run)}-${fence}-${hashOf(id + checkpoint)}-${attempt}`);
 }
 
-/** Names may be longer than those of files. */
+/** Hashes a name, which may be too long for a file name. */
 function hashOf(name: string): string {
   return createHash('sha256').update(name).digest('hex').slice(0, 24);
 }

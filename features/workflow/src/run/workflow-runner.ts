@@ -1,4 +1,11 @@
-/** Executes a workflow: starts and commits the steps that `Execution` chooses, and keeps the owner of the run up to date. */
+/**
+ * Executes a workflow: starts and commits the steps that `Execution` chooses, and keeps the owner of the run up to
+ * date.
+ *
+ * `run` first rolls back as the plan says (`Compensation`). Then `#take` passes each event to `Execution`, and
+ * `#perform` carries out its effects: `#start` runs an attempt through `JobCalls`, and `#commit` stores its result with
+ * the owner. Log lines go to `RunLog`, and progress to the listeners and the owner.
+ */
 import { shared } from '@muster/metrics';
 import { ClusterError, messageOf, onAbort, pause, wallClock, warn, type Clock, type Timer } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
@@ -96,7 +103,7 @@ export class WorkflowRunner {
     const advised = (line: LogLine): LogLine =>
       line.todo && this.#undoesAtOnce(line.checkpoint) ? { ...line, todo: `${line.todo} ${undoneAtOnce}` } : line;
     this.#jobs = new JobCalls(cluster, (lines) => this.#write(lines.map(advised)));
-    this.#compensation = new Compensation({ ...options, call: (...call) => this.#must(...call) });
+    this.#compensation = new Compensation({ ...options, call: (...call) => this.#runRequiredJob(...call) });
     this.#compensation.check(taken, plan.kept);
     const retries = new Map([...checkpoints.values()].map(({ name, retry }) => [name, retry]));
     this.#execution = new Execution({ plan, retries, stopOnError, concurrency });
@@ -121,7 +128,7 @@ export class WorkflowRunner {
   /** Records that the execution has begun. */
   async begin(listed: ListedRun): Promise<void> {
     const { owner, isDryRun, plan, renewed, resources, onStep } = this.#options;
-    for (const step of this.#steps.values()) this.#tell(step.name, () => onStep(step, this.#progress.percent));
+    for (const step of this.#steps.values()) this.#notify(step.name, () => onStep(step, this.#progress.percent));
     const mayRun = this.#mayRun;
     if (!isDryRun)
       await owner.note([{ is: 'status', status: 'running', mayRun, renewed, resources: [...resources], listed }]);
@@ -183,7 +190,7 @@ export class WorkflowRunner {
   }
 
   /** Runs a job without which the run cannot go on. @throws EngineError `failed`, `cancelled` */
-  async #must(job: string, checkpoint: string, args: unknown, needsValue: boolean = false): Promise<unknown> {
+  async #runRequiredJob(job: string, checkpoint: string, args: unknown, needsValue: boolean = false): Promise<unknown> {
     const { clock, owner } = this.#options;
     const { signal } = this.#cancel;
     for (let attempt = 1; ; attempt += 1) {
@@ -259,7 +266,7 @@ export class WorkflowRunner {
     if (ended.is === 'done' || ended.isFinal !== undefined || !contact.aborted || call.signal.aborted) return ended;
     const message = 'The attempt was killed, since the node that keeps the run is out of reach';
     const todo = 'Check that node, and the way to it. The run goes on when it answers.';
-    this.#complain(call.request.attempt.checkpoint, { node: ended.node, message, todo, fields: { code: 'down' } });
+    this.#logProblem(call.request.attempt.checkpoint, { node: ended.node, message, todo, fields: { code: 'down' } });
     return { ...ended, isLost: true, message };
   }
 
@@ -323,7 +330,7 @@ export class WorkflowRunner {
     try {
       const ended = await this.#call(job, name, { args, attempt, signal: stop.signal, dropsValue: true });
       if (ended.is === 'failed' && stop.signal.aborted && !this.#cancel.signal.aborted)
-        this.#complain(name, {
+        this.#logProblem(name, {
           node: ended.node,
           message: `The attempt was killed at its time limit of ${timeout} ms`,
           fields: { code: 'timeout' },
@@ -372,17 +379,20 @@ export class WorkflowRunner {
     if (doubted.length === 0) return;
     const message = `The checkpoint ${name} has changed the document. These later ones stay completed, since there is no record of what they have read: ${doubted.join(', ')}.`;
     const todo = `If they depend on the change, repeat them with execute({ from: '${name}' }).`;
-    this.#complain(name, { level: 'warn', message, todo });
+    this.#logProblem(name, { level: 'warn', message, todo });
     warn(`${message} ${todo}`);
   }
 
-  /** Repeating them undoes work and runs `name` a second time, which the plan of this execution has not announced. */
+  /**
+   * Stops the execution if a checkpoint has outdated completed ones. Repeating them would undo work and run `name`
+   * again, which the plan has not announced.
+   */
   #refuseOutdated(name: string, outdated: readonly string[]): void {
     if (outdated.length === 0 || this.#options.keepsChanged) return;
     const todo = `To repeat the run from ${outdated[0]}, with ${name} first, pass \`changed: 'again'\` or \`--changed again\`. Or accept each of them.`;
     const detail = outdated.map((each) => `${each} ${outdatedBy(name)}`).join('; ');
     this.#refusal = new EngineError('changed', { detail, todo });
-    this.#complain(name, { message: this.#refusal.text, todo });
+    this.#logProblem(name, { message: this.#refusal.text, todo });
     this.#take({ is: 'pause' });
   }
 
@@ -393,7 +403,10 @@ export class WorkflowRunner {
     await this.#failed(name, { again: isConflict, isConflict });
   }
 
-  /** Resources go back at once. Until the next execution, others may write to them. */
+  /**
+   * Handles a failed attempt. Its resources are restored at once, since others may write to them before the next
+   * execution.
+   */
   async #failed(name: string, failure: Failure, thrown?: FailureText): Promise<void> {
     this.#hasFailure = true;
     this.#options.onFailure(name, thrown);
@@ -410,17 +423,17 @@ export class WorkflowRunner {
   #explain(name: string, error: unknown): boolean {
     const isSure = error instanceof EngineError ? error.code !== 'taken_over' : !isUnanswered(error);
     if (!isSure) this.abandon(error);
-    else if (!(error instanceof EngineError)) this.#complain(name, { message: messageOf(error) });
+    else if (!(error instanceof EngineError)) this.#logProblem(name, { message: messageOf(error) });
     else if (error.code !== 'cancelled') {
       const { text: message, todo, conflicts } = error;
       const isRepeated = error.code === 'conflict' && this.#execution.repeatsConflict(name);
       const fields = conflicts.length > 0 && { fields: { conflicts } };
-      this.#complain(name, { message, todo, ...fields, ...(isRepeated && repeated) });
+      this.#logProblem(name, { message, todo, ...fields, ...(isRepeated && repeated) });
     }
     return isSure;
   }
 
-  #complain(checkpoint: string, line: Pick<LogLine, 'message'> & Partial<LogLine>): void {
+  #logProblem(checkpoint: string, line: Pick<LogLine, 'message'> & Partial<LogLine>): void {
     const { attempt = 0, node = '' } = this.#steps.get(checkpoint) ?? {};
     const todo = 'Remove the cause, and execute the run again: it continues here.';
     const whole: LogLine = { checkpoint, attempt, node, number: 0, time: wallClock(), level: 'error', todo, ...line };
@@ -430,18 +443,18 @@ export class WorkflowRunner {
   #write(lines: readonly LogLine[]): void {
     const { onLine, isDryRun } = this.#options;
     const kept = this.#log.add(isDryRun ? lines.map((line) => ({ ...line, isDryRun })) : lines);
-    for (const line of kept) this.#tell(line.checkpoint, () => onLine(line));
+    for (const line of kept) this.#notify(line.checkpoint, () => onLine(line));
   }
 
-  /** The error of a listener must not count as one of the checkpoint, which may be completed. */
-  #tell(checkpoint: string, tell: () => void): void {
+  /** Calls a listener. Its error must not count as one of the checkpoint, which may be completed. */
+  #notify(checkpoint: string, tell: () => void): void {
     try {
       tell();
     } catch (error) {
       if (this.#hasListenerFailed) return;
       this.#hasListenerFailed = true;
       const { message, stack } = textOf(error, formsOf(this.#options.secrets));
-      this.#complain(checkpoint, {
+      this.#logProblem(checkpoint, {
         level: 'warn',
         message: `A listener of the execution has thrown: ${message}`,
         fields: { stack },
@@ -457,12 +470,12 @@ export class WorkflowRunner {
     if (state === step.state && Object.keys(change).length === 0) return;
     const next = { ...step, ...change, state };
     this.#steps.set(name, next);
-    this.#tell(name, () => this.#options.onStep(next, this.#progress.take(name, next.percent)));
+    this.#notify(name, () => this.#options.onStep(next, this.#progress.take(name, next.percent)));
     // A report lists all steps, so its share of the time would grow with their number.
     this.#timer ??= this.#options.clock.after(Math.max(reportMs, this.#steps.size), () => void this.#report());
   }
 
-  /** For people who watch from elsewhere; if it is lost, the next one says all of it. */
+  /** Sends the progress to the owner, for observers. A lost report does no harm, since the next one is complete. */
   async #report(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = undefined;

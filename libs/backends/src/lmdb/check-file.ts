@@ -1,9 +1,10 @@
+/** Checks an LMDB file for damage before it is opened, since the library would crash on it. */
 import { open, stat } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { BackendError } from '../backend-error.ts';
 import { lacksPages, metaAt } from './damage.ts';
 
-/** Near the start of each database. */
+/** LMDB's magic number, near the start of each database. */
 const magic = Buffer.from(endianness() === 'LE' ? 'dec0efbe' : 'beefc0de', 'hex');
 /** Two pages, where pages are smallest. */
 const minBytes = 2 * 4_096;

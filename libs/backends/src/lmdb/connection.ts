@@ -1,3 +1,7 @@
+/**
+ * The connection to an embedded LMDB database, for the features that store data there. It adds disk space checks,
+ * flushes and error translation to the database that this process shares.
+ */
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
 import { flush, flushPath } from '@muster/base/files';
@@ -26,8 +30,9 @@ export class LmdbConnection {
   readonly pid: number = process.pid;
   readonly #shared: SharedDatabase;
   /**
-   * This user wants flushes, and LMDB's are not enough: it shares the database with one who has opened it without, or the page that ends a
-   * commit, which LMDB only writes through, may stay in the cache of the drive.
+   * Whether to flush after each commit, because LMDB's own flushes are not enough. Either another user has opened the
+   * shared database without `fsync`, or the last page of a commit, which LMDB only writes through, may stay in the
+   * drive's cache.
    */
   readonly #mustFlush: boolean;
   /** The end of the latest flush, and the one that has not begun yet. */

@@ -1,3 +1,6 @@
+/**
+ * Detects a truncated or zeroed LMDB file by walking the pages of its trees, without opening it through the library.
+ */
 import { orUndefined } from '@muster/base';
 
 /*
@@ -15,7 +18,7 @@ const [checkedBytes, checkedBranches] = [2 ** 20, 256];
 /** Where the meta record begins in a file of this layout. */
 export const metaAt: number = head.size;
 
-/** Gives so many bytes of the file, with zeros for those that it lacks. */
+/** Reads a range of the file. Bytes beyond its end are zeros. */
 type Read = (at: number, bytes: number) => Promise<Buffer>;
 
 /**

@@ -1,3 +1,7 @@
+/**
+ * Implements the two flags of `OpenLock` ("writing" and "opening"), which all processes see, as read transactions on
+ * small LMDB files beside the database.
+ */
 import { statSync } from 'node:fs';
 import { flush } from '@muster/base/files';
 import type * as Lmdb from 'lmdb';
@@ -5,7 +9,10 @@ import { checkFile } from './check-file.ts';
 import type { Flag } from './open-lock.ts';
 import { openFile, type Database } from './open-file.ts';
 
-/** An atomic change of it keeps the processor from looking at other flags before the own one can be seen. */
+/**
+ * A memory barrier: an atomic write to it keeps the processor from reading other flags before this process's flag is
+ * visible.
+ */
 const fence = new Int32Array(new SharedArrayBuffer(4));
 
 /**

@@ -21,7 +21,10 @@ export function reserveLockFile(path: string): void {
   if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0) withZeros(path, emptyBytes);
 }
 
-/** Lock files of released versions, and copies, may have holes behind the entries in use. @throws the system's error */
+/**
+ * Checks that the disk has space for one more reader's entry. Lock files of earlier releases, and copies, may have
+ * holes behind the entries in use. @throws the system's error
+ */
 export function checkSpaceForReader(path: string, others: number): void {
   const reserved = (statSync(`${path}-lock`, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
   if (reserved < headBytes + (others + 1) * readerBytes) withZeros(path, emptyBytes);
@@ -41,7 +44,7 @@ export function otherHolders(path: string): number[] {
   }
 }
 
-/** Really writes, because the free space of a file system says nothing about quotas. */
+/** Writes a temporary file of zeros, and passes it to `use`. Only a real write detects a quota. */
 function withZeros(beside: string, bytes: number, use?: (path: string) => void): void {
   const path = `${beside}-new-${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
   try {

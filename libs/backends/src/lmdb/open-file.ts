@@ -1,3 +1,7 @@
+/**
+ * Opens one LMDB file through the library, and works around its races and crashes with other threads, processes and
+ * containers.
+ */
 import { constants } from 'node:os';
 import type * as Lmdb from 'lmdb';
 import { retry, systemClock, systemEntropy } from '@muster/base';

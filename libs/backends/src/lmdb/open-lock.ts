@@ -4,7 +4,7 @@
 import { pause, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 
-/** A sign that all processes see at once, and that falls with a process that dies. Each raises its own. */
+/** A flag that all processes see at once. Each process raises its own, which falls when that process dies. */
 export interface Flag {
   raise(): void;
   lower(): void;
@@ -77,7 +77,7 @@ export class OpenLock {
     const { clock } = this.#options;
     return new Promise((resolve, refuse) => {
       const start = (): void => resolve(this.#run(write));
-      if (this.#waiting.push({ start, refuse, since: clock.now() }) === 1) clock.soon(() => this.#pass());
+      if (this.#waiting.push({ start, refuse, since: clock.now() }) === 1) clock.soon(() => this.#startWaitingWrites());
     });
   }
 
@@ -91,7 +91,7 @@ export class OpenLock {
     await this.#options.writing.close();
   }
 
-  #pass(): void {
+  #startWaitingWrites(): void {
     const { opening, writing, clock } = this.#options;
     const writes = this.#waiting.splice(0);
     try {
@@ -101,12 +101,12 @@ export class OpenLock {
       for (const write of writes) {
         if (openers.length === 0) write.start();
         else if (isLate(write)) write.refuse(this.#stuck(openers, 'opening'));
-        else if (this.#waiting.push(write) === 1) void this.#pause(1).then(() => this.#pass());
+        else if (this.#waiting.push(write) === 1) void this.#pause(1).then(() => this.#startWaitingWrites());
       }
     } catch (error) {
       for (const write of writes) write.refuse(error);
     }
-    this.#rest();
+    this.#lowerFlagIfIdle();
   }
 
   async #run<T>(write: () => Promise<T>): Promise<T> {
@@ -116,11 +116,11 @@ export class OpenLock {
       return await new Promise<T>((resolve) => resolve(write()));
     } finally {
       this.#running -= 1;
-      this.#rest();
+      this.#lowerFlagIfIdle();
     }
   }
 
-  #rest(): void {
+  #lowerFlagIfIdle(): void {
     if (this.#running > 0) return;
     this.#options.writing.lower();
     if (this.#waiting.length === 0) for (const resolve of this.#onIdle.splice(0)) resolve();

@@ -1,3 +1,4 @@
+/** Reserves disk space before each write to an LMDB database, because the library crashes on a full disk. */
 import { closeSync, fstatSync, openSync, writeSync } from 'node:fs';
 import { systemClock } from '@muster/base';
 

@@ -1,3 +1,7 @@
+/**
+ * Opens each LMDB database once per process, and counts its users: `hold` opens or shares it, and `release` closes it
+ * with the last user.
+ */
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type * as Lmdb from 'lmdb';

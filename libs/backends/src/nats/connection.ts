@@ -1,3 +1,11 @@
+/**
+ * The connection to NATS and JetStream that the store connector, the logs and the event systems use.
+ *
+ * `send`, `request`, `store` and `ask` use the current connection of the client, and fail at once without one (`send`
+ * drops its message). `#follow` watches that connection, and starts `#reconnect` when it breaks. `#tick` times requests
+ * out, and replaces a silent connection. Subscriptions (`listen`) are renewed on each new connection, and observers
+ * hear of each loss.
+ */
 import { AsyncResource } from 'node:async_hooks';
 import type * as JetStream from '@nats-io/jetstream';
 import type * as Transport from '@nats-io/transport-node';
@@ -37,7 +45,7 @@ interface Sending extends RequestTimeout {
   readonly padding?: Padding;
 }
 
-/** Is notified of the events of a connection. */
+/** Receives the events of a connection. */
 interface NatsObserver {
   /** Messages on their way are lost, and the server may have restarted. */
   lost?(): void;
@@ -72,9 +80,9 @@ export class NatsConnection {
   #current: ServerConnection | undefined;
   /** The server info of the last connection. */
   #info: Transport.ServerInfo | undefined;
-  /** Why there is no line. */
+  /** Why there is no connection. */
   #down = new BackendError('unreachable', 'there is no connection to NATS');
-  /** The messages that the line had brought at the last tick, and the ticks since it has brought anything. */
+  /** The count of received messages at the last tick, and the ticks since anything was received. */
   #heard = 0;
   #quiet = 0;
   #silences = 0;

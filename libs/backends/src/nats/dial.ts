@@ -1,3 +1,4 @@
+/** Opens one connection to NATS: picks a server that answers, sets up TLS, and logs in. */
 import { readFile } from 'node:fs/promises';
 import { connect, isIP, type Socket } from 'node:net';
 import { resolve as fullPath } from 'node:path';
@@ -16,7 +17,7 @@ export interface DialOptions extends NatsOptions {
   readonly transport: typeof Transport;
 }
 
-/** Most milliseconds to wait until a server has closed the socket on which it has greeted. */
+/** The maximum wait in ms for a server to close a probing socket after its greeting. */
 const partingMs = 250;
 
 /**
@@ -52,7 +53,7 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
   throw new BackendError(code === 'timeout' ? 'unreachable' : code, text, { cause: refusal });
 }
 
-/** The server's last error message is lost if the client is still writing. */
+/** Adds the likely cause to a reset during login. The server's own message is lost if the client is still writing. */
 function explained(cause: unknown): unknown {
   const { code, message } = innermost(cause) as NodeJS.ErrnoException;
   if ((code !== 'EPIPE' && code !== 'ECONNRESET') || message.includes('TLS')) return cause;
@@ -79,7 +80,10 @@ function withFullPaths<T extends object>(options: T): T {
   return Object.fromEntries(entries) as T;
 }
 
-/** The client would read the files while nobody listens to its socket, and a reset in that time would end the process. */
+/**
+ * Reads the TLS files in advance. The client would read them while nothing listens to its socket, and a reset at that
+ * time would end the process.
+ */
 async function withContents(tls: object): Promise<object> {
   const { caFile, certFile, keyFile, ...others } = tls as Transport.TlsOptions;
   return {
@@ -116,8 +120,9 @@ function logIn(
 }
 
 /**
- * The client would wait for one silent server after the other. It would also miss what a full server says behind its greeting.
- * The server closes first, so that this socket does not take the last place from the client.
+ * Probes all hosts at once, and returns the first that greets. The client would wait for silent servers one by one, and
+ * miss a full server's refusal after its greeting. The server closes first, so that the probe does not take its last
+ * free connection.
  */
 async function firstToGreet(hosts: readonly string[], options: DialOptions): Promise<string> {
   const { clock, timeout } = options;

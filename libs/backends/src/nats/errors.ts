@@ -1,3 +1,7 @@
+/**
+ * Translates the errors of the NATS client and of JetStream into `BackendError`s, and recognizes those that callers
+ * handle.
+ */
 import { BackendError, type BackendErrorCode } from '../backend-error.ts';
 import { innermost, reasonOf } from '../reason.ts';
 import { tlsMistakeIn } from '../tls.ts';

@@ -1,3 +1,5 @@
+/** The entry point of the NATS backend: the connection, and helpers for JetStream streams and messages. */
+
 export { loadClient, NatsConnection } from './connection.ts';
 export { isAnswer, isUnheard } from './errors.ts';
 export { Leader } from './leader.ts';

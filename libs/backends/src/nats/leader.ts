@@ -1,3 +1,4 @@
+/** Resends the requests to a JetStream stream that a cluster drops or refuses while it elects a new leader. */
 import type { JetStreamManager, StreamInfo } from '@nats-io/jetstream';
 import type { Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
@@ -21,8 +22,8 @@ export class Leader {
   }
 
   /**
-   * Calls `send` again when a leader has answered a later question, but not this request. So a slow line gets no second copy, and an
-   * election none before its end. The first answer counts, and any copy can still arrive after it.
+   * Calls `send` again when a leader has answered a later question, but not this request. So a slow connection gets no
+   * second copy, and an election none before its end. The first answer counts, and any copy can still arrive after it.
    * `isLookup`: it is also an answer if a later question finds no stream.
    */
   resending<T>(send: (copy: number) => Promise<T>, signal?: AbortSignal, isLookup: boolean = false): Promise<T> {

@@ -1,3 +1,9 @@
+/**
+ * Reads and removes the messages of a JetStream stream, for the features that store data in NATS.
+ *
+ * `get` and `newest` read one message, directly from any server or from the leader. `pages` reads many through a
+ * temporary consumer. `remove` purges, or deletes one by one. Semaphores bound the replies in flight.
+ */
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 import { asBuffer, Semaphore, within, type Timer } from '@muster/base';
@@ -39,7 +45,7 @@ const never = new AbortController().signal;
  * (`npm run bench -- store --only nats/get`).
  */
 export class Messages {
-  /** Counts the answers, by which callers tell a long line from a silent server. */
+  /** Counts the answers, so that callers can tell a long queue from a silent server. */
   readonly answers: { count: number } = { count: 0 };
   readonly leader: Leader;
   readonly #nats: NatsConnection;
@@ -49,12 +55,15 @@ export class Messages {
   readonly #hasReplicas: boolean;
   readonly #singles = new Semaphore(singlesUnderWay);
   readonly #pages = new Semaphore(pagesUnderWay);
-  /** Ends the wait of those in line who have no signal of their own. */
-  #line = new AbortController();
+  /** Ends the wait of queued callers that have no signal of their own. */
+  #queueAbort = new AbortController();
   #checking: Promise<unknown> | undefined;
   /** Until when no consumer is asked for, because the last one did not come. */
   #withoutConsumers = -Infinity;
-  /** What came in an eighth of the timeout lately. All other answers wait behind the pages. */
+  /**
+   * The size of a page: the bytes that recently arrived within an eighth of the timeout. All other answers wait behind
+   * the pages.
+   */
   #pageBytes = 2 * leastPageBytes;
 
   constructor(nats: NatsConnection, { config }: StreamInfo) {
@@ -65,9 +74,12 @@ export class Messages {
     this.#isDirect = config.num_replicas === 1 && config.allow_direct;
   }
 
-  /** For messages that never change. That one is missing, only the leader can say: the stream may have got replicas. */
+  /**
+   * Reads a message that never changes. Only the leader can confirm that it is missing, since the stream may have got
+   * replicas.
+   */
   get(query: Query, signal?: AbortSignal): Promise<StoredMessage | undefined> {
-    return this.#inTurn(
+    return this.#queued(
       async () => (this.#isDirect ? await this.#direct(query, signal) : undefined) ?? this.#fromLeader(query),
       signal,
     );
@@ -75,7 +87,7 @@ export class Messages {
 
   /** If the signal is aborted before its turn, it asks nothing. */
   newest(subject: string, signal?: AbortSignal): Promise<Newest | undefined> {
-    return this.#inTurn(async () => {
+    return this.#queued(async () => {
       signal?.throwIfAborted();
       const last = await this.#fromLeader({ last_by_subj: subject });
       return last ? { ...last, expected: last.sequence } : this.#hiddenNewest(subject);
@@ -94,7 +106,7 @@ export class Messages {
 
   /** Whether the subject has a message from this sequence on. */
   async hasFrom(subject: string, seq: number): Promise<boolean> {
-    return (await this.#inTurn(() => this.#fromLeader({ next_by_subj: subject, seq }))) !== undefined;
+    return (await this.#queued(() => this.#fromLeader({ next_by_subj: subject, seq }))) !== undefined;
   }
 
   /**
@@ -121,7 +133,7 @@ export class Messages {
     const [stream, leader] = [this.#stream, this.leader];
     for (let seq = 1; seq < end; seq += 1) {
       const query = { next_by_subj: filter, seq };
-      const found = await this.#inTurn(() => this.#fromLeader(query));
+      const found = await this.#queued(() => this.#fromLeader(query));
       if (found === undefined || found.sequence >= end) return;
       seq = found.sequence;
       await leader
@@ -137,9 +149,12 @@ export class Messages {
     }
   }
 
-  /** Silence fails the whole line: its callers have given up by then, and would be served before their own next attempts. */
-  async #inTurn<T>(request: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-    if (!this.#singles.tryTake()) await this.#singles.take(signal ?? this.#line.signal);
+  /**
+   * Runs a request when there is capacity. A silent server fails the whole queue: those callers have given up by then,
+   * and would be served before their own retries.
+   */
+  async #queued<T>(request: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    if (!this.#singles.tryTake()) await this.#singles.take(signal ?? this.#queueAbort.signal);
     const { count } = this.answers;
     try {
       const answer = await request();
@@ -147,8 +162,8 @@ export class Messages {
       return answer;
     } catch (error) {
       if (error instanceof BackendError && error.code === 'timeout' && count === this.answers.count) {
-        this.#line.abort(error);
-        this.#line = new AbortController();
+        this.#queueAbort.abort(error);
+        this.#queueAbort = new AbortController();
       }
       throw error;
     } finally {

@@ -1,3 +1,4 @@
+/** The options for NATS and JetStream, their validation, and the parsing of server addresses. */
 import { aSecret, aSwitch, aText, isInteger, isObject, type Rule, type Rules } from '@muster/base';
 
 /** How to reach NATS. The connector, the log store and the event systems all take these options. */
@@ -40,7 +41,9 @@ interface NatsTls {
 export interface JetStreamOptions {
   /** Servers that keep each message: 3 survive the loss of one. An existing stream with fewer is refused. Default 1. */
   readonly replicas?: number | undefined;
-  /** Most bytes in a stream, when it is made: writes above are refused. Default: what the server allows. */
+  /**
+   * The maximum bytes in a stream, set when it is created: writes above are refused. Default: what the server allows.
+   */
   readonly budget?: number | undefined;
 }
 

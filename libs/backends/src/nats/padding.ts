@@ -1,3 +1,7 @@
+/**
+ * Pads JetStream messages with a header, to work around servers that delete the oldest message of a full stream instead
+ * of rejecting the new one.
+ */
 import type { StreamInfo } from '@nats-io/jetstream';
 import type { MsgHdrs } from '@nats-io/transport-node';
 

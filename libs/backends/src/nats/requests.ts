@@ -1,3 +1,4 @@
+/** Tracks the requests of a `NatsConnection` that wait for an answer, and times them out. */
 import type { Msg } from '@nats-io/transport-node';
 import { BackendError } from '../backend-error.ts';
 

@@ -1,3 +1,6 @@
+/**
+ * Reads the state of JetStream streams, and complete lists of streams, consumers and subjects, across all their pages.
+ */
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
@@ -6,7 +9,7 @@ import { refusalOf, type ApiError } from './errors.ts';
 /** The position of a page in a sorted list. */
 interface Paged {
   readonly total?: number;
-  /** Most items in one answer. */
+  /** The maximum number of items in one answer. */
   readonly limit?: number;
   /** The names of those that are left out, because their servers have not answered. */
   readonly missing?: readonly string[];
@@ -16,7 +19,7 @@ interface Page<T> extends Paged {
   readonly items: readonly T[];
 }
 
-/** Without a leader, any replica answers with what it knows. */
+/** Whether a stream or consumer has a leader. Without one, any replica answers with what it knows. */
 export function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
   return (cluster?.replicas?.length ?? 0) === 0 || (cluster?.leader ?? '') !== '';
 }
@@ -66,7 +69,10 @@ export function consumersOf(nats: NatsConnection, stream: string): Promise<Consu
   );
 }
 
-/** The server lists from an offset, so each removal moves the later items. These pages overlap; those of the client do not, and skip items. */
+/**
+ * Fetches all pages of a list. The pages overlap, since each removal shifts later items. The client's own paging would
+ * skip items.
+ */
 async function wholeList<T>(
   what: string,
   nameOf: (item: T) => string,

@@ -1,3 +1,7 @@
+/**
+ * Finds or creates the JetStream stream that a feature needs, and checks its settings for size limits and risks of data
+ * loss.
+ */
 import type { StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';

@@ -1,3 +1,9 @@
+/**
+ * The connection pool for one PostgreSQL table, which it creates if it is missing.
+ *
+ * `query` takes a `PostgresSocket` from the shared pool, or waits in a queue. Urgent queries have a reserved socket and
+ * a queue of their own. `listen` opens one more connection for notifications.
+ */
 import { aText, checkOptions, onAbort, systemClock, warn, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
@@ -17,12 +23,12 @@ interface PostgresUser {
   readonly clock?: Clock | undefined;
   /** Gets warnings and outages. Default: a warning of the process. */
   readonly report?: ((text: string) => void) | undefined;
-  /** The feature does so itself. */
+  /** The feature reports outages itself. */
   readonly reportsOutages?: boolean;
 }
 
 interface Query extends Request {
-  /** Takes it out of the line. */
+  /** Removes the query from the queue. */
   readonly signal?: AbortSignal | undefined;
   /** Called when it reaches the front of the queue. */
   readonly isGivenUp?: (() => boolean) | undefined;
@@ -42,7 +48,7 @@ interface Waiter {
   readonly end: (outcome: Pool | BackendError) => void;
 }
 
-/** Tables are missing; and somebody else has created them meanwhile. */
+/** The SQLSTATEs for a missing table or schema, and for one that another process has just created. */
 const [missing, taken] = [/^(42P01|3F000)/, /^(23505|42P06|42P07|42710)/];
 /** The warnings about settings that this process has given, since it may open the same server again and again. */
 const warned = new Set<string>();
@@ -168,7 +174,10 @@ export class PostgresConnection {
     warned.add(text);
   }
 
-  /** It looks first, because `if not exists` needs the right to create even if there is nothing to do. */
+  /**
+   * Creates the table if it is missing. It checks first, since `if not exists` needs the right to create even if there
+   * is nothing to do.
+   */
   async #prepare(): Promise<void> {
     const { table } = this.#user;
     const look = `select to_regnamespace('${this.schema}'), to_regclass('${this.table}')`;
@@ -197,7 +206,7 @@ export class PostgresConnection {
   async #run(query: Query): Promise<Row[]> {
     let pool = query.isUrgent && this.#reserved.free > 0 ? this.#reserved : this.#shared;
     if (pool.free > 0) pool.free -= 1;
-    else pool = await this.#turn(query);
+    else pool = await this.#waitForPool(query);
     const answered = this.#ordinaryAnswers;
     let socket: PostgresSocket | undefined;
     try {
@@ -227,7 +236,7 @@ export class PostgresConnection {
     }
   }
 
-  #turn(query: Query): Promise<Pool> {
+  #waitForPool(query: Query): Promise<Pool> {
     const line = query.isUrgent ? this.#urgentQueue : this.#queue;
     return new Promise((resolve, reject) => {
       if (isLeft(query)) return reject(left());
@@ -243,7 +252,10 @@ export class PostgresConnection {
     });
   }
 
-  /** The other connections are probably silent too, and the line would grow with each attempt of its callers. */
+  /**
+   * After a timeout, closes the idle connections, which are probably silent too. It also fails the queued queries
+   * without `patience`, or the queue would grow with each retry.
+   */
   #silent(error: BackendError): void {
     this.#closeIdle();
     for (const { query, end } of [...this.#urgentQueue, ...this.#queue]) if (!query.patience) end(error);

@@ -1,3 +1,4 @@
+/** Translates the errors of PostgreSQL and its client `pg` into `BackendError`s, mostly by their SQLSTATE. */
 import { BackendError, type BackendErrorCode } from '../backend-error.ts';
 import { reasonOf } from '../reason.ts';
 import { tlsMistakeIn } from '../tls.ts';

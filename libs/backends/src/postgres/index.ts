@@ -1,3 +1,5 @@
+/** The entry point of the PostgreSQL backend: the connection, its options, and helpers for writing statements. */
+
 export { loadClient, PostgresConnection } from './connection.ts';
 export { lacksRight } from './errors.ts';
 export { postgresRules } from './options.ts';

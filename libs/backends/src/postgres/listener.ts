@@ -1,3 +1,4 @@
+/** Receives PostgreSQL notifications, so that readers hear of changes sooner than by polling. */
 import { backoffDelay, isDoneWithin, pause, systemEntropy, type Clock } from '@muster/base';
 import type { PostgresSocket } from './socket.ts';
 

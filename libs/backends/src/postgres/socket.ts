@@ -1,3 +1,7 @@
+/**
+ * One connection of the pool in `PostgresConnection`. It runs one request at a time, times it out, and cancels its
+ * statement on the server.
+ */
 import { Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import { onAbort, systemEntropy, untraced } from '@muster/base';
@@ -109,7 +113,7 @@ export class PostgresSocket {
   async #send({ text, values }: Request): Promise<Row[]> {
     const { timeout } = this.#options;
     if (!this.#isConnected) {
-      const late = (): void => this.#late();
+      const late = (): void => this.#onTimeout();
       if (!this.#holdsProcess) this.#socket.unref();
       this.#socket.setTimeout(timeout).on('timeout', late);
       await this.#client.connect();
@@ -128,7 +132,7 @@ export class PostgresSocket {
     return [results].flat().at(-1)?.rows ?? [];
   }
 
-  #late(): void {
+  #onTimeout(): void {
     const running = this.#running;
     if (running === undefined) return this.close();
     const { timeout, silent } = this.#options;
@@ -150,8 +154,9 @@ export class PostgresSocket {
   }
 
   /**
-   * A statement that waits does not notice that its client has gone, so each further attempt would take another of the server's connections.
-   * Never use the cancel request of the protocol: PgBouncer 1.18 crashes if its sender is cut off.
+   * Cancels the statement through another connection. A waiting statement does not notice that its client has gone, so
+   * each retry would take one more of the server's connections. Never use the protocol's cancel request: PgBouncer 1.18
+   * crashes if its sender is cut off.
    */
   #cancel(): void {
     const other = new PostgresSocket({ ...this.#options, silent: () => {} });

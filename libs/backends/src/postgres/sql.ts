@@ -1,3 +1,5 @@
+/** The types and SQL fragments with which features write their PostgreSQL requests. */
+
 /** Values as PostgreSQL writes them, whatever parsers the program has set for `pg`. */
 export type Row = readonly (string | null)[];
 
@@ -24,7 +26,7 @@ export interface Table {
 // Several statements in one text are one message and one transaction. So they need one round trip, keep no state in a session, and a
 // client that freezes or is cut off never holds a lock. They cannot have parameters, so values are numbers or pass `sqlOf`.
 
-/** Begins a text that reads. A replica refuses it: what that lacks may exist. */
+/** Begins a text that reads. It makes a replica refuse the text, since a replica may lack rows that exist. */
 export const reading = 'set transaction isolation level read committed, read write;';
 
 /** Begins a text that writes. Each statement sees what was committed before it, and the answer follows the flush, whatever the defaults are. */

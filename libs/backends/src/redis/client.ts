@@ -1,3 +1,4 @@
+/** Loads the library `@redis/client`, and creates its clients without repeating its slow set-up. */
 import type * as Redis from '@redis/client';
 import { importPeer } from '../import-peer.ts';
 

@@ -1,3 +1,11 @@
+/**
+ * The connection to Redis or Valkey that the store connector, the logs and the event systems use.
+ *
+ * `send` and `run` (for scripts) route a request by its key, and follow a cluster's redirections. `listen` keeps a
+ * subscription through failures. `RedisServers` knows the topology and opens the sockets. `confirmed`, `another` and
+ * `bounded` are further handles on the same servers: they wait for replicas, use their own sockets, or limit the
+ * requests in flight.
+ */
 import { backoffDelay, pause, Semaphore, systemClock, systemEntropy, warn, type Clock, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { Outage } from '../outage.ts';
@@ -16,7 +24,7 @@ export interface RedisUser {
   readonly clock?: Clock | undefined;
   /** Gets warnings and outages. Default: a warning of the process. */
   readonly report?: ((text: string) => void) | undefined;
-  /** The feature does so itself. */
+  /** The feature reports outages itself. */
   readonly reportsOutages?: boolean;
   /** Milliseconds for which requests wait on after their server has fallen silent, for callers with timeouts of their own. */
   readonly linger?: number | undefined;
@@ -111,7 +119,7 @@ export class RedisConnection {
     await topology.catchingUp?.();
     const address = topology.addressOf(key);
     const socket = this.#socket(address);
-    const noted = (error: unknown): Promise<never> => Promise.reject(this.#noted(error, address));
+    const noted = (error: unknown): Promise<never> => Promise.reject(this.#onFailure(error, address));
     return { id: socket, settings: () => settingsOf(socket).catch(noted) };
   }
 
@@ -127,7 +135,10 @@ export class RedisConnection {
     return connection;
   }
 
-  /** The same line as this bounded connection. A request whose turn comes after the signal was aborted fails with its reason, unsent. */
+  /**
+   * Shares the queue of this bounded connection. A request whose turn comes after the signal was aborted fails with its
+   * reason, unsent.
+   */
   until(signal: AbortSignal | undefined): RedisConnection {
     if (signal === undefined) return this;
     const connection = new RedisConnection(this.#shared, this.#socketSet, 0);
@@ -197,19 +208,19 @@ export class RedisConnection {
     };
   }
 
-  /** Sets whether the sockets of all lanes keep the process alive. */
+  /** Sets whether the sockets of all handles keep the process alive. */
   hold(is: boolean): void {
     this.#shared.servers.hold(is);
   }
 
-  /** Ends the requests of this lane. */
+  /** Ends the requests on the sockets of this handle. */
   leave(): void {
     this.#isClosed = true;
     this.#beat?.cancel();
     for (const socket of this.#socketSet.sockets.values()) socket.end(closed);
   }
 
-  /** Ends the requests of all lanes. */
+  /** Ends the requests of all handles. */
   close(): void {
     this.#shared.servers.close();
   }
@@ -240,7 +251,7 @@ export class RedisConnection {
       return reply;
     } catch (error) {
       if (this.#signal?.aborted && error === this.#signal.reason) throw error;
-      if (!isRefusal(error, 'MOVED', 'ASK') || hops >= maxRedirections) throw this.#noted(error, address);
+      if (!isRefusal(error, 'MOVED', 'ASK') || hops >= maxRedirections) throw this.#onFailure(error, address);
       const isForGood = error.word === 'MOVED';
       const next = servers.topology.moved?.(key, error.detail.split(' ')[2] ?? '', address, isForGood);
       if (next === undefined) throw notCluster(error);
@@ -257,8 +268,10 @@ export class RedisConnection {
     return bound?.slots.get(socket);
   }
 
-  /** Draws the consequences of a failure. */
-  #noted(failure: unknown, address: string): BackendError {
+  /**
+   * Handles a failure: leaves a server that is no longer the primary, rechecks the topology, and reports the outage.
+   */
+  #onFailure(failure: unknown, address: string): BackendError {
     const { servers, outage } = this.#shared;
     const error = failure as BackendError;
     // A primary that has become a replica keeps its connections. Only new ones reach its successor.
@@ -287,7 +300,7 @@ export class RedisConnection {
         await socket.untilRetired(signal);
         socket.unsubscribe(channel, hear).catch(() => {}); // It has ended, and then there is nothing to stop.
       } catch (failure) {
-        const error = this.#noted(failure, address);
+        const error = this.#onFailure(failure, address);
         listener.failed(error);
         if (!error.retryable) return;
         await pause(backoffDelay(backoff, failures, systemEntropy), { clock, signal, holdsProcess: servers.isHeld });
@@ -295,7 +308,7 @@ export class RedisConnection {
     }
   }
 
-  /** A socket that only listens would never notice that its server is gone. */
+  /** Schedules the next probe. A socket that only listens would never notice that its server is gone. */
   #nextBeat(): Timer {
     const { servers, clock, timeout } = this.#shared;
     return clock.after(Math.min(beatMs, timeout), () => {
