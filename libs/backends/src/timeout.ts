@@ -1,4 +1,4 @@
-/** Three days. The clients pass multiples of it to Node's timers, which fire at once above 2 ** 31 ms. */
+/** Three days in ms. Clients pass multiples of the timeout to Node's timers, which fire at once above 2 ** 31 ms. */
 const longest = 2 ** 28;
 
 /** Returns how many milliseconds a connection waits for an answer. */

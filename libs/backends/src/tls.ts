@@ -1,3 +1,4 @@
+// Explains failed TLS connections to a backend in terms of the options that the user should change.
 import { innermost } from './reason.ts';
 
 /** By the codes of Node's errors. */

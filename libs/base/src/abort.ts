@@ -1,3 +1,5 @@
+// Runs callbacks when an AbortSignal is aborted, with one listener per signal.
+
 /** The callbacks that wait for each signal. */
 const waitingFor = new WeakMap<AbortSignal, { readonly runs: Set<() => void>; readonly fire: () => void }>();
 
@@ -11,7 +13,7 @@ export function onAbort(signal: AbortSignal, run: () => void): () => void {
   const once = (): void => run();
   runs.add(once);
   return () => {
-    if (runs.delete(once) && runs.size === 0) silence(signal);
+    if (runs.delete(once) && runs.size === 0) stopListening(signal);
   };
 }
 
@@ -25,7 +27,7 @@ export function whenAborted(signal: AbortSignal | undefined, run: () => void): (
 function listen(signal: AbortSignal): { readonly runs: Set<() => void> } {
   const runs = new Set<() => void>();
   const fire = (): void => {
-    silence(signal);
+    stopListening(signal);
     const all = [...runs];
     runs.clear();
     for (const run of all) run();
@@ -35,7 +37,7 @@ function listen(signal: AbortSignal): { readonly runs: Set<() => void> } {
   return { runs };
 }
 
-function silence(signal: AbortSignal): void {
+function stopListening(signal: AbortSignal): void {
   const known = waitingFor.get(signal);
   if (known === undefined) return;
   waitingFor.delete(signal);

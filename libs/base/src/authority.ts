@@ -1,3 +1,5 @@
+// Parses, formats and classifies network addresses of the form `host:port`.
+
 /** Splits an authority into host and port. IPv6 hosts lose their brackets. */
 export function hostAndPort(authority: string): { host: string; port: number } {
   const colon = authority.lastIndexOf(':');

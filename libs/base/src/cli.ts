@@ -1,5 +1,6 @@
+// Declares and parses the flags of Muster's commands, with parsers for common values such as sizes, ports and paths.
 import { parseArgs } from 'node:util';
-// By the package's name, so that its main entry stays one file.
+// Imported by the package's name, so that its main entry stays one file.
 import { ClusterError, isInteger } from '@muster/base';
 import type { FlagHelp } from './help.ts';
 
@@ -110,7 +111,7 @@ export function nonEmptyText(text: string, name: string): string {
 
 export const commaList: Parse<string[]> = (text, name) => nonEmptyText(text, name).split(',');
 
-/** `said`: the whole value of the flag, if `text` is only a part of it. */
+/** Parses a whole number in a range. `said`: the flag's full value for the message, if `text` is only a part of it. */
 export function whole(min: number, max?: number): (text: string, name: string, said?: string) => number {
   return (text, name, said = text) => {
     if (/^\d+$/.test(text) && isInteger(Number(text), min, max)) return Number(text);
@@ -141,12 +142,12 @@ export function isPostgresUrl(text: string): boolean {
   return /^postgres(?:ql)?:\/\//.test(text);
 }
 
-/** The same for `--logs`, which also takes the URL of PostgreSQL, since services have that at hand. */
+/** Parses the value of `--logs`: a path as for `storePath`, or a PostgreSQL URL, which services have at hand. */
 export function logsPlace(text: string, name: string): string {
   return isPostgresUrl(text) ? text : storePath(text, name);
 }
 
-/** The log store of such a value, unless it names a file that describes one. */
+/** The store options for a value of `--logs` that is a URL or a directory. */
 export function logStoreAt(place: string): { kind: string; url?: string; directory?: string } {
   return isPostgresUrl(place) ? { kind: 'postgres', url: place } : { kind: 'lmdb', directory: place };
 }
@@ -178,7 +179,7 @@ export function tlsFlags(certificate: string): TlsFlags {
   };
 }
 
-/** All three files, or none. @throws ClusterError `bad_options` */
+/** Returns the three TLS files of a command line, or undefined if it has none. @throws ClusterError `bad_options` */
 export function certificatesOf(
   given: Given<TlsFlags>,
   pins: readonly string[] = [],

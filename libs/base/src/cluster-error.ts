@@ -1,3 +1,4 @@
+// `ClusterError`, the error of calls, jobs and connections, with its codes and subclasses.
 import { MusterError } from './muster-error.ts';
 import { httpAnswerOf } from './http-answer.ts';
 
@@ -97,7 +98,7 @@ export class ClusterError extends MusterError<ErrorCode> {
     this.#text = message;
   }
 
-  /** The message without what it is about: for an error that says so itself. */
+  /** The message without the appended job, node, shard and ref, for wrapping in an error that names them itself. */
   get text(): string {
     return this.#text;
   }

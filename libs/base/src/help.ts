@@ -1,3 +1,5 @@
+// Formats the `--help` text of a command for the width of the terminal.
+
 /** The help text of a flag. */
 export interface FlagHelp {
   /** The placeholder for its value, such as `FILE`. Absent: it takes none. */

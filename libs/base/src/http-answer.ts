@@ -1,13 +1,15 @@
+// Carries the HTTP status of a job's error over to the caller's `JobError`, for the option `httpErrors`.
+
 /** The fields that web frameworks read from an error that a route throws. */
 interface HttpAnswer {
   readonly message: string;
   readonly fields: object;
 }
 
-/** By the error that a job has thrown. So each copy of its `JobError` has the answer too. */
+/** Keyed by the error that a job has thrown, so that each copy of its `JobError` has the answer too. */
 const answers: WeakMap<object, HttpAnswer> = new WeakMap();
 
-// Not those of rules.ts, which imports the errors that import this.
+// Not imported from rules.ts, which would make an import cycle.
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 const isErrorStatus = (value: unknown): boolean => typeof value === 'number' && /^[45]\d\d$/.test(String(value));
 

@@ -1,3 +1,5 @@
+// Lets a source, such as a subscription to an actor, tell its reader that it ended early because the service is
+// stopping.
 import { AsyncLocalStorage } from 'node:async_hooks';
 
 const readers: AsyncLocalStorage<() => void> = new AsyncLocalStorage();
@@ -10,7 +12,7 @@ export function watchingInterruption<T>(read: () => T, interrupted: () => void):
   return readers.run(interrupted, read);
 }
 
-/** The source that is being read ends only because this service does. */
+/** Tells the current reader that its source ends only because this service is stopping. */
 export function reportInterruption(): void {
   readers.getStore()?.();
 }

@@ -1,3 +1,5 @@
+// `MusterError`, the base class of all of Muster's errors, and helpers for its subclasses.
+
 // An interface, because TypeScript lets no subclass replace a field of a class with a getter.
 // oxlint-disable-next-line typescript/no-unsafe-declaration-merging -- each subclass sets it
 export interface MusterError {
@@ -16,7 +18,10 @@ export abstract class MusterError<Code extends string = string> extends Error {
   }
 }
 
-/** For classes that were released without `retryable`: enumerable fields travel with an error, and would change what is sent. */
+/**
+ * Defines `retryable` as non-enumerable, for classes that were released without it. Enumerable fields travel with an
+ * error, and would change what is sent.
+ */
 export function hideRetryable(error: MusterError, value: boolean): void {
   if ('retryable' in error) return; // A subclass has its own.
   // A mark that a user sets is an ordinary field.

@@ -1,3 +1,5 @@
+// Encodes names from users so that they are safe as keys, subjects and file names.
+
 const maxLength = 128;
 
 /**

@@ -1,3 +1,4 @@
+// Stops a process from mixing the files of two builds, if Muster is reinstalled while the process runs.
 import { ClusterError } from './cluster-error.ts';
 
 let first: string | undefined;
@@ -18,7 +19,7 @@ export function ofBuild(build: string): void {
   );
 }
 
-/** For a process that can be replaced: tells it when it has met a file of another build. */
+/** Sets the callback for when this process meets a file of another build, so that it can be replaced. */
 export function onOtherBuild(told: () => void): void {
   listener = told;
 }

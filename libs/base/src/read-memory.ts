@@ -1,3 +1,5 @@
+// Allocates read buffers in a way that avoids two slow paths, one of processors and one of the C library.
+
 /** In bytes. Also aligns the memory to the lines of a processor's cache. */
 const offset = 48;
 /** In bytes. Smaller buffers are part of V8's heap. */

@@ -1,3 +1,4 @@
+// Retries with exponential backoff, and a pause that can be aborted.
 import { onAbort } from './abort.ts';
 import type { Clock, Entropy } from './seams.ts';
 import { holdProcess } from './system.ts';

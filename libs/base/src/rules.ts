@@ -1,3 +1,4 @@
+// Validates the options that users pass: a rule for each option, and messages that suggest names and hide secrets.
 import { types } from 'node:util';
 import { ClusterError, type ErrorContext } from './cluster-error.ts';
 
@@ -81,7 +82,10 @@ export function refuseUnknown<Options extends object, const Name extends string>
   }
 }
 
-/** An instance of a class has other properties by right. So has a job's context, passed for its signal, which is a plain object in tests. */
+/**
+ * Whether extra properties are legitimate: on an instance of a class, and on a job's context, which is passed for its
+ * signal and is a plain object in tests.
+ */
 function isMoreThanOptions(given: object): boolean {
   return (given.constructor?.name ?? 'Object') !== 'Object' || ('signal' in given && 'log' in given);
 }
@@ -115,7 +119,7 @@ export function shown(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
-/** Without a scheme, a login is told from a mail address by its colon, or by the port behind it. */
+/** Matches the login in an address. Without a scheme, its colon or the port after it tells it from a mail address. */
 const login = /^(?![^@]*:\/\/)(?:.*@(?=\S+:\d)|\s*[^\s:/]*:\S*@(?:.*@)?)|(:\/\/).*@/s;
 const setting = /^(.*?)((?:^|[?&,;]\s*)(?:password|pass|auth|token)=)(.*)/is;
 

@@ -17,7 +17,7 @@ export class SerialMap<V extends object> {
   /** Entries with keys below `#first`. All were added before those in the list. */
   readonly #older: ShortLivedMap<number, V> = new ShortLivedMap();
   readonly #list: (V | undefined)[] = [];
-  /** The key of the list's first place, and the place behind the last one that was used. */
+  /** The key at index 0 of the list. `#end` is the index after the last one that was used. */
   #first = 0;
   #end = 0;
   /** Number of entries in the list. */

@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals, no-restricted-imports -- this module owns the clock and the randomness of the process */
+// The real clock and randomness of the process, which implement the interfaces of seams.ts.
 import type * as Crypto from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Entropy } from './seams.ts';
@@ -21,10 +22,13 @@ const { setTimeout, clearTimeout, setImmediate, setInterval, queueMicrotask } = 
 const now = performance.now.bind(performance);
 const date = Date.now.bind(Date);
 
-/** A reaction to it costs a fraction of `queueMicrotask`, which makes an async resource. */
+/** Its `then` costs a fraction of `queueMicrotask`, which creates an async resource. */
 const settled = Promise.resolve();
 
-/** An error is an uncaught one, as from a timer. Some services only log rejected promises, and would go on after half a frame. */
+/**
+ * Runs a callback, and throws its error as an uncaught exception, like a timer. Some services only log rejected
+ * promises, and would go on after half a frame.
+ */
 function runUncaught(run: () => void): void {
   try {
     run();
@@ -53,7 +57,7 @@ export function clockOf(timers: SystemTimers): Clock {
     },
     soon: (run) => timers.setImmediate(run),
     next: (run) => void settled.then(() => runUncaught(run)),
-    // The calendar goes on while the machine sleeps. Somebody may also set it.
+    // The wall clock advances while the machine sleeps. It may also be set.
     slept: () => timers.date() - timers.now(),
   };
 }
@@ -66,7 +70,7 @@ export function wallClock(): number {
   return Date.now();
 }
 
-/** One timer for all who hold the process, since another one for each call would cost more than the rest of it. */
+/** One timer for all holds, since a timer for each call would cost more than the rest of the call. */
 let alive: NodeJS.Timeout | undefined;
 let holds = 0;
 

@@ -1,4 +1,6 @@
-/** One column of a table: its head, and what it says of a row. */
+// Formats tables, durations and counts as text for the terminal.
+
+/** One column of a table: its heading, and the function that gives a row's cell. */
 export interface Column<Row> {
   readonly head: string;
   readonly of: (row: Row) => string | number;

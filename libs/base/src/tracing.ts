@@ -1,8 +1,9 @@
 import { EventEmitter } from 'node:events';
 import type { Trace } from './cluster-error.ts';
 
-// OpenTelemetry, if this process has registered it. All copies of `@opentelemetry/api` 1.x meet in one global object, under keys that
-// never change. Muster reads it too and imports nothing, so it also finds an API that is bundled, or that only a vendor's tracer depends on.
+// Creates OpenTelemetry spans and carries trace contexts between processes, if this process has registered a tracer.
+// All copies of `@opentelemetry/api` 1.x share one global object, under keys that never change. Muster reads that and
+// imports nothing, so it also finds an API that is bundled, or that only a vendor's tracer depends on.
 
 /** A span that a tracer has made, as W3C headers. This is how traces travel, and how they are stored. */
 export interface Carrier {
@@ -89,7 +90,7 @@ export function untraced<T>(run: () => T): T {
   }
 }
 
-/** Instrumentations begin a trace for each request in `emit` of the prototype, whatever the context is. */
+/** Keeps a server's requests out of traces. Instrumentations patch the prototype's `emit`, and ignore the context. */
 export function untracedServer<Server extends EventEmitter>(server: Server): Server {
   return Object.assign(server, { emit: EventEmitter.prototype.emit.bind(server) });
 }
@@ -129,7 +130,7 @@ export function carrierOf(context: TraceContext | undefined): Carrier | undefine
 
 /** A span of Muster. Needs `hasTracer()`. */
 export class Span {
-  /** That of its children. */
+  /** The parent context for its child spans. */
   readonly context: TraceContext;
   readonly #span: ApiSpan | undefined;
 
@@ -189,7 +190,7 @@ export function rpcAttributes(job: string): Attributes {
   return { 'rpc.system.name': 'muster', 'rpc.method': job };
 }
 
-/** The same for both ends of a queued job. */
+/** The attributes for both ends of a queued job. */
 export function queueAttributes(operation: 'send' | 'process', queue: string, job: string, id: string): Attributes {
   return {
     'messaging.system': 'muster',

@@ -1,3 +1,4 @@
+// Small helpers for values: a Buffer view, a call that may throw, and a JSON round-trip test.
 import { isDeepStrictEqual } from 'node:util';
 
 /** The same memory as a Buffer. */

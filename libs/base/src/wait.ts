@@ -1,3 +1,4 @@
+// Waits for a promise with a time limit or an AbortSignal.
 import { onAbort } from './abort.ts';
 import type { Clock, Timer } from './seams.ts';
 import { holdProcess } from './system.ts';
@@ -61,7 +62,7 @@ export async function isDoneWithin(work: Promise<unknown>, limits: WaitLimits): 
   return (await within(work, limits, () => unfinished)) !== unfinished;
 }
 
-/** The result of `work`, which may be deaf to the signal. @throws the signal's reason as soon as it is aborted */
+/** The result of `work`, which may ignore the signal. @throws the signal's reason as soon as it is aborted */
 export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return within(work, { signal }, () => {
     throw signal.reason;

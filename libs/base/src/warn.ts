@@ -1,3 +1,4 @@
+// Emits process warnings, and turns anything that was thrown into a message.
 import { isObject, shown } from './rules.ts';
 
 /**
@@ -15,8 +16,8 @@ export function warn(text: string, kind: `Muster${string}` | { readonly code: st
 }
 
 /**
- * In ms. A script or test may well want temporary state, and its output may be compared with what it was. So where only a program reads
- * that output, the warning waits until the process has turned out to be a service.
+ * How long a warning about temporary state is delayed if only a program reads stderr, in ms. A script or test may well
+ * want such state, and may compare its output. A process that runs longer is taken for a service.
  */
 const longestScript = 60_000;
 

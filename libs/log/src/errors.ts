@@ -1,3 +1,4 @@
+// `LogError`, the error of all log operations, and its codes.
 import { explained, hideRetryable, MusterError } from '@muster/base';
 
 /** How a log operation can fail: a closed list. `says` is what happened, `todo` what the reader of the error can do. */

@@ -1,3 +1,5 @@
+// The entry of `@muster/log` for the other parts: the public API, and what only they need.
+
 export * from './public.ts';
 export { openLogs } from './open-logs.ts';
 

@@ -1,3 +1,5 @@
+// The public interfaces of append-only logs: `LogStore` opens a `Log`, which appends, reads and follows entries.
+
 /** One value of a log. */
 export interface LogEntry {
   /** Entries are counted from 1, without gaps. */
@@ -7,8 +9,9 @@ export interface LogEntry {
 
 export interface AppendOptions {
   /**
-   * The position that the writer takes for the last one; 0 stands for an empty log. If the log ends elsewhere, somebody else has
-   * written, and the append fails with `conflict`. Default: the values go to the end, wherever that is.
+   * The position at which the writer expects the log to end; 0 stands for an empty log. If the log ends elsewhere,
+   * somebody else has written, and the append fails with `conflict`. Default: the values go to the end, wherever that
+   * is.
    */
   readonly after?: number | undefined;
 }

@@ -1,3 +1,4 @@
+// Opens a log store of any kind from plain configuration, and loads the code of that kind on demand.
 import { ClusterError, shown } from '@muster/base';
 import type { LogSeams } from './backend/backed-logs.ts';
 import type { LogStore } from './log.ts';

@@ -1,3 +1,5 @@
+// Keeps the series of one metric by their label values, and caps how many values a label may have.
+
 /** The number of values that a label may have. Everything else has the value `_other`, so that sums stay right. */
 export const maxLabelValues = 200;
 export const otherValue = '_other';

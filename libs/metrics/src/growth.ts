@@ -1,3 +1,5 @@
+// Moves metrics between processes: `GrowthReport` writes what has changed as JSON, and `addGrowth` validates such a
+// report and adds it to the receiver's registry.
 import type { MetricName } from './catalogue.ts';
 import { catalogue } from './catalogue.ts';
 import type { HistogramValue } from './instruments.ts';
@@ -71,9 +73,9 @@ function difference(
 const maxLabelLength = 256;
 
 /**
- * Adds a report to the registry of this process. Code of users may have written it, so that only growth of the metrics that every
- * process shares is accepted, and anything else is ignored. `from` stands for the other process: its gauges hold until its next report,
- * or `registry.reported(from, [])`.
+ * Adds a report to the registry of this process. User code may have written it, so only valid growth of shared metrics
+ * is accepted, and anything else is ignored. `from` identifies the other process: its gauges hold until its next
+ * report, or `registry.reported(from, [])`.
  */
 export function addGrowth(registry: Registry, report: string, from: object = registry): void {
   const gauges: Reading[] = [];

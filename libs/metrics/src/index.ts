@@ -1,3 +1,5 @@
+// The entry of `@muster/metrics` for the other parts.
+
 // For services.
 export { metricProducer, openTelemetryName } from './producer.ts';
 export type { OpenTelemetryProducer } from './producer.ts';

@@ -1,3 +1,5 @@
+// The counter and the duration histogram with which Muster's code records metrics.
+
 /** A number that only grows. Code that runs often keeps the counter, and adds to it without looking it up again. */
 export class Counter {
   value = 0;
@@ -8,8 +10,8 @@ export class Counter {
 }
 
 /**
- * The upper bounds of all durations, in seconds. A job may take a millisecond or half an hour, and a clean-up has a bound of 6 s, which
- * must be one of them.
+ * The upper bounds of the duration buckets, in seconds. A job may take a millisecond or half an hour. 6 s is a bound
+ * because it is the time limit of a clean-up.
  */
 export const durationBounds: readonly number[] = [
   0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 6, 15, 60, 300, 1_800,

@@ -1,3 +1,4 @@
+// Adapts Muster's metrics to the `MetricProducer` interface of the OpenTelemetry SDK, without importing the SDK.
 import type { MetricName } from './catalogue.ts';
 import { catalogue } from './catalogue.ts';
 import type { HistogramValue } from './instruments.ts';

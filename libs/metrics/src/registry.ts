@@ -1,3 +1,4 @@
+// The registry in which a node, coordinator or library records its metrics, and from which a scrape collects them.
 import type { LabelValues, MetricName, MetricType, NameOf } from './catalogue.ts';
 import { catalogue } from './catalogue.ts';
 import { Family } from './family.ts';
@@ -17,7 +18,7 @@ export interface MetricFamily {
   readonly samples: readonly MetricSample[];
 }
 
-/** The value of a series that is read on demand, behind the values of its labels. */
+/** One series of a metric that is read on demand: the values of its labels, followed by its value. */
 export type Observation<Name extends MetricName> = readonly [
   ...LabelValues<Name>,
   value: Name extends NameOf<'histogram'> ? HistogramValue : number,
@@ -58,7 +59,7 @@ export class Registry {
     this.#observed.set(name, [...(this.#observed.get(name) ?? []), read as Read]);
   }
 
-  /** Adds the gauges of another process, in place of those that it had before. `process`: anything that stands for it. */
+  /** Replaces the gauges that another process has reported. `process`: any object that identifies it. */
   reported(process: object, readings: readonly Reading[]): void {
     if (readings.length === 0) this.#elsewhere.delete(process);
     else this.#elsewhere.set(process, readings);

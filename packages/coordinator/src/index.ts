@@ -1,3 +1,5 @@
+// The entry of `@muster/coordinator`: what users see through `muster`, and what the other parts build on.
+
 export type { DiscoveryInfo, NodeInfo } from './members/node-info.ts';
 export type { AdmissionLimits } from './limits/admission.ts';
 export type { AcceptOptions, ConnectOptions, Seams } from './hub/connect-options.ts';

@@ -1,3 +1,5 @@
+// The Redis connection that connectors, logs and event systems share, with its options, scripts and errors.
+
 export { loadClient } from './client.ts';
 export { RedisConnection } from './connection.ts';
 export { redisRules } from './options.ts';

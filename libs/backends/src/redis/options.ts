@@ -1,3 +1,4 @@
+// The options for connecting to Redis, and the rules that validate them.
 import { anInteger, aSecret, aText, badOptions, checkOptions, isObject, type Rule, type Rules } from '@muster/base';
 
 /** How to reach Redis or Valkey. Connectors, logs and event systems all take these options. */

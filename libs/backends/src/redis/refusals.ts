@@ -1,3 +1,4 @@
+// Turns the error replies of Redis into `BackendError`s, each with a code and advice for the user.
 import { BackendError, type BackendErrorCode } from '../backend-error.ts';
 
 const denied = 'give the user the permissions that docs/reference/redis.md lists';
@@ -35,12 +36,12 @@ const words: Readonly<Record<string, readonly [BackendErrorCode, string?]>> = {
   WRONGTYPE: ['refused', 'another program uses this key: choose another prefix'],
 };
 
-/** Not only at the start: Redis 6.2 puts its own words before the error of a script. Names of keys come later. */
+/** Matches anywhere in the message, since Redis 6.2 prefixes a script's error. Key names come after the word. */
 const firstWord = new RegExp(String.raw`\b(?:${Object.keys(words).join('|')})\b`);
 
 /** An error that Redis has answered with. */
 export class Refusal extends BackendError {
-  /** Such as `NOGROUP`. Empty if it is none that is known. */
+  /** The recognized word of the error, such as `NOGROUP`. Empty if there is none. */
   readonly word: string;
 
   constructor(cause: Error) {

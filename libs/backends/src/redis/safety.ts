@@ -1,8 +1,10 @@
+// Finds the settings of a Redis server that can lose acknowledged writes. `WriteGuard` refuses or warns about them.
+
 /** How a server's settings can lose what it has acknowledged. Each risk continues the sentence "Its Redis …". */
 export interface Risks {
-  /** Any of its data can go, or nobody can tell. */
+  /** Any data can be lost, or the server does not show its settings. */
   readonly grave: readonly string[];
-  /** A crash takes its last writes. */
+  /** A crash loses the last writes. */
   readonly slight: readonly string[];
 }
 

@@ -6,7 +6,7 @@ export interface Script {
   readonly sha: string;
 }
 
-/** Redis 7.0 does not say which command of a script it has refused. */
+/** A Lua wrapper that adds the command's name to an error, because Redis 7.0 does not say which one it refused. */
 const call = `
 local function call(...)
   local reply = redis.pcall(...)
@@ -14,7 +14,7 @@ local function call(...)
   return reply
 end`;
 
-/** A script in which `call` runs a command, and fails with the name of that. */
+/** Builds a Lua script. Its body runs commands with `call`, whose errors name the command. */
 export function redisScript(body: string): Script {
   const text = call + body;
   return { text, sha: createHash('sha1').update(text).digest('hex') };

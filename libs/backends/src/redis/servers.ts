@@ -1,3 +1,4 @@
+// Opens, checks and replaces the sockets of one Redis connection, whether to one server, to sentinels or to a cluster.
 import { AsyncResource } from 'node:async_hooks';
 import { withoutSecrets, type Clock } from '@muster/base';
 import type * as Redis from '@redis/client';
@@ -6,12 +7,14 @@ import type { RedisOptions } from './options.ts';
 import { RedisSocket } from './socket.ts';
 import { topologyOf, type SlotRange, type Topology } from './topology.ts';
 
-/** A socket to each server, for requests that may wait for each other. */
+/** One socket per server, shared by requests that may block each other. */
 export class SocketSet {
   readonly sockets: Map<string, RedisSocket> = new Map();
   /** Milliseconds for which a request may block on purpose. */
   readonly blocks: number;
-  /** A lane that must see the same server. An address may lead to another one each time, so both reconnect together. */
+  /**
+   * A set that must reach the same server. An address may lead to another one each time, so both reconnect together.
+   */
   twin: SocketSet | undefined;
 
   constructor(blocks: number = 0) {
@@ -24,7 +27,7 @@ interface ServersOptions extends RedisOptions {
   readonly clock: Clock;
   readonly timeout: number;
   readonly linger: number;
-  /** Gets the reason when a server begins to refuse the questions about the topology. */
+  /** Called with the reason when a server begins to refuse topology queries. */
   readonly blind: (why: string) => void;
 }
 
@@ -36,14 +39,14 @@ const twinned = new BackendError('unreachable', 'another connection to this Redi
 export class RedisServers {
   readonly topology: Topology;
   readonly #options: ServersOptions;
-  /** With their addresses, also those that only wait for their last answers. */
+  /** All live sockets with their addresses, including retired ones that wait for their last answers. */
   readonly #sockets = new Map<RedisSocket, string>();
-  readonly #questions = new SocketSet();
-  /** A new socket belongs to whoever opened the servers, and not to the job that happens to need it. */
+  readonly #topologySockets = new SocketSet();
+  /** Opens a socket in the async context of this object's creator, so that it does not belong to the calling job. */
   readonly #newSocket: (...given: ConstructorParameters<typeof RedisSocket>) => RedisSocket = AsyncResource.bind(
     (...given: ConstructorParameters<typeof RedisSocket>) => new RedisSocket(...given),
   );
-  /** The refusals of the last questions about the topology, by server and question. */
+  /** The refusals of the last topology queries, by server and query. */
   readonly #refusals = new Map<string, string>();
   #isOpen = false;
   #isHeld = true;
@@ -57,7 +60,7 @@ export class RedisServers {
     this.topology = topologyOf(options, {
       clock: options.clock,
       ask: (address, ...args) => this.#ask(address, args),
-      send: async (address, ...args) => this.socket(this.#questions, address).send(args),
+      send: async (address, ...args) => this.socket(this.#topologySockets, address).send(args),
       leave: (address, reason) => {
         for (const key of this.#refusals.keys()) if (key.startsWith(`${address} `)) this.#refusals.delete(key);
         this.leave(address, reason);
@@ -69,7 +72,7 @@ export class RedisServers {
     return this.#isHeld;
   }
 
-  /** Why the successor of a server may stay unknown. */
+  /** The refusal of a topology query, if any. It explains why a failed server's successor may stay unknown. */
   get blindness(): string | undefined {
     const [first] = this.#refusals.values();
     return first;
@@ -105,7 +108,7 @@ export class RedisServers {
     return socket;
   }
 
-  /** Later requests of all lanes get new sockets. */
+  /** Retires all sockets to a server. Later requests get new ones. */
   leave(address: string, reason: BackendError): void {
     for (const [socket, at] of this.#sockets) if (at === address) socket.retire(reason);
   }
@@ -123,7 +126,7 @@ export class RedisServers {
   async #ask<T>(address: string, args: readonly string[]): Promise<T> {
     const key = `${address} ${args.join(' ')}`;
     try {
-      const answer = await this.socket(this.#questions, address).send<T>(args);
+      const answer = await this.socket(this.#topologySockets, address).send<T>(args);
       this.#refusals.delete(key);
       return answer;
     } catch (error) {
@@ -152,7 +155,7 @@ export class RedisServers {
       database,
       tls,
     } = this.#options;
-    const isSentinel = sentinel !== undefined && socketSet === this.#questions;
+    const isSentinel = sentinel !== undefined && socketSet === this.#topologySockets;
     const isSecure = tls !== undefined || cluster.some((seed) => seed.startsWith('rediss:'));
     const login = isSentinel ? {} : { username, password, database, ...loginIn(cluster) };
     try {
@@ -161,10 +164,10 @@ export class RedisServers {
         clock,
         tls,
         follows,
-        url: completed(isSecure ? address.replace(/^redis:/i, 'rediss:') : address, login),
+        url: withFullLogin(isSecure ? address.replace(/^redis:/i, 'rediss:') : address, login),
         login,
         timeout: timeout + socketSet.blocks,
-        linger: socketSet === this.#questions ? 0 : linger,
+        linger: socketSet === this.#topologySockets ? 0 : linger,
         check: (facts) => this.#check(facts, address, isSentinel),
         leave: (reason) => this.leave(address, reason),
       });
@@ -195,8 +198,8 @@ export function notCluster(cause?: unknown): BackendError {
   return new BackendError('refused', 'this server is a member of a Redis Cluster: use the option cluster', { cause });
 }
 
-/** The client ignores both options as soon as the address has a user or a password. */
-function completed(address: string, { username = '', password = '' }: RedisOptions): string {
+/** Fills in the half of a login that the URL lacks. The client ignores both options once the URL has either half. */
+function withFullLogin(address: string, { username = '', password = '' }: RedisOptions): string {
   if (address.startsWith('unix:')) return address;
   const url = new URL(address);
   if (!url.username === !url.password) return address;

@@ -1,3 +1,8 @@
+// A socket to one Redis server. It adds these to the library's client:
+// - Timeouts: after `timeout` ms of silence the socket retires, which means that it takes no more requests. It ends
+//   once the pending ones are answered, or `linger` ms later.
+// - Role checks: `probe` repeats HELLO while the socket is in use, to notice a primary that has become a replica.
+// - Replication: `confirm` follows a write with WAIT.
 import { isIP } from 'node:net';
 import { onAbort, untraced, withoutSecrets, type Clock, type Timer } from '@muster/base';
 import type * as Redis from '@redis/client';
@@ -33,18 +38,18 @@ export interface SocketOptions {
   readonly timeout: number;
   /** Milliseconds for which requests then still wait for their answers. */
   readonly linger: number;
-  /** The one before fell silent, so requests wait only briefly for this one to open. */
+  /** The timeout error of the previous socket. If set, requests wait only briefly for this socket to open. */
   readonly follows: BackendError | undefined;
-  /** Gets what the server says about itself, when it opens and now and then. @throws if it is of no use */
+  /** Checks the server's reply to HELLO, on opening and at each probe. @throws if the server is unsuitable */
   readonly check: (facts: ReadonlyMap<string, string>) => void;
-  /** The server is no longer the right one, which holds for the other sockets to it too. */
+  /** Called when the server is no longer the right one, so that the other sockets to it retire too. */
   readonly leave: (reason: BackendError) => void;
 }
 
 /** Milliseconds after which the next request also asks for the server's role: only writes would notice a change. */
 const roleMs = 1_000;
-/** Bytes from which on a request leaves the client's queue when its time is up, so that a silent server keeps no memory. */
-const heavy = 16 * 1024;
+/** A request of this many bytes leaves the client's queue on timeout, so that a silent server holds no memory. */
+const minTimedBytes = 16 * 1024;
 /** The minimum `client-query-buffer-limit`. At that limit, Redis closes the connection without an error message. */
 const minBuffer = 2 ** 20;
 
@@ -72,7 +77,7 @@ export class RedisSocket {
   /** When the server last answered, or the first unanswered request left. */
   #heard = 0;
   #checked = 0;
-  /** The question about the server's role that is under way. Answers behind it count only if the role is right. */
+  /** The pending probe of the server's role. Later answers count only if the role is right. */
   #probing: Promise<void> | undefined;
   #waiting: { readonly after: number; readonly reply: Promise<number> } | undefined;
 
@@ -83,7 +88,7 @@ export class RedisSocket {
     const settings: object = {
       url,
       ...login,
-      socket: { ...named(url, tls), connectTimeout: timeout, reconnectStrategy: false, signal: this.#ending.signal },
+      socket: { ...withSni(url, tls), connectTimeout: timeout, reconnectStrategy: false, signal: this.#ending.signal },
       disableOfflineQueue: true,
       // With these, the client would move to another server by itself.
       maintNotifications: 'disabled',
@@ -96,7 +101,7 @@ export class RedisSocket {
     this.#opening.catch(() => {}); // Each request gets this error.
   }
 
-  /** Why it takes no more requests. Undefined: it does. */
+  /** Returns why the socket takes no more requests, or undefined if it still does. */
   inspect(): BackendError | undefined {
     if (this.#isDue && this.#reason === undefined && this.#silence() >= this.#options.timeout)
       this.retire(this.#silent());
@@ -110,7 +115,7 @@ export class RedisSocket {
     if (clock.now() - this.#checked >= roleMs) this.probe();
     const bytes = args.reduce((sum, { length }) => sum + length, 0);
     if (bytes >= minBuffer) this.#large = { number: this.#sent + 1, bytes };
-    const isTimed = linger > 0 && bytes >= heavy;
+    const isTimed = linger > 0 && bytes >= minTimedBytes;
     const reply = this.#request(() => this.#client.sendCommand(args, isTimed ? { timeout } : undefined)) as Promise<T>;
     return this.#probing ? Promise.all([reply, this.#probing]).then(([answer]) => answer) : reply;
   }
@@ -146,11 +151,11 @@ export class RedisSocket {
 
   async subscribe(channel: string, hear: (message: Buffer) => void): Promise<void> {
     await this.#opening;
-    await this.#inTurn(channel, () => this.#client.subscribe(channel, hear, true));
+    await this.#serialized(channel, () => this.#client.subscribe(channel, hear, true));
   }
 
   async unsubscribe(channel: string, hear: (message: Buffer) => void): Promise<void> {
-    await this.#inTurn(channel, () => this.#client.unsubscribe(channel, hear, true));
+    await this.#serialized(channel, () => this.#client.unsubscribe(channel, hear, true));
   }
 
   /** Resolves when it takes no more requests, or the signal is aborted. */
@@ -227,8 +232,10 @@ export class RedisSocket {
     this.#options.check(new Map(list.flatMap((name, at) => (at % 2 ? [] : [[String(name), String(list[at + 1])]]))));
   }
 
-  /** The client counts only confirmed listeners, so it would leave a channel that another one is just joining. */
-  #inTurn(channel: string, change: () => Promise<void>): Promise<unknown> {
+  /**
+   * Serializes a channel's changes. The client counts only confirmed listeners, so it could leave during a subscribe.
+   */
+  #serialized(channel: string, change: () => Promise<void>): Promise<unknown> {
     const start = (): Promise<unknown> => this.#request(change);
     const turn = this.#changes.get(channel)?.then(start, start) ?? start();
     this.#changes.set(channel, turn);
@@ -261,10 +268,10 @@ export class RedisSocket {
     if (this.#reason && this.#unanswered + this.#unconfirmed === 0) this.end(this.#reason);
   }
 
-  /** One timer for all requests. It looks after the next input, which may have waited while this process was busy. */
+  /** One timer for all requests. It checks after pending input is read, which may have waited for a busy process. */
   #watch(ms: number): Timer {
     const { clock, timeout, linger } = this.#options;
-    const look = (): void => {
+    const checkSilence = (): void => {
       const reason = this.inspect();
       this.#isDue = false;
       const left = timeout + (reason && !this.#opening ? linger : 0) - this.#silence();
@@ -273,7 +280,7 @@ export class RedisSocket {
     };
     return clock.after(ms, () => {
       this.#isDue = true;
-      clock.soon(look);
+      clock.soon(checkSilence);
     });
   }
 
@@ -315,8 +322,8 @@ export class RedisSocket {
   }
 }
 
-/** Node tells the server no name unless it is given one, and proxies choose the server and its certificate by that. */
-function named(url: string, tls: RedisOptions['tls']): RedisOptions['tls'] {
+/** Adds the TLS server name (SNI). Node sends none by default, and proxies choose server and certificate by it. */
+function withSni(url: string, tls: RedisOptions['tls']): RedisOptions['tls'] {
   if (tls?.servername !== undefined || !/^rediss:/i.test(url)) return tls;
   const { hostname } = new URL(url);
   return hostname.startsWith('[') || isIP(hostname) ? tls : { ...tls, servername: hostname };

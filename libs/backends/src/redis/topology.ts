@@ -5,34 +5,34 @@ import { isRefusal } from './refusals.ts';
 import { slotCount, slotOf } from './slot.ts';
 import type { Argument } from './socket.ts';
 
-/*
- * Discovers the addresses of Redis primaries behind sentinels or in a cluster. The library has clients for Sentinel and Cluster.
- * But they may send a command over any connection, while WAIT covers only the writes of its own; and they cannot replace the
- * connection to one silent server. So this file only finds addresses.
- */
+// Discovers the addresses of Redis primaries, for `RedisServers`. `Sentinels` polls the sentinels and follows the
+// latest failover. `Cluster` maps slots to members with CLUSTER SLOTS and redirections.
+//
+// The library has clients for Sentinel and Cluster. But they may send a command over any connection, while WAIT covers
+// only the writes of its own; and they cannot replace the connection to one silent server.
 
-/** Which server has a key. */
+/** Tells which server has a key. */
 export interface Topology {
-  /** Finds out for the first time. @throws BackendError */
+  /** Discovers the topology for the first time. @throws BackendError */
   open(): Promise<void>;
   addressOf(key: Argument): string;
   /** Which server has each slot now, if there are several. @throws BackendError, also while slots are moving */
   owners?(): Promise<readonly (string | undefined)[]>;
   /** The promise that a request waits for first, if the addresses may be out of date. It never fails. */
   catchingUp?(): Promise<void> | undefined;
-  /** Makes sure that no other server takes the place of one that has confirmed a write. @throws BackendError `unconfirmed` */
+  /** Checks that a server that has confirmed a write is not being replaced. @throws BackendError `unconfirmed` */
   vouch?(address: string): Promise<void>;
-  /** A server has failed, so another one may take its place. Nobody waits for the answer. */
+  /** Reports that a server has failed, and may be replaced. Does not wait for the new topology. */
   doubt(address: string): void;
-  /** A cluster's member has said where a key is, as `host:port`. Returns the address. */
+  /** Records a redirection of a key to `host:port`. Returns the address. */
   moved?(key: Argument, to: string, from: string, isForGood: boolean): string;
 }
 
 export interface Asking {
   readonly clock: Clock;
-  /** Asks where the keys are. Often nobody waits for the answer, so this also makes a refusal known. */
+  /** Sends a topology query. Often nobody waits for the answer, so this also reports a refusal. */
   readonly ask: <T>(address: string, ...args: readonly string[]) => Promise<T>;
-  /** Asks anything else. */
+  /** Sends any other command. */
   readonly send: <T>(address: string, ...args: readonly string[]) => Promise<T>;
   /** No request must go to this server any more. */
   readonly leave: (address: string, reason: BackendError) => void;
@@ -40,7 +40,7 @@ export interface Asking {
 
 /** Minimum time between two questions about the topology, in ms. */
 const minPause = 100;
-/** Milliseconds after which the sentinels are asked before the next request, and for which each of them is waited for. */
+/** In ms: the age of the topology at which a request waits for the sentinels, and the time limit for each of them. */
 const [staleMs, timeoutMs] = [300, 500];
 
 /** Milliseconds after which a cluster that is in use is asked again: a member that was removed goes on serving its own channels. */
@@ -61,9 +61,11 @@ class Sentinels implements Topology {
   readonly #pending = new Set<string>();
   /** The sentinels that answer, each with the primary that it is replacing. */
   readonly #present = new Map<string, string | undefined>();
-  /** Nobody waits for these until they have answered. */
+  /** Sentinels that have timed out. They are not waited for until they answer again. */
   readonly #late = new Set<string>();
-  /** The number of the last failover, by sentinel. One that is cut off knows only an earlier one; those that were set up anew count from 0. */
+  /**
+   * The number of the last failover, by sentinel. A partitioned one knows an earlier number; a new one counts from 0.
+   */
   readonly #epochs = new Map<string, number>();
   #catchingUp: Promise<void> | undefined;
   #primary = '';
@@ -108,7 +110,7 @@ class Sentinels implements Topology {
       throw new BackendError('unconfirmed', 'the sentinels are replacing the primary that has taken the write');
   }
 
-  /** The sentinels that have named it may be gone for good. */
+  /** Forgets the epochs if the primary has failed, since the sentinels that named it may be gone for good. */
   doubt(address: string): void {
     if (address === this.#primary) this.#epochs.clear();
   }
@@ -124,7 +126,7 @@ class Sentinels implements Topology {
     return new Map(sentinels.map((sentinel) => [sentinel, this.#ask(sentinel)]));
   }
 
-  /** Waits for the answers, but not for long. */
+  /** Waits up to `timeoutMs` for the answers, and marks the sentinels that are late. */
   async #briefly(questions: ReadonlyMap<string, Promise<void>>): Promise<void> {
     const { clock } = this.#asking;
     const late = new Set(questions.keys());
@@ -171,7 +173,7 @@ class Cluster implements Topology {
   readonly #seeds: readonly string[];
   readonly #asking: Asking;
   readonly #owners: (string | undefined)[] = Array.from({ length: slotCount });
-  /** Whom to ask, and those of them that the cluster has named. */
+  /** The addresses to ask: seeds and known members. `#named` has those that the cluster itself has named. */
   #members: readonly string[] = [];
   #named: Set<string> = new Set();
   #turn = 0;
@@ -231,7 +233,7 @@ class Cluster implements Topology {
     return address;
   }
 
-  /** In turn, so that no member that is silent or cut off is asked for ever. */
+  /** Picks members round-robin, so that a silent or partitioned one is not asked for ever. */
   #next(): string {
     this.#turn += 1;
     return this.#members[this.#turn % this.#members.length] ?? '';
@@ -258,13 +260,13 @@ class Cluster implements Topology {
   }
 }
 
-/** A server that does not know its own host means the one at which it was asked. */
+/** Builds a server's URL. A server that does not know its own host means the one at which it was asked. */
 function addressAt(host: string, port: string, asked: string): string {
   const { protocol, hostname } = new URL(asked);
   return `${protocol}//${host.includes(':') ? `[${host}]` : host.replace('?', '') || hostname}:${port}`;
 }
 
-/** If all fail, a refusal says more than a server that is away. */
+/** Resolves with the first success. If all fail, prefers a refusal, which says more than an unreachable server. */
 async function firstOf(attempts: readonly Promise<void>[]): Promise<void> {
   await Promise.any(attempts).catch(({ errors }: { errors: BackendError[] }) => {
     throw errors.find(({ retryable }) => !retryable) ?? errors[0];

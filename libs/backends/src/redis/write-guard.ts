@@ -31,7 +31,7 @@ export class WriteGuard {
     this.#options = options;
   }
 
-  /** Asks at once, which the first write then need not. Reading works whatever the answer is. */
+  /** Creates a guard and checks at once, to save the first write that time. Reading works whatever the result is. */
   static async of(connection: RedisConnection, options: GuardOptions): Promise<WriteGuard> {
     const guard = new WriteGuard(connection, options);
     await guard.check('').catch(() => undefined);

@@ -1,3 +1,4 @@
+// Explains why Muster cannot run in this service: a bundler has broken its files, or the runtime is not Node.
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,9 +1,10 @@
+// Holds the file contents of a `PinnedBuild`, so that they survive a new installation.
 import { closeSync, openSync, readSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { open, statfs, unlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** A disk with less free space needs it for other files, such as those that are written from these copies. */
+/** With less free disk space the copies stay in memory, since the files that are written from them need that space. */
 const minFreeBytes = 256 * 2 ** 20;
 
 export interface Original {
@@ -14,7 +15,7 @@ export interface Original {
 /** Keeps copies of files, concatenated: in memory at first, and then in an unlinked file, which nobody can remove or change. */
 export class FileCopies {
   readonly #starts: Map<Original, number> = new Map();
-  /** It shrinks at once. An idle process may never collect a plain buffer. */
+  /** Resizable, so that it can be freed at once. An idle process may never collect a plain buffer. */
   readonly #memory: ArrayBuffer;
   #file: FileHandle | undefined;
 
@@ -41,7 +42,10 @@ export class FileCopies {
     return fill(new Uint8Array(original.size), this.#file.fd, start);
   }
 
-  /** The file has this path only while it is empty. If it cannot be written, or room is scarce, the copies stay in memory. */
+  /**
+   * Moves the copies to a file, which is unlinked while still empty. On an error or a nearly full disk they stay in
+   * memory.
+   */
   async moveToDisk(path: string): Promise<void> {
     let file: FileHandle | undefined;
     try {

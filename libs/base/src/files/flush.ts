@@ -1,3 +1,4 @@
+// Replaces files atomically, and flushes files and directories so that they survive a power failure.
 import { renameSync, writeFileSync } from 'node:fs';
 import { realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -42,7 +43,7 @@ export async function replaceFile(
   await flush(dirname(path));
 }
 
-/** Readers see the old content or the new, but a power failure may lose both. */
+/** Replaces a file without flushing. Readers see the old content or the new, but a power failure may lose both. */
 export function replaceUnflushed(path: string, content: string, mode?: number): void {
   writeFileSync(`${path}.new`, content, { mode });
   renameSync(`${path}.new`, path);

@@ -1,3 +1,4 @@
+// Pins the installed build of Muster for the processes that a node starts later. See `PinnedBuild`.
 import { lstatSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync, type Stats } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
@@ -143,14 +144,14 @@ function up(dir: string): string {
   return parent;
 }
 
-/** In a checkout of Muster, the package's folder has much besides. */
+/** Lists only package.json and `lib`, since in a checkout of Muster the package's folder holds much else. */
 function listOwn(dir: string, files: Map<string, KeptFile>): void {
   const description = join(dir, 'package.json');
   files.set(description, entryOf(description, 'muster/package.json'));
   listAll(join(dir, 'lib'), 'muster/lib', files);
 }
 
-/** Every node does this. With promises and `node:path`, it would take twice the processor time. */
+/** Lists a package's code recursively. Every node does this; promises and `node:path` would double the CPU time. */
 function listAll(dir: string, folder: string, files: Map<string, KeptFile>): void {
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     const path = `${dir}${sep}${entry.name}`;
@@ -160,7 +161,9 @@ function listAll(dir: string, folder: string, files: Map<string, KeptFile>): voi
   }
 }
 
-/** A file that has changed since the start of this process is not the one that it loaded. */
+/**
+ * Describes a file. Throws if it has changed since this process started, since it is then not the one that was loaded.
+ */
 function entryOf(path: string, name: string): KeptFile {
   const stats = lstatSync(path);
   if (stats.ctimeMs >= processStart) throw new Error(`${path} has changed since this process started`);

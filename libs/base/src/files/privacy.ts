@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
+// Decides whether other users can read a file or directory, and reads secrets with that check.
 import { expectPassed, os, readGiven } from '@muster/base/os';
 import { messageOf, warn } from '../warn.ts';
 import { chmodSync, statSync, type Stats } from 'node:fs';
@@ -75,7 +76,7 @@ export function warnOnce(path: string, text: string, code: string = 'MUSTER_PRIV
   warn(text, { code });
 }
 
-/** Warns of a path that is not private. `text` is for systems whose modes tell. */
+/** Warns of a path that is not private. `text` is used on systems with file modes; Windows gets its own warning. */
 export function warnOfOthers(path: string, text: string): void {
   const outside = `${path} is outside your user profile, so other users may be able to read and change it. Move it there, or check it with icacls.`;
   warnOnce(path, os.files.isSheltered(path) === undefined ? text : outside);

@@ -1,3 +1,4 @@
+// Finds the root folder of the user's project from a folder inside it, also from a build's output.
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { orUndefined } from '../values.ts';
@@ -12,8 +13,8 @@ export function projectOf(folder: string): string {
 }
 
 /**
- * Like `projectOf`, but never a build folder, which the next build removes. Its package.json is a copy of the project's, or lies in a folder with a
- * usual name. Nothing that comes and goes, such as node_modules, may decide this.
+ * Like `projectOf`, but skips build folders, which the next build removes. A build folder has a copy of the project's
+ * package.json, or a usual name such as `dist`. Transient things such as node_modules must not affect the result.
  */
 export function sourceProjectOf(folder: string): string {
   const project = projectOf(folder);
@@ -27,7 +28,10 @@ export function sourceProjectOf(folder: string): string {
   return isCopy || buildFolder.test(relative(from, project)) ? sourceProjectOf(outer) : project;
 }
 
-/** The project whose output of Next.js or Nitro has this folder. The outermost counts, since a standalone output looks like a project too. */
+/**
+ * Finds the project whose Next.js or Nitro output contains this folder. The outermost one counts, since a standalone
+ * output looks like a project too.
+ */
 export function projectAroundOutput(folder: string): string | undefined {
   const parent = dirname(folder);
   if (parent === folder) return undefined;

@@ -1,3 +1,4 @@
+// Locates and inspects the folder in which `Cluster.start` and `Cluster.local` keep their state.
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { serviceEnvironment } from '../service-environment.ts';
@@ -10,7 +11,10 @@ export const nodeId = 'n1';
 /** A data directory has this file once its state is in a database. */
 export const movedFile = 'moved-to-database';
 
-/** It does not depend on the working directory, and outlasts an installation and a build. */
+/**
+ * The default state folder for a jobs module: `.muster/state` in its project. It does not depend on the working
+ * directory, and outlasts an installation and a build.
+ */
 export function defaultFolder(module: string): string {
   const [outsidePackages = ''] = `${dirname(realpathSync(module))}${sep}`.split(`${sep}node_modules${sep}`);
   const nearest = join(sourceProjectOf(outsidePackages), '.muster');
@@ -20,7 +24,9 @@ export function defaultFolder(module: string): string {
   return join(isInProject ? join(project, '.muster') : nearest, 'state');
 }
 
-/** In an image, the service may own only the output. */
+/**
+ * Whether `.muster` exists in the project or can be created. In a container image, the service may own only the output.
+ */
 function hasRoomForState(project: string): boolean {
   try {
     accessSync(project, constants.W_OK);
@@ -41,7 +47,7 @@ export function holdsState(folder: string): boolean {
   return nodes.some(hasLogs) || snapshots.some((name) => name.endsWith('.snapshot'));
 }
 
-/** Such a default folder is not made: nothing says that it would outlast a deploy. */
+/** Whether a default folder is missing in production. It is then not created, since it might not outlast a deploy. */
 export function isMissingInProduction(folder: string): boolean {
   return serviceEnvironment()['NODE_ENV'] === 'production' && !existsSync(folder);
 }

@@ -1,3 +1,4 @@
+// The interface for file operations that each operating system implements, and the flush that they share.
 import { open } from 'node:fs/promises';
 
 /**
@@ -20,8 +21,8 @@ export interface Files {
   /** How a pipe gets a name that can be opened like a file: from `mkfifo`, or from a server at a path of `Sockets`. */
   readonly pipes: 'made' | 'served';
   /**
-   * Whether other users are kept from a file or directory. Undefined: its mode and owner tell. Otherwise modes mean nothing, and
-   * this is what can be told from its path.
+   * Whether a path is closed to other users, judged by its location on systems without file modes. Undefined on other
+   * systems, where mode and owner tell.
    */
   isSheltered(path: string): boolean | undefined;
 }

@@ -5,12 +5,15 @@ import { withoutListeners } from './reserve-signal.ts';
 
 const option = /^--(?:secret|role-key|logs|snapshots|spill|tls-(?:ca|cert|key)|runner-(?:cert|key))(?:=(.+))?$/;
 
-/** The text of each pipe, since it comes only once. Only commands keep it: in a service, a path may lead to another pipe later. */
+/**
+ * The text of each pipe, which can be read only once. Only commands cache it: in a service, a path may lead to another
+ * pipe later.
+ */
 let kept: Map<string, string> | undefined;
 
 let input: string | undefined;
 
-/** Makes this process a command, and reads the pipes of its command line. Call it before listening for signals. */
+/** Turns the cache on, and reads the pipes that a command line names. Call it before listening for signals. */
 export function readPipes(argv: readonly string[]): void {
   kept = new Map();
   for (const [at, word] of argv.entries()) {
@@ -44,13 +47,13 @@ export function pipeText(path: string): string | undefined {
   return kept?.get(resolve(path));
 }
 
-/** Certificates for another process, which cannot read the pipes of this one. */
+/** Replaces the paths of pipes with their texts, for another process, which cannot read the pipes of this one. */
 export function withPipeTexts<Tls extends Readonly<Record<'ca' | 'cert' | 'key', string>>>(tls: Tls): Tls {
   const { ca, cert, key } = tls;
   return { ...tls, ca: pipeText(ca) ?? ca, cert: pipeText(cert) ?? cert, key: pipeText(key) ?? key };
 }
 
-/** @throws the system's error, or that of `expectPassed` */
+/** Reads a file, or a pipe through the cache. @throws the system's error, or that of `expectPassed` */
 export function readGiven(path: string): string {
   expectPassed(path);
   const read = (): string => readFileSync(path, 'utf8');
@@ -91,7 +94,7 @@ export function wasPassed(fd: number): boolean {
   return !all.some((other) => other?.target === own.target && other.writes !== own.writes);
 }
 
-/** Only Linux tells that. */
+/** Whether a descriptor is open for reading only. Always false outside Linux. */
 export function isReadOnly(fd: number): boolean {
   return linkOf(fd)?.writes === false;
 }

@@ -1,3 +1,4 @@
+// The entry `os`: picks the file and socket operations of the current operating system.
 import type { Files } from './files.ts';
 import { files as linuxFiles } from './linux/files.ts';
 import { sockets as linuxSockets } from './linux/sockets.ts';

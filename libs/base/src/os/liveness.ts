@@ -1,3 +1,4 @@
+// Tells whether a process of this machine is still alive, also if its PID may have been reused.
 import { existsSync, readFileSync, readlinkSync } from 'node:fs';
 import { isAlive, statOf } from './linux/proc.ts';
 
@@ -13,8 +14,8 @@ export function livenessOf(pid: number): 'alive' | 'ended' | 'unknown' {
 }
 
 /**
- * Tells a process from a later one with its id. It is empty without /proc, since nothing else answers at once.
- * Undefined: the process has ended, or cannot be seen.
+ * Returns a process's start time, which tells it from a later one with the same PID. Empty without /proc, since nothing
+ * else answers at once. Undefined: the process has ended, or cannot be seen.
  */
 export function startMarkOf(pid: number): string | undefined {
   if (!existsSync('/proc/self/stat')) return livenessOf(pid) === 'alive' ? '' : undefined;
@@ -26,7 +27,7 @@ export function startMarkOf(pid: number): string | undefined {
   }
 }
 
-/** The same for processes that mean the same by a process id: not across containers or restarts of the machine. Undefined without /proc. */
+/** Identifies this boot and PID namespace. PIDs are comparable only under the same mark. Undefined without /proc. */
 export function machineMark(): string | undefined {
   try {
     return `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${readlinkSync('/proc/self/ns/pid')}`;

@@ -45,7 +45,7 @@ export interface TreeUsage {
   readonly processes: number;
   /** Whether its main thread runs, or waits for a processor. Default: no. */
   readonly isRunnable?: boolean;
-  /** Whether that holds for any thread of its processes. Absent: it is not known. */
+  /** Whether any thread of its processes runs, or waits for a processor. Absent: it is not known. */
   readonly isComputing?: boolean | undefined;
   /** Milliseconds since the measuring began. Infinity: nothing is measured yet. Absent: it was measured now. */
   readonly age?: number;
@@ -53,11 +53,11 @@ export interface TreeUsage {
 
 /** Milliseconds since the start of a process. */
 export interface ProcessorTimes {
-  /** For which its threads have run. */
+  /** The time that its threads have run. */
   readonly ran: number;
-  /** For which they have waited for a processor. */
+  /** The time that its threads have waited for a processor. */
   readonly waited: number;
-  /** For which its descendants have run. */
+  /** The time that its descendants have run. */
   readonly children: number;
 }
 
@@ -115,7 +115,7 @@ export interface Abilities {
 export interface Processes {
   /** Of this process, after `useAddon`. */
   abilities(): Abilities;
-  /** Present if the system needs native code for trees: loads it, and returns whether it could. */
+  /** Loads the native addon, and returns whether it could. Present only if the system needs one for trees. */
   readonly useAddon?: (path: string) => boolean;
 
   /** Options of `spawn` for the first process of a tree. */
@@ -131,7 +131,7 @@ export interface Processes {
   adopt(child: ChildProcess & { readonly pid: number }, marker: string, scratch: string): ProcessTree;
   /** The tree of this process, which its parent has adopted with the same arguments. */
   ownTree(marker: string, scratch: string): ProcessTree;
-  /** A child of this process leads a group of its own. Call it when the child starts, and when it ends: the group may stay. */
+  /** Reports a child that leads its own group. Call it when the child starts, and when it ends: the group may stay. */
   detached(own: ProcessTree, pid: number, hasEnded: boolean): void;
 
   killer(clock: Clock): TreeKiller;
@@ -140,9 +140,11 @@ export interface Processes {
   meter(tree: ProcessTree): UsageMeter;
   /** Resident bytes of a process and its descendants that belong to no file. Undefined: that is not known. */
   privateMemory?(pid: number): number | undefined;
-  /** The result tells whether the kernel has killed any process of the machine for lack of memory since this call. */
+  /** Returns a function that tells whether the kernel has killed any process for lack of memory since this call. */
   watchMemory?(): () => boolean;
-  /** When memory runs out, the kernel takes other trees before this one unless it is much larger, but still this one before its parent. */
+  /**
+   * Makes the OOM killer prefer other trees to this one, unless this is much larger. It still goes before its parent.
+   */
   spare?(tree: ProcessTree): void;
   view(): ProcessView;
   /** The least time between two regular views, in ms. */
@@ -159,7 +161,7 @@ export interface Processes {
   startOf(pid: number): number;
   /** Eight hexadecimal digits that change when start times lose their meaning. */
   boot(): string;
-  /** From now on, until the returned function is called or the process ends, others find this node. */
+  /** Lets other processes find this node, until the returned function is called or the process ends. */
   reside(resident: Resident): Promise<() => void>;
   /** @throws the system's error if that cannot be determined */
   isRunning(resident: Resident): Promise<boolean>;

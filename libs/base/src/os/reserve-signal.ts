@@ -1,3 +1,5 @@
+// Reserves signals for Muster's own processes, so that listeners which user code adds do not receive them.
+
 type Listener = (signal?: string) => void;
 
 /** The listener of each reserved signal. */
@@ -36,19 +38,23 @@ export function withoutListeners<T>(wait: () => T): T {
   }
 }
 
-/** Node would stop listening with the last listener, and let all later ones hear. */
+/**
+ * Adds a reserved listener again if it is removed. Otherwise Node would stop listening, and later ones would be called.
+ */
 function keep(event: string, removed: Listener): void {
   if (reserved.get(event) === removed) process.on(event, removed);
 }
 
-/** tsx kills a process unless a listener answers that it hides from `listeners`. It may add that one late. */
+/** Finds the listener that tsx hides from `listeners`, and may add late. Unless it is called, tsx kills the process. */
 function hiddenListeners(signal: string): Listener[] {
   const shown: readonly unknown[] = process.listeners(signal as NodeJS.Signals);
   const all = process.rawListeners(signal) as (Listener & { readonly listener?: Listener })[];
   return all.filter((one) => !shown.includes(one.listener ?? one));
 }
 
-/** For each signal, Node keeps the `emit` that it finds when the first listener is added. */
+/**
+ * Routes a signal to `hear` through a patched `emit`. Node keeps the `emit` that it finds at a signal's first listener.
+ */
 function listenAnew(signal: string, hear: Listener): void {
   const earlier = process.rawListeners(signal) as Listener[];
   const profilers = signal === 'SIGUSR2' ? earlier : [];

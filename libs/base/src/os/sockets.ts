@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- a thin shell around the system */
+// The interface for named local sockets that each operating system implements, and the helpers that they share.
 import type { Server } from 'node:net';
 
 /** A name at which a server listens. */

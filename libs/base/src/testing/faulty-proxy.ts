@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- time passes here as it does for users */
+// A TCP proxy with which tests inject network faults between a client and a real server.
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 

@@ -1,3 +1,4 @@
+// Starts real servers such as Redis or PostgreSQL for tests, on free ports, and freezes, kills and restarts them.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -111,8 +112,8 @@ async function launchProcess({ command, args, env, dir, user, endedBy }: Command
 }
 
 /**
- * Linux picks ports for others from 32,768 on, and a Redis cluster also takes the one that is 10,000 higher. Only every second one is
- * given out, for programs that also take the next.
+ * The range of ports for test servers. Linux assigns ports from 32,768 on, and a Redis cluster also takes the one that
+ * is 10,000 higher. Only every second port is given out, for programs that also take the next.
  */
 const ports = { first: 11_000, count: 4_500 };
 
@@ -128,7 +129,7 @@ export async function freePort(): Promise<number> {
   throw new Error(`None of ${ports.count} ports from ${ports.first} on is free.`);
 }
 
-/** Other processes of tests see that a port is taken by the UDP port with its number. Returns false if one of them was first. */
+/** Reserves a port among test processes by binding the UDP port of that number. Returns false if it is taken. */
 function claim(port: number): Promise<boolean> {
   const socket = createSocket('udp4').bind(port, '127.0.0.1').unref();
   return once(socket, 'listening').then(
@@ -160,7 +161,7 @@ async function answers(port: number, timeLimit: number | undefined): Promise<voi
   }, timeLimit);
 }
 
-/** Polls until `look` returns something. @throws after `patience` ms */
+/** Polls until `look` returns something. @throws after `timeLimit` ms */
 export async function poll<T>(
   look: () => Promise<T | undefined> | T | undefined,
   timeLimit: number = 20_000,
@@ -174,14 +175,19 @@ export async function poll<T>(
   }
 }
 
-/** Debian keeps PostgreSQL's programs off the path, in a folder for each version, and PgBouncer off that of ordinary users. */
+/**
+ * Finds a program of PostgreSQL. Debian keeps them off the path, in a folder for each version, and PgBouncer off the
+ * path of ordinary users.
+ */
 export function postgresProgram(command: string): string {
   const versions = '/usr/lib/postgresql';
   const newest = existsSync(versions) ? Math.max(...readdirSync(versions).map(Number)) : undefined;
   return [`${versions}/${newest}/bin/${command}`, `/usr/sbin/${command}`].find((path) => existsSync(path)) ?? command;
 }
 
-/** Those programs refuse to run as root. So root gives their folder to the user `postgres`, whom this returns. */
+/**
+ * Under root, gives the folder to the user `postgres` and returns that user, since PostgreSQL refuses to run as root.
+ */
 export function giveToPostgres(dir: string): Command['user'] {
   if (process.getuid?.() !== 0) return undefined;
   const [uid = 0, gid = 0] = ['-u', '-g'].map((flag) => Number(execFileSync('id', [flag, 'postgres']).toString()));

@@ -1,3 +1,5 @@
+// The write path of one log. `Appends` queues appends, joins them into one record, and stores that conditionally on the
+// log's end. After a lost answer it finds out by the record's id whether the write succeeded.
 import { LogError } from '../errors.ts';
 import type { LogBackend, Span } from './backend.ts';
 import type { LogMetricsSource } from '../log-metrics-source.ts';
@@ -32,13 +34,13 @@ const maxRefusals = 12;
 /** Batches the appends of one writer: one write runs at a time, and appends that arrive meanwhile share the next one. */
 export class Appends {
   readonly #options: AppendsOptions;
-  #line: Append[] = [];
+  #queue: Append[] = [];
   #writing: Promise<void> | undefined;
   /** The last known end of the log. */
   #end: number | undefined;
   /** The id of the newest record that this writer has stored. */
   #stored: Uint8Array | undefined;
-  /** An append has failed since then, and may be there. */
+  /** An append has failed since `#stored`, but may have been stored. */
   #isUnsure = false;
   #isFenced = false;
 
@@ -54,12 +56,12 @@ export class Appends {
       return Promise.reject(new LogError('too_large', { log, detail }));
     }
     return new Promise((resolve, reject) => {
-      this.#line.push({ draft: draftOf(values), count: values.length, after, bytes, resolve, reject });
+      this.#queue.push({ draft: draftOf(values), count: values.length, after, bytes, resolve, reject });
       this.#writing ??= new Promise<void>((begin) => clock.soon(begin)).then(() => this.#write());
     });
   }
 
-  /** What it has stored before does not count. */
+  /** Starts fencing. Records that this writer has stored earlier do not count. */
   fence(): void {
     [this.#isFenced, this.#stored] = [true, undefined];
   }
@@ -69,7 +71,9 @@ export class Appends {
     return this.#known !== undefined;
   }
 
-  /** The id that the newest record must have. Undefined: any. After an append that may be there, it asks the store. */
+  /**
+   * The id that the newest record must have. Undefined: any. After an append with unknown outcome, it asks the store.
+   */
   async expected(): Promise<Uint8Array | undefined> {
     const { log, backend, ids } = this.#options;
     const newest = this.isGuarded && this.#isUnsure ? await backend.newest(log) : undefined;
@@ -86,7 +90,7 @@ export class Appends {
   }
 
   async #write(): Promise<void> {
-    while (this.#line.length > 0) {
+    while (this.#queue.length > 0) {
       const batch = this.#next();
       const { clock, metricsSource } = this.#options;
       const began = clock.now();
@@ -109,22 +113,22 @@ export class Appends {
   #next(): Append[] {
     let end: number | undefined;
     let bytes = 0;
-    const taken = this.#line.findIndex(({ count, after, bytes: more }, at) => {
+    const taken = this.#queue.findIndex(({ count, after, bytes: more }, at) => {
       if (at > 0 && (after !== end || bytes + more > this.#options.maxBytes)) return true;
       bytes += more;
       end = after === undefined ? undefined : after + count;
       return false;
     });
-    return this.#line.splice(0, taken === -1 ? this.#line.length : taken);
+    return this.#queue.splice(0, taken === -1 ? this.#queue.length : taken);
   }
 
   /**
-   * Takes out what was to go behind a failed append. Another writer may have put as many entries there, and then the position alone
-   * would fit.
+   * Dequeues the conditional appends that were to follow a failed one. Another writer may have put as many entries
+   * there, and then the position alone would fit.
    */
   #dependants(): Append[] {
-    const all = this.#line;
-    this.#line = all.filter(({ after }) => after === undefined);
+    const all = this.#queue;
+    this.#queue = all.filter(({ after }) => after === undefined);
     return all.filter(({ after }) => after !== undefined);
   }
 
@@ -135,7 +139,7 @@ export class Appends {
     for (let refusedAt: number | undefined, refusals = 0; ;) {
       const after = head.after ?? (this.#end ??= await this.#findEnd());
       this.#end = undefined;
-      // A record that the backend has got once is never changed.
+      // A record that was passed to the backend once is never changed.
       const isReady = batch.length === 1 && refusedAt === undefined;
       const draft = isReady
         ? head.draft
@@ -145,7 +149,7 @@ export class Appends {
           );
       const id = this.#options.ids.next();
       let behind = head.after === undefined ? undefined : this.#known;
-      if (behind && this.#isUnsure) behind = await this.#ask(() => this.expected());
+      if (behind && this.#isUnsure) behind = await this.#read(() => this.expected());
       const isStored = await this.#isStored(draft, id, {
         first: after + 1,
         last: after + count,
@@ -169,8 +173,9 @@ export class Appends {
   }
 
   /**
-   * False: somebody else has written there. An attempt whose answer was lost may have succeeded: its record has this id. Undefined: that
-   * record would have been trimmed by now, so nobody can tell.
+   * Stores a record, with retries. False: another writer has written there. An attempt whose answer was lost may have
+   * succeeded: its record has this id. Undefined: that record would have been trimmed by now, so the outcome is
+   * unknown.
    */
   #isStored(draft: Buffer, id: Uint8Array, span: Span): Promise<boolean | undefined> {
     const { log, backend, clock, timeout, errorOf } = this.#options;
@@ -196,12 +201,12 @@ export class Appends {
 
   async #findEnd(): Promise<number> {
     const { log, backend } = this.#options;
-    const newest = await this.#ask(() => backend.newest(log));
+    const newest = await this.#read(() => backend.newest(log));
     return newest === undefined ? 0 : readRecord(newest).last;
   }
 
-  /** A read that queues with those of the readers. */
-  #ask<T>(work: () => Promise<T>): Promise<T> {
+  /** Runs a read with retries. It may queue behind those of readers, so their answers extend its time limit. */
+  #read<T>(work: () => Promise<T>): Promise<T> {
     const { reads: answers } = this.#options;
     return retryWhileUnavailable(counted(work, answers), { ...this.#options, answers });
   }

@@ -1,3 +1,5 @@
+// One open log: implements the public `Log` on a `LogBackend`, with retries, paged reads and following. Writes go
+// through `Appends`.
 import { LogError } from '../errors.ts';
 import type { AppendOptions, Log, LogEntry, LogFence, ReadOptions } from '../log.ts';
 import type { AppendsOptions } from './appends.ts';
@@ -8,7 +10,10 @@ import { readRecord } from './record.ts';
 import { abortedBy, backOff, bounded, counted, isPassing, retryWhileUnavailable } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
-  /** Something is under way from now on, until the returned function is called. `mayBeForgotten`: it is a follower without `keepAlive`. */
+  /**
+   * Marks an operation as active until the returned function is called. `mayBeForgotten`: it is a follower without
+   * `keepAlive`.
+   */
   readonly begin: (mayBeForgotten?: boolean) => () => void;
   /** The log was closed. */
   readonly closed: () => void;
@@ -28,7 +33,7 @@ export class BackedLog implements Log {
   readonly #appends: Appends;
   readonly #closing: AbortController = new AbortController();
   #closed: Promise<void> | undefined;
-  /** The calls and followers that a close must end. Without any, it saves the cost of an error. */
+  /** The number of calls and followers that a close must end. If there are none, it need not create an error. */
   #waiters = 0;
 
   constructor(options: BackedLogOptions) {
@@ -40,8 +45,8 @@ export class BackedLog implements Log {
   async append(values: readonly Uint8Array[], options: AppendOptions = {}): Promise<number> {
     checkAppend(values, options);
     this.#refuseClosed();
-    const over = this.#options.begin();
-    return this.#appends.add(values, options.after).finally(over);
+    const done = this.#options.begin();
+    return this.#appends.add(values, options.after).finally(done);
   }
 
   async end(): Promise<number> {
@@ -78,10 +83,10 @@ export class BackedLog implements Log {
 
   async *read(options: ReadOptions = {}): AsyncGenerator<LogEntry> {
     checkRead(options);
-    const place: ReadPosition = { after: options.after };
-    const end = await this.#checkedEnd(place, options.signal);
+    const cursor: ReadPosition = { after: options.after };
+    const end = await this.#checkedEnd(cursor, options.signal);
     if (end === (options.after ?? 0)) return;
-    for await (const entry of this.#behind(place, options.signal)) {
+    for await (const entry of this.#entriesAfter(cursor, options.signal)) {
       yield entry;
       if (entry.position >= end) return;
     }
@@ -99,7 +104,7 @@ export class BackedLog implements Log {
     const begin = () => (keepAlive === false ? undefined : this.#options.begin(keepAlive === undefined));
     const wakeSignal = new WakeSignal();
     const refusal = new AbortController();
-    const place: ReadPosition = { after: options.after };
+    const cursor: ReadPosition = { after: options.after };
     const stop = this.#watch(wakeSignal, refusal);
     const signals = [this.#closing.signal, options.signal, refusal.signal];
     let isChecked = (options.after ?? 0) === 0;
@@ -109,9 +114,9 @@ export class BackedLog implements Log {
       for (;;) {
         const rung = wakeSignal.next();
         try {
-          if (!isChecked) await this.#checkedEnd(place, options.signal);
+          if (!isChecked) await this.#checkedEnd(cursor, options.signal);
           isChecked = true;
-          for await (const entry of this.#behind(place, options.signal)) {
+          for await (const entry of this.#entriesAfter(cursor, options.signal)) {
             attempt = 0;
             yield entry;
           }
@@ -158,35 +163,38 @@ export class BackedLog implements Log {
     }
   }
 
-  /** A reader that expects more than there is has read entries that the store has lost, or that another log had. */
-  async #checkedEnd(place: ReadPosition, signal?: AbortSignal): Promise<number> {
-    const { after = 0 } = place;
+  /**
+   * Returns the log's end. Fails if the reader is beyond it: the store has lost entries, or they were another log's.
+   */
+  async #checkedEnd(cursor: ReadPosition, signal?: AbortSignal): Promise<number> {
+    const { after = 0 } = cursor;
     const [end, newest] = await this.#call(async () => {
       const record = await this.#options.backend.newest(this.name, signal);
       return [record === undefined ? 0 : readRecord(record).last, record] as const;
     }, signal);
-    if (end === after) place.seen = newest;
+    if (end === after) cursor.seen = newest;
     if (end >= after) return end;
     throw new LogError('conflict', { log: this.name, detail: `it ends at ${end}, before ${after}` });
   }
 
-  async *#behind(place: ReadPosition, signal: AbortSignal | undefined): AsyncGenerator<LogEntry> {
+  /** Yields the entries after a reader's position, and advances that. */
+  async *#entriesAfter(cursor: ReadPosition, signal: AbortSignal | undefined): AsyncGenerator<LogEntry> {
     const pages = new Pages(this.#options.backend, this.name);
     try {
       for (;;) {
-        const page = await this.#call(() => pages.next(place, signal), signal);
+        const page = await this.#call(() => pages.next(cursor, signal), signal);
         if (page === undefined) return;
         for (const bytes of page) {
           if (signal?.aborted) throw abortedBy(signal);
           // A copy: the reader may change its values, and the store may still need these bytes.
           const { first, last, values } = readRecord(Buffer.from(bytes));
-          const at = place.after;
-          if (place.seen && first <= (at ?? 0))
+          const at = cursor.after;
+          if (cursor.seen && first <= (at ?? 0))
             throw new LogError('conflict', { log: this.name, detail: `the entries up to ${at} were replaced` });
           if (at !== undefined && first > at + 1)
             throw new LogError('trimmed', { log: this.name, detail: `${at + 1} to ${first - 1} are gone` });
           for (const [n, value] of values.entries()) if (first + n > (at ?? 0)) yield { position: first + n, value };
-          [place.after, place.seen] = [last, bytes];
+          [cursor.after, cursor.seen] = [last, bytes];
         }
       }
     } finally {
@@ -196,7 +204,7 @@ export class BackedLog implements Log {
 
   async #call<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     this.#refuseClosed();
-    const over = this.#options.begin();
+    const done = this.#options.begin();
     this.#waiters += 1;
     try {
       const { clock, timeout, errorOf, reads: answers } = this.#options;
@@ -209,7 +217,7 @@ export class BackedLog implements Log {
       });
     } finally {
       this.#waiters -= 1;
-      over();
+      done();
     }
   }
 
@@ -218,7 +226,7 @@ export class BackedLog implements Log {
   }
 }
 
-/** Pages of records. A reading that has failed begins again behind what was read. */
+/** Reads a log's records page by page. After a failure, it resumes at the reader's position. */
 class Pages {
   readonly #backend: LogBackend;
   readonly #log: string;
@@ -240,7 +248,7 @@ class Pages {
     }
   }
 
-  /** A call that is under way may never answer: nobody waits for it. */
+  /** Does not wait, since a pending read may never answer. */
   close(): void {
     void this.#reading?.return?.().catch(() => undefined);
   }

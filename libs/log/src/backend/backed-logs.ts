@@ -1,3 +1,5 @@
+// The part that all log stores share: opens, lists and removes logs on a `LogBackend`, and keeps the process alive
+// while they are in use.
 import { BackendError } from '@muster/backends';
 import {
   holdProcess,
@@ -42,7 +44,7 @@ export function logErrorOf(cause: BackendError, store: string, log?: string): Lo
   return new LogError(cause.code === 'full' ? 'full' : 'unavailable', { log, store, detail: cause.detail, cause });
 }
 
-/** Milliseconds that a follower waits before it may be what keeps a finished script from exiting. */
+/** Milliseconds after which a waiting follower is checked for being all that keeps a finished script from exiting. */
 const aloneMs = 5_000;
 
 /** Implements a store of logs on top of a `LogBackend`. */
@@ -62,7 +64,7 @@ export class BackedLogs implements LogStore {
   readonly #closing: AbortController = new AbortController();
   readonly #reads: { count: number };
   #running = 0;
-  #doubt: Timer | undefined;
+  #aloneTimer: Timer | undefined;
   #hasWarned = false;
   #release: (() => void) | undefined;
   #closed: Promise<void> | undefined;
@@ -110,10 +112,10 @@ export class BackedLogs implements LogStore {
   async remove(name: string): Promise<void> {
     checkName(name);
     this.#refuseClosed();
-    const over = this.#begin();
+    const done = this.#begin();
     const errorOf = (error: unknown): LogError => this.#errorOf(error, name);
     const timeLimit = { clock: this.#clock, timeout: this.#timeout, errorOf, answers: this.#backend.answers };
-    const removal = removeOnce(this.#backend, name, timeLimit).finally(over);
+    const removal = removeOnce(this.#backend, name, timeLimit).finally(done);
     this.#removals.add(removal);
     await removal.finally(() => this.#removals.delete(removal));
   }
@@ -123,7 +125,7 @@ export class BackedLogs implements LogStore {
     checkPrefix(prefix);
     this.#refuseClosed();
     const [clock, timeout, signals] = [this.#clock, this.#timeout, [this.#closing.signal]];
-    const over = this.#begin();
+    const done = this.#begin();
     try {
       for (let attempt = 0, until: number | undefined; ; attempt += 1) {
         const names = new Set<string>();
@@ -142,7 +144,7 @@ export class BackedLogs implements LogStore {
         }
       }
     } finally {
-      over();
+      done();
     }
   }
 
@@ -161,18 +163,21 @@ export class BackedLogs implements LogStore {
   #begin(mayBeForgotten: boolean = false): () => void {
     this.#running += 1;
     if (this.#running === 1) this.#busy(true);
-    if (mayBeForgotten && this.#release) this.#doubt ??= this.#clock.after(aloneMs, () => this.#warnIfAlone());
+    if (mayBeForgotten && this.#release) this.#aloneTimer ??= this.#clock.after(aloneMs, () => this.#warnIfAlone());
     return () => {
       this.#running -= 1;
       if (this.#running === 0) this.#busy(false);
     };
   }
 
-  /** Neither the pause before a retry nor the wait for another process has a socket that would keep this one alive. */
+  /**
+   * Keeps the process alive while calls are active. A retry's pause or a wait for another process has no socket for
+   * that.
+   */
   #busy(is: boolean): void {
     this.#release?.();
-    this.#doubt?.cancel();
-    this.#doubt = undefined;
+    this.#aloneTimer?.cancel();
+    this.#aloneTimer = undefined;
     // Under virtual time, the call of a simulated process that was killed never ends.
     const isReal = this.reach !== 'process' && this.#clock === systemClock;
     this.#release = is && isReal ? holdProcess() : undefined;
@@ -183,7 +188,7 @@ export class BackedLogs implements LogStore {
     if (this.#hasWarned) return;
     // oxlint-disable-next-line no-restricted-globals -- only the process knows what keeps it alive
     this.#hasWarned = process.getActiveResourcesInfo().filter((kind) => !/^(?:Pipe|TTY)/.test(kind)).length === 1;
-    if (!this.#hasWarned) this.#doubt = this.#clock.after(aloneMs, () => this.#warnIfAlone());
+    if (!this.#hasWarned) this.#aloneTimer = this.#clock.after(aloneMs, () => this.#warnIfAlone());
     else
       warn(
         'Only a follower of a log keeps this process alive. Give `follow` `keepAlive: false` to exit, or `true` to wait.',

@@ -1,10 +1,14 @@
+// The interface between the shared log code and each kind of store: LMDB, Redis, NATS, PostgreSQL and memory.
 import type { LogErrorCode } from '../errors.ts';
 
 /** The first and last position of a record in its log. */
 export interface Span {
   readonly first: number;
   readonly last: number;
-  /** The id of the record before it, if the writer is fenced. Only backends with `removeAt` get it, and refuse the record behind another one. */
+  /**
+   * The id of the previous record, if the writer is fenced. Only backends with `removeAt` get it, and refuse the record
+   * if another one precedes it.
+   */
   readonly behind?: Uint8Array | undefined;
   /** Whether the writer has been told that the append has failed. A backend that has not sent the record by then keeps it back. */
   readonly isGivenUp?: () => boolean;
@@ -23,11 +27,15 @@ export interface LogBackend {
   /** The newest record; undefined: the log is empty. Once `signal` is aborted, nobody needs the answer. */
   newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /**
-   * All records that end behind `after`, in order, some at a time. `seen` is the record that ended at `after` when the reader got it:
-   * a store that can lose records fails with `conflict` if the log no longer goes on from that one.
+   * Yields all records that end after `after`, in order and in pages. `seen` is the record that ended at `after` when
+   * the reader got it: a store that can lose records fails with `conflict` if the log no longer continues from that
+   * one.
    */
   read(log: string, after: number, seen?: Uint8Array, signal?: AbortSignal): AsyncIterable<readonly Uint8Array[]>;
-  /** Removes records that end at `upTo` or before; never the newest one. With `writer`, only if the id of that one begins so. */
+  /**
+   * Removes records that end at `upTo` or before; never the newest one. With `writer`, only if the newest record's id
+   * has that prefix.
+   */
   trim(log: string, upTo: number, writer?: Uint8Array): Promise<unknown>;
   remove(log: string): Promise<unknown>;
   /** Removes the log if its newest record ends at `last`, and has this id if one is given. */

@@ -1,3 +1,4 @@
+// Validates the arguments of the methods of logs and log stores.
 import { anObject, aSwitch, badOptions, checkOptions, isInteger, shown } from '@muster/base';
 import type { AppendOptions, ReadOptions } from '../log.ts';
 
@@ -6,10 +7,7 @@ const maxNameBytes = 700;
 
 const position = { holds: isInteger, is: 'a position: a whole number, 0 or more' };
 
-/**
- * Validates the arguments of an append.
- * @throws ClusterError `bad_options`
- */
+/** Validates the name of a log. @throws ClusterError `bad_options` */
 export function checkName(name: string): void {
   if (typeof name !== 'string' || name === '')
     throw badOptions(`The name of a log must be a text; got ${shown(name)}.`);

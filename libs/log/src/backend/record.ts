@@ -1,3 +1,4 @@
+// The binary format of a log's records, which all stores share, and the ids that tell records and writers apart.
 import { LogError } from '../errors.ts';
 
 /**
@@ -43,7 +44,7 @@ export function draftOf(values: readonly Uint8Array[]): Buffer {
   return bytes;
 }
 
-/** A new draft with the values of all these, which are `count` together. */
+/** Joins drafts into a new one. `count` is their total number of values. */
 export function joinDrafts(drafts: readonly Buffer[], count: number): Buffer {
   const bytes = Buffer.allocUnsafe(drafts.reduce((sum, { length }) => sum + length - headBytes, headBytes));
   bytes.writeUInt32BE(count, countAt);
@@ -70,7 +71,7 @@ export function headOf(record: Uint8Array): Uint8Array {
   return record.subarray(0, headBytes);
 }
 
-/** Whether a record, or its head, has this id, or one that begins so. No id: any record has it. */
+/** Whether the id of a record, or of its head, begins with `id`. True if `id` is undefined. */
 export function hasId(record: Uint8Array | undefined, id: Uint8Array | undefined): boolean {
   return id === undefined || (record !== undefined && Buffer.compare(idOf(record).subarray(0, id.length), id) === 0);
 }
@@ -111,7 +112,7 @@ export function readRecord(from: Uint8Array): LogRecord {
 
 /** Gives each record of one writer an id of its own. */
 export class RecordIds {
-  /** How its ids begin. */
+  /** The prefix of its ids. */
   readonly writer: Uint8Array;
   #number = 0;
 

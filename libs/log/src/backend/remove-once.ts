@@ -3,13 +3,16 @@ import type { LogBackend } from './backend.ts';
 import { hasId, readRecord, type LogRecord } from './record.ts';
 import { isPassing, retryWhileUnavailable, type RetryLimits } from './waiting.ts';
 
-/** Removes a log. After a lost answer, it spares one that another writer has begun since. @throws LogError */
+/**
+ * Removes a log, with retries. A retry after a lost answer does not remove a new log of the same name.
+ * @throws LogError
+ */
 export async function removeOnce(backend: LogBackend, log: string, timeLimit: RetryLimits): Promise<void> {
-  // Such a backend loses no answers.
+  // A backend without a timeout loses no answers.
   if (timeLimit.timeout === undefined)
     return void (await retryWhileUnavailable(async () => backend.remove(log), timeLimit));
   let seen: LogRecord | 'empty' | 'unreadable' | undefined;
-  const look = async (): Promise<typeof seen> => {
+  const readNewest = async (): Promise<typeof seen> => {
     try {
       const newest = await backend.newest(log);
       return newest === undefined ? 'empty' : readRecord(newest);
@@ -20,7 +23,7 @@ export async function removeOnce(backend: LogBackend, log: string, timeLimit: Re
   };
   const isSettled = await retryWhileUnavailable(async () => {
     const since = seen === undefined ? 'continued' : await fateOf(backend, log, seen);
-    seen ??= await look();
+    seen ??= await readNewest();
     // Replicas must still confirm the removal, and a writer may begin at any moment.
     if (since === 'empty' && backend.removeAt) await backend.removeAt(log, 0);
     else if (since === 'empty' || since === 'continued') await backend.remove(log);

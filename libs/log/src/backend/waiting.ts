@@ -1,3 +1,4 @@
+// Time limits and retries for calls to a log backend.
 import { BackendError } from '@muster/backends';
 import { backoffDelay, pause, within, type Clock } from '@muster/base';
 import { LogError } from '../errors.ts';
@@ -7,13 +8,13 @@ export interface Bounds {
   readonly clock: Clock;
   /** Milliseconds; undefined: no bound. */
   readonly timeout?: number | undefined;
-  /** Counts the answers that others get. While it grows, this one may be queued, and the time begins again. */
+  /** Counts the answers to other calls. While it grows, this call may merely be queued, so its time limit restarts. */
   readonly answers?: { readonly count: number } | undefined;
   /** Each is aborted with the error that the wait ends in, or with the reason of a reader. */
   readonly signals?: readonly (AbortSignal | undefined)[];
 }
 
-/** How often the time of one wait begins again. */
+/** How often the time limit of one wait may restart. */
 const maxRenewals = 30;
 
 /** The result of `work`, unless a signal is aborted or the time is up before. @throws LogError `unavailable`, `cancelled`, `closed` */
@@ -62,7 +63,8 @@ export async function retryWhileUnavailable<T>(
       if (!isPassing(failure)) throw failure;
       // The last attempt may have had too little time to meet the cause.
       if (failure.cause instanceof BackendError) known = failure;
-      // The outage begins now: until then, it was queued. Only once, because others may be answered by another server.
+      // The call was only queued until now, so the time limit restarts. Only once, since another server may answer the
+      // others.
       if (attempt === 0 && answered !== answers?.count && isBreak(failure)) until = clock.now() + (timeout ?? Infinity);
       if (clock.now() + backoffDelay(backoff, attempt) >= until) throw known ?? failure;
       await backOff(attempt, timeLimit);
@@ -83,7 +85,7 @@ export function counted<T>(work: () => Promise<T>, answers: { count: number }): 
   };
 }
 
-/** Whether another attempt may succeed. One that the server has refused will not. */
+/** Whether the error is transient, so that another attempt may succeed. A refusal by the server is not. */
 export function isPassing({ code, cause }: LogError): boolean {
   return code === 'unavailable' && !(cause instanceof BackendError && !cause.retryable);
 }

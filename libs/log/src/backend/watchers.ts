@@ -2,7 +2,7 @@
 export class Watchers {
   readonly #all: Map<string, Set<() => void>> = new Map();
 
-  /** Returns a function that ends it. */
+  /** Adds a follower. Returns the function that removes it. */
   add(log: string, wake: () => void): () => void {
     const known = this.#all.get(log) ?? new Set();
     this.#all.set(log, known);
@@ -13,7 +13,7 @@ export class Watchers {
     };
   }
 
-  /** Logs that somebody waits for. */
+  /** The number of logs that have followers. */
   get size(): number {
     return this.#all.size;
   }

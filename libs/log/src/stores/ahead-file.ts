@@ -1,3 +1,4 @@
+// One write-ahead file of the LMDB log store, and the checksummed format of its frames. `WriteAhead` uses two.
 import { constants } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
@@ -15,7 +16,9 @@ export interface Frame {
 /** length 4 │ checksum of the rest 4 │ number 6 │ bytes of the name 2 │ name │ record */
 const headBytes = 16;
 
-/** A file grows by so many bytes at a time. A write that makes it longer takes twice as long, since the disk notes the size. */
+/**
+ * A file grows by this many bytes at a time. A write that extends it takes twice as long, since the size is stored too.
+ */
 const growth = 256 * 1024;
 
 /** No UTF-8 has this byte. It marks a name in UTF-16, because UTF-8 turns all lone surrogates into one character. */
@@ -41,7 +44,7 @@ export function packFrame({ number, log, record }: Frame): Buffer {
   return frame;
 }
 
-/** The frames from the beginning on. Behind them, there may be a frame that was not written to its end, and older ones. */
+/** Yields the valid frames from the start of a file. Stops at a torn frame, or at older frames from before a rewind. */
 export function* unpackFrames(bytes: Buffer): Generator<Frame> {
   for (let at = 0, last = 0; at + headBytes <= bytes.length;) {
     const length = bytes.readUInt32BE(at);

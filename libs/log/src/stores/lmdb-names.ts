@@ -1,3 +1,5 @@
+// Maps the names of logs to LMDB keys and back, also names that LMDB's key encoding would confuse or change.
+
 // oxlint-disable-next-line no-restricted-imports -- a hash, not randomness
 import { hash } from 'node:crypto';
 import { hasLoneSurrogate } from '@muster/base';

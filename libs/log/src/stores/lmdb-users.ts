@@ -1,3 +1,5 @@
+// Enforces the option `alone` of LMDB log stores: a store that has it shares its directory with no other store, in any
+// process.
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { BackendError } from '@muster/backends';
@@ -42,7 +44,7 @@ export function enter(connection: LmdbConnection, alone: boolean): () => void {
   const mark = join(directory, `alone-${connection.pid}`);
   try {
     if (alone) writeFileSync(mark, '', { mode: 0o600 });
-    // One that came meanwhile has not seen the file.
+    // A store that opened meanwhile has not seen the file.
     if (alone) mustBeAlone();
   } catch (error) {
     rmSync(mark, { force: true });

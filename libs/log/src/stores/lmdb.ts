@@ -1,3 +1,6 @@
+// The log store on LMDB. `lmdbLogs` opens it, and `LmdbBackend` keeps the records with conditional writes, so that the
+// processes of one machine can share them. Followers watch the database file. With `alone`, `WriteAhead` goes in front
+// of the database.
 import { watch, type FSWatcher } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { privateDirectory } from '@muster/base/files';
@@ -40,9 +43,9 @@ export interface LmdbLogs extends LogStore {
 
 /** A page ends with this many records, or as soon as it has this many bytes: reading it blocks this process. */
 const [pageRecords, pageBytes] = [256, 4 * 1024 * 1024];
-/** A database tells of a write before others can read it, and its writer may be held up: followers look again after these ms. */
+/** Followers poll again after these delays in ms, since the file changes before others can read the write. */
 const settleMs = [10, 50, 250, 1_000, 5_000];
-/** Milliseconds between their later looks, because nothing tells of a directory that was moved away. */
+/** Milliseconds between later polls. They are needed because no event reports a directory that was moved away. */
 const idleMs = 30_000;
 const nothing = new Uint8Array(0);
 
@@ -78,7 +81,7 @@ export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
   }
 }
 
-/** The random part of the record's id, and its count. */
+/** The version of a log's `life` entry: a number made from the id of its first record. */
 function lifeOf(first: Uint8Array): number {
   const id = Buffer.from(idOf(first));
   return id.readUIntBE(0, 6) + id.readUInt32BE(8);
@@ -89,17 +92,20 @@ function isFull(error: unknown): boolean {
 }
 
 /**
- * Each log has an entry for its end, whose version is the last position: a write is made only if that version is the expected one, which
- * the database checks in the transaction. Records lie behind it by their last position, which is their version too. The
- * entry `cut` has the head of the record that was trimmed last, by which a follower at that position knows its log. The version of
- * `life` follows from the first record: positions begin anew after a removal, so they do not tell whether it is still the same log.
+ * Stores each log under these keys:
+ * - `end`: its version is the last position. A write is made only if that is the expected one, which the database
+ *   checks in the transaction.
+ * - `log`: the records, by their last position, which is their version too.
+ * - `cut`: the head of the record that was trimmed last, by which a follower at that position recognizes its log.
+ * - `life`: its version follows from the first record. Positions restart after a removal, so they do not tell whether
+ *   it is still the same log.
  */
 class LmdbBackend implements LateBackend {
   readonly #connection: LmdbConnection;
   readonly #database: LmdbConnection['database'];
   readonly #clock: Clock;
   readonly #watchers: Watchers = new Watchers();
-  /** Tells of writes of other processes, as long as anybody follows a log. */
+  /** Watches the database file for writes of other processes, while any log has a follower. */
   #files: FSWatcher | undefined;
   #settling: Timer | undefined;
   readonly #leave: () => void;
@@ -192,7 +198,7 @@ class LmdbBackend implements LateBackend {
     return this.#database.getEntry(['taken'])?.version ?? 0;
   }
 
-  /** In one transaction, with the number of the last one, so that none is taken twice. */
+  /** Stores frames in one transaction, with the number of the last one, so that none is stored twice. */
   async take(frames: readonly Frame[], after?: number): Promise<void> {
     const newest = frames.at(-1);
     if (newest === undefined) return;
@@ -331,7 +337,7 @@ class LmdbBackend implements LateBackend {
     this.#watchers.wake(log);
   }
 
-  /** Their keys. Those that lmdb does not give back as they were are built again, which takes reading the records. */
+  /** The keys of the records before a position. Keys that lmdb would garble are rebuilt, which reads the records. */
   #recordsBefore(log: string, position: number): Key[] {
     const key = keyOf(log);
     const range = { start: ['log', key, 0], end: ['log', key, position] };
@@ -352,7 +358,7 @@ class LmdbBackend implements LateBackend {
   watch(log: string, wake: () => void): () => void {
     if (this.#files === undefined) {
       this.#files = watch(this.#connection.path, { persistent: false }, () => this.#poll(0));
-      // A write may be under way that has told of itself already.
+      // A write may be under way whose file event has passed already.
       this.#poll(0);
     }
     const stop = this.#watchers.add(log, wake);

@@ -1,3 +1,4 @@
+// The log store in memory.
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';
@@ -79,7 +80,9 @@ export class MemoryBackend implements LogBackend {
   }
 }
 
-/** The index of the first record that ends behind the position, found by halving: followers ask after each append. */
+/**
+ * The index of the first record that ends after the position. A binary search, since followers ask after each append.
+ */
 function indexBehind(records: readonly Kept[], position: number): number {
   let [from, to] = [0, records.length];
   while (from < to) {

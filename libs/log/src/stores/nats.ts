@@ -1,3 +1,8 @@
+// The log store on NATS JetStream. All logs share one stream: each log is a subject, and each record a message.
+// - An append names the expected sequence of the subject's newest message, so only one writer wins.
+// - A read finds the sequence for a position in `SequenceIndex`, or by binary search.
+// - Followers are woken by republished headers, and by a poll that catches lost notifications.
+// - Names with lone surrogates may hash to the same subject; `#claim` decides which one keeps it.
 import { createHash } from 'node:crypto';
 import { BackendError, type JetStreamOptions, type NatsOptions } from '@muster/backends';
 import {
@@ -49,12 +54,12 @@ const rules: Rules<Omit<NatsLogsOptions, 'name' | keyof LogSeams>> = {
 
 type Stream = Awaited<ReturnType<typeof haveStream>>;
 
-/** Bytes of a message that are left to what is beside the values. */
+/** Bytes of a message that are reserved for everything but the values. */
 const headroom = 8_192;
 /** Records that are asked for one by one, before a consumer is made for the rest. */
 const singleReads = 16;
 
-/** Logs that are remembered; of more, those that were set longest ago are forgotten, and looked up again. */
+/** The most logs in a `SequenceIndex`. Those that were set longest ago are evicted, and looked up again. */
 const maxLogs = 10_000;
 
 /** Subjects are hashes, so each record says the name of its log in this header: as JSON, in base64url. */
@@ -163,13 +168,13 @@ class NatsBackend implements LogBackend {
   /** Sequence of the message that ends at a position: of each log the newest, and the one that was read last. */
   readonly #ends: SequenceIndex = new SequenceIndex();
   readonly #read: SequenceIndex = new SequenceIndex();
-  /** Of the names that `isAmbiguous` finds: whether each has the subject that they share. */
+  /** For each name that `isAmbiguous` finds: whether it owns the shared subject. */
   readonly #isOwner: Map<string, boolean> = new Map();
-  /** Those of them for which the server has said so since it could last have lost its data. */
+  /** The ambiguous names whose owner the server has confirmed since it could last have lost its data. */
   readonly #claimed: Set<string> = new Set();
   /** Set while polling is active. Reads wait for it, so that a poll finds whatever has changed since any of them. */
   #firstPoll: Promise<void> | undefined;
-  #looking: Timer | undefined;
+  #pollTimer: Timer | undefined;
 
   constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream, refusal: string | undefined) {
     this.#nats = nats;
@@ -210,7 +215,7 @@ class NatsBackend implements LogBackend {
     return false;
   }
 
-  /** With the sequence to expect if the log ends there; undefined if it does not. */
+  /** Returns the sequence to expect if the log ends at this position; undefined if it does not. */
   async #endAt(log: string, position: number, id: Uint8Array | undefined): Promise<Mark | undefined> {
     const newest = await this.#newest(log);
     const end = newest === undefined ? 0 : readRecord(newest.data).last;
@@ -244,7 +249,7 @@ class NatsBackend implements LogBackend {
     }
   }
 
-  /** No page is empty. */
+  /** Yields the messages from `oldest` to `newest`, in pages that are never empty. */
   async *#pagesFrom(log: string, oldest: StoredMessage, newest: Newest): AsyncGenerator<readonly StoredMessage[]> {
     for (let n = 1, message: StoredMessage | undefined = oldest; message !== undefined; n += 1) {
       yield [message];
@@ -291,7 +296,7 @@ class NatsBackend implements LogBackend {
     return message && readRecord(message.data).first === after + 1 ? message : undefined;
   }
 
-  /** The sequence from which on the records lie that end behind the position: found by halving, because logs share the stream. */
+  /** Finds the sequence at which the records after a position begin. A binary search, because logs share the stream. */
   async #find(log: string, after: number, newest: number): Promise<number> {
     if (after === 0) return 0;
     let [from, to] = [0, newest];
@@ -381,7 +386,7 @@ class NatsBackend implements LogBackend {
    * notification. So one request for all followers asks now and then whether the stream has changed since `known`.
    */
   #pollLater(known: Stream | undefined): void {
-    if (this.#firstPoll) this.#looking = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#poll(known));
+    if (this.#firstPoll) this.#pollTimer = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#poll(known));
   }
 
   async #poll(known: Stream | undefined): Promise<void> {
@@ -397,7 +402,7 @@ class NatsBackend implements LogBackend {
     return this.#messages.leader.ask(({ streams }) => streams.info(this.#wanted.config.name, options));
   }
 
-  /** A follower that wakes fetches a whole record, so only those wake whose log has grown or is empty. */
+  /** Wakes only the followers whose log has grown or is empty, since each fetches a whole record. */
   async #wakeChanged(known: Stream | undefined): Promise<Stream> {
     const now = await this.#info();
     if (known?.created !== now.created || now.state.last_seq < known.state.last_seq) {
@@ -423,7 +428,7 @@ class NatsBackend implements LogBackend {
   }
 
   close(): Promise<void> {
-    this.#looking?.cancel();
+    this.#pollTimer?.cancel();
     this.#firstPoll = undefined;
     return this.#nats.close();
   }
@@ -446,7 +451,7 @@ class NatsBackend implements LogBackend {
     }
   }
 
-  /** Returns the sequence of the message. Undefined: the newest one of the subject has another than `behind`. */
+  /** Publishes a message, and returns its sequence. Undefined: the subject's newest sequence is not `behind`. */
   #store(
     subject: string,
     data: Uint8Array,
@@ -476,7 +481,10 @@ class NatsBackend implements LogBackend {
     return this.#messages.remove(which, which.seq !== undefined).catch((error: unknown) => this.#mend(error));
   }
 
-  /** Makes the stream again if the server has lost it, for the next attempt. Writers then get `conflict`. */
+  /**
+   * Rethrows an error. If the server has lost the stream, first recreates it for the retry. Writers then get
+   * `conflict`.
+   */
   async #mend(error: unknown): Promise<never> {
     if (!isAnswer(error, 'noStream') && !isUnheard(error)) throw error;
     this.#forget();
@@ -484,7 +492,10 @@ class NatsBackend implements LogBackend {
     throw new BackendError('unreachable', `the stream ${this.#wanted.config.name} was away`, { cause: error });
   }
 
-  /** A stream that was made anew gives the same sequences to other messages, and shared subjects to other names. */
+  /**
+   * Clears the caches. A recreated stream gives the same sequences to other messages, and shared subjects to other
+   * names.
+   */
   #forget(): void {
     this.#claimed.clear();
     this.#ends.clear();
@@ -516,7 +527,7 @@ function warn(text: string): void {
   warnAs(text, 'MusterLogWarning');
 }
 
-/** Names may have dots, spaces and whatever else means something in a subject. */
+/** Hashes a log's name into a subject token, since names may have dots, spaces and wildcards. */
 function tokenOf(log: string): string {
   return createHash('sha256').update(log).digest('base64url');
 }

@@ -31,14 +31,17 @@ export class Notices {
     if (isOwn(log)) this.#listener ??= this.#connection.listen((topic) => this.#heard(topic));
   }
 
-  /** An expression for the transaction of an append. */
+  /** Returns the SQL expression that sends the notice within the transaction of an append. */
   of(log: string, id: Uint8Array): string {
     if (!isOwn(log) || !this.#watchers.logs.includes(log)) return '1';
     const parts = [log, id].map((part) => Buffer.from(part).toString('hex'));
     return this.#connection.notifying([this.#self, ...parts].join('_'));
   }
 
-  /** A poll has found another newest record, with this id in hexadecimal. Returns whether its followers know of it. */
+  /**
+   * Called when a poll finds another newest record, with its id in hexadecimal. Returns whether a notice has announced
+   * it.
+   */
   hasTold(log: string, id: string | null | undefined): boolean {
     if (typeof id === 'string' && this.#announced.get(log) === id) return true;
     this.#announced.delete(log);

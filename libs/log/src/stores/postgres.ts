@@ -1,3 +1,5 @@
+// The log store on PostgreSQL: one table with a row for each record. An append is one transaction under an advisory
+// lock for its log. Followers are woken by one poll for all logs, and for internal logs also by `Notices`.
 import { BackendError } from '@muster/backends';
 import {
   bytesOf,
@@ -53,7 +55,10 @@ const page = { records: 512, bytes: 256 * 1024 };
 const rowsAtOnce = 2_000;
 /** Milliseconds between two polls of the followed logs: short after a change, then longer. */
 const pollIntervals = { first: 10, max: 250 };
-/** The same while their appends come with notices. Only leases have those, and their readers also poll when a renewal is late. */
+/**
+ * The interval while appends come with notices. Only leases have those, and their readers also poll if a renewal is
+ * late.
+ */
 const noticedMs = 5_000;
 
 /**
@@ -83,7 +88,7 @@ class PostgresBackend implements LogBackend {
   #polled = new Map<string, Row[number] | undefined>();
   /** The next poll, or the one that is under way. */
   #poll: Timer | undefined;
-  #isLooking = false;
+  #isPolling = false;
   #isClosed = false;
 
   constructor(connection: PostgresConnection, clock: Clock) {
@@ -147,7 +152,10 @@ class PostgresBackend implements LogBackend {
     }
   }
 
-  /** It needs no lock, and so holds up no append: a statement deletes only rows that were there together with the newest one that it sees. */
+  /**
+   * Needs no lock, so it blocks no append: a statement deletes only rows that existed together with the newest that it
+   * sees.
+   */
   async trim(log: string, upTo: number, writer: Uint8Array = new Uint8Array()): Promise<void> {
     const key = keyOf(log);
     const text = `${writing} with gone as (
@@ -201,26 +209,26 @@ class PostgresBackend implements LogBackend {
   }
 
   #pollSoon(): void {
-    if (this.#isLooking || this.#isClosed) return;
+    if (this.#isPolling || this.#isClosed) return;
     this.#poll?.cancel();
     this.#pollLater(0);
   }
 
   #pollLater(quiet: number): void {
-    const look = async (): Promise<void> => {
-      this.#isLooking = true;
+    const poll = async (): Promise<void> => {
+      this.#isPolling = true;
       const hasChanged = await this.#wakeChanged();
-      this.#isLooking = false;
+      this.#isPolling = false;
       if (this.#isClosed || this.#watchers.size === 0) this.#poll = undefined;
       else this.#pollLater(hasChanged ? 0 : quiet + 1);
     };
     this.#poll = this.#clock.after(
       this.#notices.areEnough ? noticedMs : backoffDelay(pollIntervals, quiet),
-      () => void look(),
+      () => void poll(),
     );
   }
 
-  /** One question for all followed logs. If it fails, the followers read, and meet the cause themselves. */
+  /** Polls all followed logs in one query. If that fails, the followers wake, read, and get the error themselves. */
   async #wakeChanged(): Promise<boolean> {
     const { logs } = this.#watchers;
     const text = `${reading} select encode((${this.#newest('id', 'name')}), 'hex')
@@ -237,7 +245,7 @@ class PostgresBackend implements LogBackend {
 
   async #removeIf(log: string, condition: string): Promise<void> {
     const key = keyOf(log);
-    // The row that comes and goes is a write, for the standbys to confirm also if an earlier attempt has removed everything.
+    // The dummy row forces a write for the standbys to confirm, also if an earlier attempt has removed everything.
     const text = `${writing} ${this.#lock(key)}
       delete from ${this.#table} where log = ${key} and ${condition};
       insert into ${this.#table} values (${key}, 0, '', null, '');
@@ -246,7 +254,7 @@ class PostgresBackend implements LogBackend {
     this.#watchers.wake(log);
   }
 
-  /** Appends and removals of one log take turns. The lock ends with the transaction. */
+  /** Serializes the appends and removals of one log. The lock ends with the transaction. */
   #lock(key: string): string {
     return `select pg_advisory_xact_lock(hashtextextended('${this.#table}' || encode(${key}, 'hex'), 0));`;
   }
@@ -264,7 +272,9 @@ function isLease(log: string): boolean {
   return log === '/copies' || log.startsWith('/owner/');
 }
 
-/** A name as an expression. One that UTF-8 would change begins with a byte that no text has. */
+/**
+ * A log's name as an SQL expression. A name that UTF-8 would change is stored as UTF-16, after a byte that no text has.
+ */
 function keyOf(log: string): string {
   return sqlOf(
     hasLoneSurrogate(log) ? Buffer.concat([Buffer.of(0xff), Buffer.from(log, 'utf16le')]) : Buffer.from(log),

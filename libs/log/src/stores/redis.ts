@@ -1,3 +1,6 @@
+// The log store on Redis. Each log is a Redis stream, and each record an entry. The Lua scripts below append, read,
+// trim and remove atomically, and `RedisBackend` calls them. Followers are woken through a channel for each log, and
+// also poll.
 import { BackendError } from '@muster/backends';
 import { RedisConnection, redisRules, redisScript, WriteGuard } from '@muster/backends/redis';
 import type { Argument, RedisOptions } from '@muster/backends/redis';
@@ -30,10 +33,12 @@ const rules: Rules<Omit<RedisLogsOptions, 'name' | keyof LogSeams>> = {
 type Entry = readonly [id: Buffer, fields: readonly [name: Buffer, record: Buffer, ...others: Buffer[]]];
 
 /**
- * Records are entries of a stream whose id is their last position. Takes the position before the record, its last one, the record, the
- * channel, the number of replicas, and the id of the record before, if that matters. An earlier attempt may have written the record, and WAIT covers only what this connection has
- * written: XSETID is a write that changes nothing. PUBLISH comes first, so that nothing is stored if it is refused. The field `b` has
- * the position and the id of the record before; earlier builds neither write nor read it.
+ * Appends a record as a stream entry whose id is its last position. Arguments: the position before the record, its last
+ * one, the record, the channel, the number of replicas, and the id of the record before, if that matters.
+ *
+ * An earlier attempt may have written the record, and WAIT covers only what this connection has written: XSETID is a
+ * write that changes nothing. PUBLISH comes first, so that nothing is stored if it is refused. The field `b` has the
+ * position and the id of the record before; earlier builds neither write nor read it.
  */
 const append = redisScript(`
 local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
@@ -54,8 +59,9 @@ const small = { bytes: 64 * 1024, underWay: 32 };
 const large = { bytes: 512 * 1024, underWay: 4 };
 
 /**
- * Reads behind a position, up to 256 records or this many bytes: XRANGE knows no bytes. Answers with them, and with where to go on, if at all.
- * Given the id of the record that ended at the position, it answers with nothing if that was lost or replaced, rather than trimmed.
+ * Reads up to 256 records after a position, or up to a number of bytes, which XRANGE cannot limit. Returns them, and
+ * where to continue, if at all. Given the id of the record that ended at the position, it returns nothing if that was
+ * lost or replaced, rather than trimmed.
  */
 const page = redisScript(`
 if ARGV[2] ~= '' then
@@ -79,8 +85,8 @@ end
 return { records, from:match('%d+') }`);
 
 /**
- * Takes the channel, and perhaps the position and the id that the newest record must have. It wakes the followers, and writes also if
- * there is no log, for WAIT. A full Redis allows that after UNLINK.
+ * Removes a log, and wakes its followers. Arguments: the channel, and optionally the position and the id that the
+ * newest record must have. It writes also if there is no log, for WAIT. A full Redis allows that after UNLINK.
  */
 const remove = redisScript(`
 local newest = ARGV[2] and call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
@@ -90,7 +96,10 @@ call('UNLINK', KEYS[1])
 call('SET', KEYS[1], '')
 call('UNLINK', KEYS[1])`);
 
-/** Takes the first position that stays, and how the id of the newest record must begin. The newest record stays too, also of a log that was just written anew. */
+/**
+ * Trims a log. Arguments: the first position that stays, and the prefix that the newest record's id must have. The
+ * newest record always stays, also of a log that was just recreated.
+ */
 const trim = redisScript(`
 local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
 if not newest or newest[2][2]:sub(2, 1 + #ARGV[2]) ~= ARGV[2] then return end
@@ -153,7 +162,7 @@ class RedisBackend implements LogBackend {
   readonly #clock: Clock;
   readonly #timeout: number;
   /** The timer of each follower. */
-  readonly #looks: Map<object, Timer> = new Map();
+  readonly #pollTimers: Map<object, Timer> = new Map();
 
   constructor(connection: RedisConnection, { guard, prefix, replicas, clock, timeout }: Settings) {
     this.#connection = connection;
@@ -248,15 +257,15 @@ class RedisBackend implements LogBackend {
     const listener = { hear: wake, listening: wake, failed };
     // The client finds a listener by the name that comes back, in which half of a surrogate pair is U+FFFD.
     const stop = this.#listener.listen(Buffer.from(this.#prefix + log).toString(), listener);
-    const lookIn = (ms: number): void => {
-      const look = (): void => (lookIn(this.#timeout), wake());
-      this.#looks.set(listener, this.#clock.after(ms, look));
+    const pollIn = (ms: number): void => {
+      const poll = (): void => (pollIn(this.#timeout), wake());
+      this.#pollTimers.set(listener, this.#clock.after(ms, poll));
     };
-    // Followers that begin together look at different times.
-    lookIn(Math.ceil(this.#timeout * (1 - (this.#looks.size % 100) / 100)));
+    // Staggers the polls of followers that begin together.
+    pollIn(Math.ceil(this.#timeout * (1 - (this.#pollTimers.size % 100) / 100)));
     return () => {
-      this.#looks.get(listener)?.cancel();
-      this.#looks.delete(listener);
+      this.#pollTimers.get(listener)?.cancel();
+      this.#pollTimers.delete(listener);
       stop();
     };
   }
@@ -266,13 +275,13 @@ class RedisBackend implements LogBackend {
   }
 
   async close(): Promise<void> {
-    for (const timer of this.#looks.values()) timer.cancel();
+    for (const timer of this.#pollTimers.values()) timer.cancel();
     this.#connection.close();
   }
 
   /**
-   * In UTF-8, half of a surrogate pair is U+FFFD. Of the names that meet so, the first that is used keeps the key. The other keys have a
-   * byte that no text has.
+   * Returns a log's key. UTF-8 turns half of a surrogate pair into U+FFFD, so names can collide. The first one that is
+   * used keeps the key. The other keys have a byte that no text has.
    */
   async #key(log: string): Promise<Argument> {
     if (!/[\p{Cs}\ufffd]/u.test(log)) return this.#prefix + log;

@@ -1,3 +1,7 @@
+// A write-ahead log in front of LMDB, for a log store that has its directory for itself (`alone`). `WriteAhead`
+// acknowledges a record once it is in one of two files; such a record is called safe. It commits safe records to the
+// database in bulk: after a second, at 4 MiB, or before a read. After a crash, `recover` commits what is left in the
+// files.
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BackendError, isFullDisk, reasonOf } from '@muster/backends';
@@ -8,14 +12,14 @@ import { hasId, readRecord } from '../backend/record.ts';
 import type { LogErrorCode } from '../errors.ts';
 import { AheadFile, unpackFrames, type Frame } from './ahead-file.ts';
 
-/** A database that takes records of many logs at once. */
+/** The database behind the write-ahead files. It takes the records of many logs at once. */
 export interface LateBackend extends LogBackend {
   names(): string[];
   /** Whether `names` has this log. */
   has(log: string): boolean;
   /** @throws LogError if the file is gone, so that new entries would be lost at the close */
   checkFile(): void;
-  /** Then another store may have the directory, and the files in front of the database. */
+  /** Whether the lock was lost. Another store may then own the directory and the write-ahead files. */
   hasLostLock(): boolean;
   /** The last position of a log. 0: it is empty. */
   endOf(log: string): number;
@@ -26,19 +30,19 @@ export interface LateBackend extends LogBackend {
   readonly taken: number;
   /** Stores all of them or none. None: `after` is given, and `taken` is no longer that number. */
   take(frames: readonly Frame[], after?: number): Promise<void>;
-  /** Keeps room for a record until the returned function is called. @throws if there is none */
+  /** Reserves space for a record until the returned function is called. @throws if there is none */
   reserveSpace(bytes: number): () => void;
   /** Tells those who watch a log that it has grown. */
   wake(log: string): void;
 }
 
-/** The database gets records after this time in ms, or when they have so many bytes. */
-const [lateMs, mostBytes] = [1_000, 4 * 1024 * 1024];
+/** The database gets records after this time in ms, or when they have this many bytes. */
+const [lateMs, maxBytes] = [1_000, 4 * 1024 * 1024];
 
 const fileNames = ['ahead-1', 'ahead-2'];
 
 /**
- * Brings to the database what a process that had it for itself has left in its files. Others may be doing the same.
+ * Commits the records that an earlier process has left in the write-ahead files. Other processes may be doing the same.
  * @throws BackendError `refused` if the files were written for another database, or a later state of this one
  */
 export async function recover(directory: string, database: LateBackend): Promise<void> {
@@ -59,7 +63,7 @@ export async function recover(directory: string, database: LateBackend): Promise
   await database.take(frames, taken);
 }
 
-/** In their order. A write that has failed may have reached its file all the same; a later frame then has its position. */
+/** Sorts frames, and drops those of failed writes that reached the file anyway: a later frame has their position. */
 function withoutFailed(frames: readonly Frame[]): Frame[] {
   const next = new Map<string, number>();
   const newestFirst = frames.toSorted((a, b) => b.number - a.number);
@@ -120,14 +124,14 @@ export class WriteAhead implements LogBackend {
   #waiting: UnflushedFrame[] = [];
   #writing: Promise<void> | undefined;
   #isWriting = false;
-  /** What has to happen between two writes. */
+  /** Callbacks that must run between two writes. */
   readonly #between: (() => void)[] = [];
   /** Records in the files that the database does not have, and their bytes. */
   #kept: Frame[] = [];
   #bytes = 0;
-  /** What gives back the room that the database keeps for each record. */
-  readonly #rooms: Map<Frame, () => void> = new Map();
-  #bringing: Promise<void> | undefined;
+  /** For each record, the function that releases its reserved space in the database. */
+  readonly #reservations: Map<Frame, () => void> = new Map();
+  #committing: Promise<void> | undefined;
   #hasFailed = false;
   #timer: Timer | undefined;
 
@@ -165,7 +169,7 @@ export class WriteAhead implements LogBackend {
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
     this.#database.checkFile();
     // A full disk must not fill these files as well.
-    if (this.#hasFailed) await this.#bring();
+    if (this.#hasFailed) await this.#commit();
     while (this.#removing.has(log)) await this.#removing.get(log);
     const before = this.#ends.get(log);
     const isSame = before ? hasId(before.record, behind) : this.#database.hasRecord(log, first - 1, behind);
@@ -177,7 +181,7 @@ export class WriteAhead implements LogBackend {
     // Without room for it, the database could neither be read nor emptied.
     const release = this.#database.reserveSpace(record.length);
     const frame = { number: (this.#number += 1), log, record };
-    this.#rooms.set(frame, release);
+    this.#reservations.set(frame, release);
     this.#ends.set(log, { last, record, number: frame.number });
     return new Promise<true>((resolve, reject) => {
       this.#waiting.push({ frame, before, resolve, reject });
@@ -222,7 +226,7 @@ export class WriteAhead implements LogBackend {
     await removal;
   }
 
-  /** A record that is still on its way would bring back the end of the log without its beginning. */
+  /** Drains the log's pending records first, since they would bring back its end without its beginning. */
   async #remove(log: string, remove: () => Promise<unknown>): Promise<void> {
     while (this.#ends.has(log)) await (this.#safe.has(log) ? this.#settle(log) : this.#written());
     await remove();
@@ -239,9 +243,9 @@ export class WriteAhead implements LogBackend {
 
   async close(): Promise<void> {
     while (this.#writing !== undefined) await this.#writing;
-    // What cannot be brought stays in the files.
-    await this.#bringing?.catch(() => undefined);
-    if (this.#kept.length > 0) await this.#bring().catch(() => undefined);
+    // Records that cannot be committed stay in the files.
+    await this.#committing?.catch(() => undefined);
+    if (this.#kept.length > 0) await this.#commit().catch(() => undefined);
     this.#timer?.cancel();
     // Empty files add nothing to a database that is restored later.
     const files = [this.#file, this.#other];
@@ -255,7 +259,7 @@ export class WriteAhead implements LogBackend {
     return this.#database.codeOf?.(error);
   }
 
-  /** One write at a time. What comes meanwhile shares the next one. */
+  /** Runs one write at a time. Records that arrive meanwhile share the next one. */
   async #write(): Promise<void> {
     await Promise.resolve();
     while (this.#waiting.length > 0) {
@@ -271,21 +275,21 @@ export class WriteAhead implements LogBackend {
           this.#database.wake(frame.log);
         }
       } catch (error) {
-        // Those that wait may go behind one that has failed.
+        // The waiting records may follow one that has failed, so they fail too.
         this.#fail([...some, ...this.#waiting.splice(0)], error);
       }
       this.#isWriting = false;
       for (const run of this.#between.splice(0)) run();
-      if (this.#bytes > mostBytes) this.#bring().catch(() => undefined);
+      if (this.#bytes > maxBytes) this.#commit().catch(() => undefined);
     }
     this.#writing = undefined;
     this.#timer ??= this.#clock.after(lateMs, () => {
       this.#timer = undefined;
-      this.#bring().catch(() => undefined);
+      this.#commit().catch(() => undefined);
     });
   }
 
-  /** The database never shrinks, so on a full disk the room of the other file may be all that there is. */
+  /** Writes frames. On a full disk, it empties the other file and tries again, since the database never shrinks. */
   #store(frames: readonly Frame[]): Promise<void> {
     return this.#file.write(frames).catch(async (error: unknown) => {
       if (!isFullDisk(error) || !this.#isOtherFree || this.#database.hasLostLock()) throw error;
@@ -305,19 +309,19 @@ export class WriteAhead implements LogBackend {
     }
   }
 
-  /** The database has all records of the log that are safe. */
+  /** Waits until the database has all safe records of the log. */
   async #settle(log: string): Promise<void> {
     const number = this.#safe.get(log) ?? 0;
-    while (this.#taken < number) await this.#bring();
+    while (this.#taken < number) await this.#commit();
   }
 
-  /** Brings all records to the database that are safe when it begins. */
-  #bring(): Promise<void> {
-    this.#bringing ??= this.#bringAll().finally(() => (this.#bringing = undefined));
-    return this.#bringing;
+  /** Commits all records to the database that are safe when it begins. */
+  #commit(): Promise<void> {
+    this.#committing ??= this.#commitAll().finally(() => (this.#committing = undefined));
+    return this.#committing;
   }
 
-  async #bringAll(): Promise<void> {
+  async #commitAll(): Promise<void> {
     const frames = await new Promise<readonly Frame[]>((resolve) => {
       if (this.#isWriting) this.#between.push(() => resolve(this.#cut()));
       else resolve(this.#cut());
@@ -340,11 +344,11 @@ export class WriteAhead implements LogBackend {
   }
 
   #release(frame: Frame): void {
-    this.#rooms.get(frame)?.();
-    this.#rooms.delete(frame);
+    this.#reservations.get(frame)?.();
+    this.#reservations.delete(frame);
   }
 
-  /** All records that are safe. Later ones go to the other file, unless it is still needed. */
+  /** Takes all safe records, and switches later ones to the other file, unless that is still needed. */
   #cut(): readonly Frame[] {
     const frames = this.#kept;
     [this.#kept, this.#bytes] = [[], 0];

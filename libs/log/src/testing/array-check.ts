@@ -1,3 +1,4 @@
+// A model-based test for the log suite: compares a log with an array under random operations.
 import assert from 'node:assert/strict';
 import type { Log } from '../log.ts';
 
@@ -35,7 +36,7 @@ async function append(log: Log, { values }: Model, random: (below: number) => nu
   assert.equal(await appending, values.length);
 }
 
-/** Entries that were appended together may outlive their trimming. */
+/** Compares a read with the model. Trimmed entries may remain if they were appended together with later ones. */
 async function read(log: Log, { values, trimmed }: Model, after: number): Promise<void> {
   assert.equal(await log.end(), values.length);
   const found: string[] = [];

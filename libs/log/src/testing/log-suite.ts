@@ -1,3 +1,4 @@
+// The conformance tests for log stores: order, fencing, trimming, following and closing.
 import { refuseUnknown } from '@muster/base';
 import assert from 'node:assert/strict';
 import type { Log, LogEntry, LogStore } from '../log.ts';

@@ -1,3 +1,4 @@
+// Serves `/metrics` in the text format that the scraper asks for.
 import { isIP } from 'node:net';
 import type { MetricsSnapshot } from '../snapshot.ts';
 import type { TextFormat } from '../text.ts';
@@ -37,8 +38,8 @@ export function serveMetrics(at: PageAddress, read: () => MetricsSnapshot): Prom
 }
 
 /**
- * Whether a web page of somebody else cannot have sent the request: its own name may lead to this machine (DNS rebinding), but an IP address
- * and `localhost` are never such a name.
+ * Whether the Host header is `localhost` or an IP address. Other names may come from a foreign web page whose name
+ * resolves to this machine (DNS rebinding).
  */
 function isOwnName(host: string = ''): boolean {
   const name = host.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');

@@ -1,3 +1,4 @@
+// A small HTTP server for the metrics and health pages of a process.
 import { ClusterError, isLoopback, untracedServer } from '@muster/base';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
@@ -28,7 +29,7 @@ export interface PageServerOptions extends PageAddress {
   readonly answer: (request: PageRequest) => Page;
 }
 
-/** A small HTTP server for the metrics and health pages of a process. */
+/** A running page server. */
 export interface PageServer {
   /** E.g. `http://127.0.0.1:7180`. */
   readonly address: string;
@@ -57,7 +58,7 @@ export async function servePages({ port, host = '127.0.0.1', option, answer }: P
     },
     (request, response) => respond(request, response, isLocal, answer),
   );
-  makeRoom(untracedServer(server));
+  limitConnections(untracedServer(server));
   const { family, address, port: bound } = await listen(server, { port, host, option });
   const authority = `${family === 'IPv6' ? `[${address}]` : address}:${bound}`;
   isLocal = isLoopback(authority);
@@ -72,8 +73,8 @@ export async function servePages({ port, host = '127.0.0.1', option, answer }: P
   };
 }
 
-/** The oldest connection gives way to a new one. A probe asks at once, so connections that stay silent cannot keep it out. */
-function makeRoom(server: Server): void {
+/** Closes the oldest connection when there are too many, so that idle ones cannot lock a probe out. */
+function limitConnections(server: Server): void {
   const open = new Set<Socket>();
   server.on('connection', (socket) => {
     open.add(socket.once('close', () => open.delete(socket)));
@@ -105,7 +106,7 @@ function respond(
   response.end(body);
 }
 
-/** A page that cannot be made must not end the process. */
+/** Builds a page, or a 500 if that throws, so that the process goes on. */
 function pageFor(request: PageRequest, answer: PageServerOptions['answer']): Page {
   try {
     return answer(request);

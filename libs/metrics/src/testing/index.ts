@@ -1,3 +1,4 @@
+// A helper with which tests read the metrics of a registry.
 import type { MetricName, Registry } from '../index.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { ChildNotice } from '@muster/rexi';
 import type { NoticeSource } from '../contract/options.ts';
 
-/** Number of notices that wait unchanged. */
+/** The number of notices that are buffered in full. */
 const maxNotices = 1_024;
 
 type Notice = ChildNotice & { readonly from: Pick<NoticeSource, 'ref'> };
@@ -43,7 +43,7 @@ function droppedText(dropped: number): string {
   return `${dropped} ${dropped === 1 ? 'line' : 'lines'} dropped`;
 }
 
-/** How many lines it stands for: it may be the count of dropped ones itself. */
+/** How many log lines a notice stands for: one, or the count in a "lines dropped" notice. */
 function linesOf({ value }: Notice): number {
   const line = value as { readonly message?: unknown; readonly fields?: { readonly dropped?: unknown } } | undefined;
   const dropped = line?.fields?.dropped;

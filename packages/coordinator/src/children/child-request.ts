@@ -1,3 +1,4 @@
+// Runs one request that a job has made through `ctx.cluster`, and turns its value, rows or error into answers.
 import { ClusterError } from '@muster/base';
 import type { ChildAnswer, ChildBegin, ChildNotice, RowReader, ValueCodec } from '@muster/rexi';
 import { childVerbs } from '@muster/rexi';
@@ -29,12 +30,15 @@ export interface Casts {
   readonly counters: readonly number[];
 }
 
-/** Runs one request that a job has made through `ctx.cluster`, and answers that job. */
+/** One request of a job, from its start until its last answer or its cancellation. */
 export class ChildRequest {
   readonly target: Pick<ChildBegin, 'job' | 'actor'>;
   /** The jobs that were cast for it, including those that have ended. */
   readonly casts: Casts[] = [];
-  /** The job waits for its value or next rows. Later waits have higher numbers. Undefined: it does not wait. */
+  /**
+   * The number of the job's current wait for a value or rows. Later waits have higher numbers. Undefined: it does not
+   * wait.
+   */
   wait: number | undefined;
   readonly #codec: ValueCodec;
   readonly #cancelling: AbortController = new AbortController();
@@ -127,7 +131,10 @@ export class ChildRequest {
     return this.#reply({ is: 'end', missing: stream.missing ?? [], stats: { ...stream.stats }, plan: this.#plan });
   }
 
-  /** This process has decoded the value only to pass it on. Encoding ends its renewal of owned and borrowed objects. */
+  /**
+   * Stops renewing the owned and borrowed objects in a value that was decoded only to be passed on. Encoding it does
+   * that.
+   */
   #letExpire(value: unknown): void {
     if (isObjectRef(value)) return; // To read its key would keep its object.
     try {

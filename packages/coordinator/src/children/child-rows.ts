@@ -34,7 +34,7 @@ export class ChildRows {
     return { count: nextRows.length, batch: this.#codec.packRows(nextRows) };
   }
 
-  /** Gives up the rows that the job has not got, and returns them. */
+  /** Discards the rows that the job has not received, and returns them. */
   drop(): readonly unknown[] {
     const left = this.#rows.slice(this.#at);
     this.#at = this.#rows.length;

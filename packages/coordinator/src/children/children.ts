@@ -1,3 +1,6 @@
+// The coordinator's side of `ctx.cluster`. `Children` receives the `ask` messages of running jobs, runs each request as
+// a `ChildRequest`, and sends the answers, in chunks if they are large. It also has deadlocks between actors broken,
+// and sends the `atClose` messages that jobs have registered.
 import type { Clock } from '@muster/base';
 import { ClusterError, isObject, ProtocolError, within } from '@muster/base';
 import type { Ask, Caller, ChildAsk, ChildBegin, Constants, RefHook } from '@muster/rexi';
@@ -40,9 +43,9 @@ const cycleCheckMs = 250;
 /** Bytes of an `answer` beside its head and body, at most. */
 const answerBytes = 32;
 
-/** How long a coordinator that closes waits for the answers to last messages, in ms. */
+/** How long a closing coordinator waits for the answers to `atClose` messages, in ms. */
 const lastMessagesMs = 5_000;
-/** Last messages that are kept for one job, the newest ones. */
+/** The most `atClose` messages that are kept for one job. The newest ones stay. */
 const maxLastMessages = 64;
 
 const nothing = new Uint8Array(0);
@@ -53,7 +56,7 @@ const nothing = new Uint8Array(0);
  */
 export class Children {
   readonly #options: ChildrenOptions;
-  /** For what must fit into one value. */
+  /** The codec for data that must fit into one value. */
   readonly #single: ValueCodec;
   readonly #gathered: ValueCodec;
   readonly #marking: ValueCodec;
@@ -98,7 +101,7 @@ export class Children {
     });
   }
 
-  /** Sends the messages that running jobs have left for this moment. Never rejects. Undefined: there are none. */
+  /** Sends the `atClose` messages of running jobs. Never rejects. Undefined: there are none. */
   close(): Promise<unknown> | undefined {
     this.#isClosing = true;
     const sent = [...this.#lastMessages.values()].flatMap((own) => [...own.values()].map((send) => send()));
@@ -159,14 +162,17 @@ export class Children {
     );
   }
 
-  /** Without the stored map, a scatter would ask each node, and so count each replica. A silent node costs at most the request's timeout. */
+  /**
+   * Waits for the stored shard map if the request needs it, at most for the request's timeout. Without the map, a
+   * scatter would ask each node, and so count each replica.
+   */
   #mapFor(begin: ChildBegin): Promise<void> | undefined {
     const { maps, clock } = this.#options;
-    const look = isForShards(begin) ? maps.first() : undefined;
-    if (look === undefined) return undefined;
+    const loading = isForShards(begin) ? maps.first() : undefined;
+    if (loading === undefined) return undefined;
     const { timeout } = begin.options;
     const ms = typeof timeout === 'number' && Number.isFinite(timeout) ? timeout : undefined;
-    return within(look, { ms, clock }).then(() => maps.checkFor(begin.job));
+    return within(loading, { ms, clock }).then(() => maps.checkFor(begin.job));
   }
 
   /** The job waits for this answer. Forgets the request if it is over afterwards. */
@@ -201,7 +207,10 @@ export class Children {
     return verb === 'actor.call' ? handle.call(job, args, options) : handle.stream(job, args, options);
   }
 
-  /** The message that holds an actor may wait for this one. If that waited for the actor's move or reload, neither would ever end. */
+  /**
+   * Returns a sender that bypasses an actor's move or reload, if the message that holds the actor waits for this one.
+   * Otherwise neither would ever end.
+   */
   #joining(
     sender: Parent,
     handler: string,

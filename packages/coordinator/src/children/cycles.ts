@@ -1,3 +1,5 @@
+// Detects deadlocks between actors: finds cycles of jobs that wait for each other's requests, and fails one request in
+// each.
 import { badOptions, type ClusterError } from '@muster/base';
 import type { ChildRequest } from './child-request.ts';
 import type { Parent, Parents } from './parents.ts';
@@ -14,7 +16,7 @@ interface Step {
   readonly isMoving?: true;
 }
 
-/** An error names at most so many calls at each end of a cycle. */
+/** An error names at most this many calls at each end of a cycle. */
 const maxNamed = 6;
 
 /**
@@ -82,7 +84,10 @@ function* stepsOf(parents: Parents, from: Parent, request: ChildRequest): Genera
   if (mover !== undefined) yield { from, request, to: mover, isQueued: true, isMoving: true };
 }
 
-/** The code is one that all released nodes know. They would report a new one as a protocol error. */
+/**
+ * Builds the deadlock error. Its code is one that all releases know, since they report an unknown one as a protocol
+ * error.
+ */
 function errorFor(last: Step, before: readonly Step[]): ClusterError {
   const calls = before.map(
     ({ request, to, isQueued }) => calledBy(request) + (isQueued ? ` (behind ${heldBy(to)})` : ''),

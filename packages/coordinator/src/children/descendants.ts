@@ -1,9 +1,10 @@
+// Tracks the jobs that a job has started, and waits until they are certainly dead, so that a retry cannot overlap them.
 import type { Clock } from '@muster/base';
 import { pause } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
 
-interface Around {
+interface Timing {
   readonly clock: Clock;
   readonly constants: Constants;
 }
@@ -15,8 +16,8 @@ export interface CastJob {
   readonly counter: number;
 }
 
-/** Resolves when nothing of the job runs any more. `kills`: it is not waited for, but gets its signal and the usual grace. */
-export async function whenDead(job: CastJob, { clock, constants }: Around, kills: boolean): Promise<void> {
+/** Resolves when nothing of the job runs any more. With `kills`, the job first gets its signal and the usual grace. */
+export async function whenDead(job: CastJob, { clock, constants }: Timing, kills: boolean): Promise<void> {
   await job.node.session.whenSurelyDead(job.counter, constants.killGrace, kills);
   // The reaper of a frozen agent counts from a later moment than the last heartbeat that was heard here.
   if (!isInSession(job)) await pause(constants.heartbeat + constants.kill, { clock });
@@ -33,13 +34,13 @@ export function isInSession({ node, session }: CastJob): boolean {
 export class Descendants {
   /** The descendants of jobs that may still make requests, by node and counter. */
   static readonly #members: WeakMap<ClusterNode, Map<number, Descendants>> = new WeakMap();
-  /** Those that may still run. */
+  /** The descendants that may still run. */
   readonly open: Set<CastJob> = new Set();
-  readonly #around: Around;
+  readonly #timing: Timing;
   #emptied: (() => void) | undefined;
 
-  constructor(around: Around) {
-    this.#around = around;
+  constructor(timing: Timing) {
+    this.#timing = timing;
   }
 
   /** Undefined: nobody waits for the descendants of this running job. */
@@ -55,7 +56,7 @@ export class Descendants {
       const job = { node, session: node.session.number, counter };
       members.set(counter, this);
       this.open.add(job);
-      void whenDead(job, this.#around, false).then(() => {
+      void whenDead(job, this.#timing, false).then(() => {
         members.delete(counter);
         this.open.delete(job);
         if (this.open.size === 0) this.#emptied?.();
@@ -63,7 +64,7 @@ export class Descendants {
     }
   }
 
-  /** For one caller, after the ancestor has ended. */
+  /** Resolves when all descendants are dead. Only one caller may wait, after the ancestor has ended. */
   async whenDead(): Promise<void> {
     if (this.open.size > 0) await new Promise<void>((resolve) => (this.#emptied = resolve));
   }

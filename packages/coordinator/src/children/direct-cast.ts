@@ -1,3 +1,5 @@
+// Runs the jobs of a queue: casts one job to a named node without a request around it, and reports its end only when
+// the job and all its descendants are dead.
 import { ClusterError, type Carrier } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { castTrace, castTraced, droppedResult, isCarrier, rowsName, spanIn } from '@muster/rexi';
@@ -39,7 +41,10 @@ export interface DirectCastEvents {
 /** The coordinators of cluster handles, for runners of queues. */
 export const coordinatorOf: WeakMap<object, Coordinator> = new WeakMap();
 
-/** Requests of this handle's jobs use the shard map that nodes have stored. While there is none, `warn` hears of those that depend on one. */
+/**
+ * Makes the requests of this handle's jobs use the shard map that nodes have stored. While there is none, `warn` is
+ * called for each job that depends on one.
+ */
 export function warnWithoutMap(cluster: object, warn: (job: string) => void): void {
   (coordinatorOf.get(cluster) as Coordinator).follower.withoutMap = warn;
 }
@@ -180,7 +185,10 @@ export class DirectCast extends Ancestor implements CastHandler {
     this.#end({ is: 'error', error });
   }
 
-  /** The node holds the value of a queued job back until what that has left behind is dead. */
+  /**
+   * Handles the job's value. Its node holds that back until the job's leftovers are dead, so only descendants are
+   * awaited.
+   */
   #returned(value: unknown): void {
     this.#job = undefined;
     if (this.#descendants !== undefined) return this.#end({ is: 'value', value });
@@ -191,7 +199,7 @@ export class DirectCast extends Ancestor implements CastHandler {
   #end(end: DirectCastEnd): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
-    void this.#bury().then(() => this.#report(end));
+    void this.#killAndWait().then(() => this.#report(end));
   }
 
   #report(end: DirectCastEnd): void {
@@ -199,7 +207,8 @@ export class DirectCast extends Ancestor implements CastHandler {
     if (end.is === 'value') this.#incarnation.release([end.value]);
   }
 
-  async #bury(): Promise<void> {
+  /** Kills the job if it still runs, and waits until it and its descendants are dead. */
+  async #killAndWait(): Promise<void> {
     if (this.#job !== undefined) await whenDead(this.#job, this.#incarnation, true);
     this.#job = undefined;
     if (this.#descendants === undefined) return;

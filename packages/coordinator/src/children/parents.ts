@@ -1,3 +1,5 @@
+// Tracks the running jobs that have made requests (parents), and the actors that they hold. A parent's end cancels its
+// requests.
 import type { Clock, Timer } from '@muster/base';
 import type { ChildBegin } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
@@ -11,7 +13,7 @@ export class Parent {
   readonly counter: number;
   /** Its open requests, by the ids that it chose. */
   readonly requests: Map<number, ChildRequest> = new Map();
-  /** The jobs that may have left files, for each request that has said so. */
+  /** For each request with `keepsFiles`: the jobs whose files are dropped when this parent ends. */
   readonly keepers: (readonly Casts[])[] = [];
   readonly transfers: ChunkedTransfers = new ChunkedTransfers();
   holds: ChildBegin['holds'];
@@ -19,7 +21,7 @@ export class Parent {
   pin: ReleasePin | undefined;
   /** How long its requests may go on after its cast, in ms. */
   finishMs = 0;
-  /** Exists during that time. */
+  /** The timer that runs during `finishMs`. */
   finishing: Timer | undefined;
 
   constructor(node: ClusterNode, counter: number) {
@@ -72,7 +74,7 @@ export class Parents {
     return this.#latest.get(nameOf(actor));
   }
 
-  /** The message for whose end the actor's move waits. */
+  /** The running message that an actor's move waits for, if the actor is moving. */
   holderOfMove(actor: NonNullable<ChildBegin['actor']>): Parent | undefined {
     const holder = this.latestHolderOf(actor);
     return holder !== undefined && this.#isLeaving(actor, holder.node.name) ? holder : undefined;
@@ -91,7 +93,7 @@ export class Parents {
     return parent;
   }
 
-  /** Lets the requests of a job outlive its cast by so many ms. 0: the job has ended. */
+  /** Lets the requests of a job outlive its cast by `ms`. 0: the job has ended. */
   finish(node: ClusterNode, counter: number, ms: number): void {
     const parent = this.of(node, counter);
     parent.finishMs = ms;

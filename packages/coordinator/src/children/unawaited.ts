@@ -2,7 +2,7 @@ import type { Clock, Timer } from '@muster/base';
 import { messageOf, warn } from '@muster/base';
 import type { ChildReply, ChildRequest } from './child-request.ts';
 
-/** How long the coordinator stands in for the sender, in ms. A long poll that lost a race must not stay for ever. */
+/** How long such a message may run, in ms. A long poll that lost a race must not stay for ever. */
 const maxWaitMs = 600_000;
 
 /** Tracks messages to actors whose senders have ended without awaiting them. */
@@ -25,7 +25,10 @@ export class Unawaited {
     this.#open.set(request, this.#clock.after(maxWaitMs, cancel));
   }
 
-  /** Called for the answer to any request. No caller gets the error of these, so the first one of each handler is a warning. */
+  /**
+   * Called for the answer to any request. No caller gets an unawaited message's error, so each handler's first is a
+   * warning.
+   */
   answered(request: ChildRequest, { head }: ChildReply): void {
     this.#open.get(request)?.cancel();
     if (!this.#open.delete(request) || head.is !== 'error') return;

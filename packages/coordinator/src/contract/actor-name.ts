@@ -1,3 +1,4 @@
+// The types with which the coordinator addresses an actor, so that it need not import the actor feature.
 import type { RequestOptions } from './options.ts';
 
 /** The identity of an actor. */

@@ -286,7 +286,7 @@ function checkSelection(job: string, { where = [], orderBy, groupLevel = Infinit
   throw badOptions(job, `${what}; raise groupLevel, or filter the rows in the job.`);
 }
 
-/** `compare`: that of fields without their own. */
+/** Checks a list of sort fields. `compare` is the default for fields without their own. */
 function checkFields(
   job: string,
   fields: unknown,

@@ -128,7 +128,10 @@ interface Preferring {
   readonly prefer?: readonly Preference[];
 }
 
-/** Up to so many packed bytes `result: 'auto'` returns the value itself. Up to four times as many, a key and a fetch cost about as much. */
+/**
+ * `result: 'auto'` returns values of up to this many packed bytes directly. Up to four times as many, a key and a fetch
+ * cost about as much.
+ */
 const inlineBytes = 65_536;
 
 /** Values of up to so many packed bytes are returned as they are, larger ones by reference. */
@@ -137,7 +140,7 @@ export interface InlineUpTo {
   readonly inlineUpTo: number;
 }
 
-/** The largest packed value that comes as it is; undefined: any. */
+/** The largest packed size at which a value is returned directly. Undefined: any. */
 export function inlineUpToOf(result: CallOptions['result']): number | undefined {
   if (result === 'key') return 0;
   if (result === 'auto') return inlineBytes;

@@ -1,3 +1,4 @@
+// Types that describe how a value looks after it was sent to or from a job, so that unsendable values do not compile.
 import type { Borrowed, ObjectRef, Owned } from '@muster/store';
 
 /** Bytes that can travel. A `DataView` and a `SharedArrayBuffer` cannot. */
@@ -48,7 +49,10 @@ type Arriving<T, Converts> = unknown extends T
                   ? Members<T, Converts>
                   : never;
 
-/** The compiler maps the elements of an array at once, and never gets to the end of a recursive type. It defers an array type that is written out. */
+/**
+ * Maps the members of an object or array. Arrays are written out, so that the compiler defers them: it maps their
+ * elements at once otherwise, and never finishes a recursive type.
+ */
 type Members<T, Converts> = T extends readonly (infer Element)[]
   ? readonly Element[] extends T
     ? readonly Arriving<Element, Converts>[]

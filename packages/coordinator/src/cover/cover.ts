@@ -1,8 +1,12 @@
+// A pure state machine that picks shards so that each hash is answered exactly once, although shards overlap. An asked
+// range is a range that one shard was asked for; it is `asked`, then `ready`, then `started`. A gap is a range whose
+// answering shards are not chosen yet. `#fill` picks shards for a gap, and `#decide` starts the ready ones that cover
+// it exactly. request/covering.ts performs the effects.
 import { ClusterError } from '@muster/base';
 import type { Range } from './filling.ts';
 import { contains, cut, fill, overlap, sizeOf, without } from './filling.ts';
 
-/** The effects by which each hash is answered for exactly once. `askedRange` numbers the asked ranges from 0. */
+/** The actions that `Cover` asks for. `askedRange` numbers the asked ranges from 0. */
 export type CoverEffect =
   /** Ask the shard's replicas for a range. `behind`: the failed range after whose rows it resumes. */
   | {

@@ -1,7 +1,9 @@
+// Arithmetic of hash ranges, and the choice of pieces that cover a gap, for `Cover`.
+
 /** Hashes from the first to the last, both included. */
 export type Range = readonly [first: number, last: number];
 
-/** Something that can answer for exactly this range. */
+/** A candidate, such as a shard, that serves exactly this hash range. */
 interface Piece {
   readonly range: Range;
   readonly cost: number;
@@ -37,7 +39,7 @@ export function fill<P extends Piece>(gap: Range, pieces: readonly P[]): { chose
   return { chosen, left: without(gap, chosen) };
 }
 
-/** Cuts as few pieces as possible so that together they cover everything in the gap that any piece covers. */
+/** Chooses as few pieces as possible, and trims them, so that they cover all of the gap that any piece covers. */
 export function cut<P extends Piece>(gap: Range, pieces: readonly P[]): { readonly piece: P; readonly range: Range }[] {
   const chosen: { readonly piece: P; readonly range: Range }[] = [];
   for (let at = gap[0]; at <= gap[1];) {

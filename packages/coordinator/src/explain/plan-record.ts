@@ -1,3 +1,4 @@
+// Records the attempts of a request and their times, and builds the `RequestPlan` that `explain` returns.
 import type { ErrorCode, Trace } from '@muster/base';
 import type { CopyPlan, CopyReason, PartPlan, RequestPlan } from './request-plan.ts';
 import { printable } from './request-plan.ts';

@@ -18,7 +18,9 @@ export interface CopyPlan {
   readonly ready: number | undefined;
   /** When its first rows arrived. Absent: none have, or the job gives a value. */
   readonly firstRow?: number;
-  /** For how long its stream had no row to read. A slow shard has the most, while others wait for their reader. */
+  /**
+   * How long its stream had no row to read. This is highest for a slow shard, since the others wait for their reader.
+   */
   readonly awaited?: number;
   readonly ended: number | undefined;
   /** `answered`, `cancelled`, or the code of its error. Undefined: it is running. */
@@ -66,7 +68,7 @@ export function printable(plan: Omit<RequestPlan, 'toString'>): RequestPlan {
   return Object.defineProperty(plan, 'toString', { value: () => asText(plan) });
 }
 
-/** The parts of several requests, each of which began `at` so many ms after the first. */
+/** Joins the parts of several requests. Each began `at` ms after the first, and its times are shifted by that. */
 export function joinedParts(steps: readonly { readonly plan: RequestPlan; readonly at: number }[]): PartPlan[] {
   return steps.flatMap(({ plan, at }) =>
     plan.parts.map((part) => ({ ...part, copies: part.copies.map((copy) => later(copy, at)) })),

@@ -1,3 +1,5 @@
+// The failpoints of normal builds, which do nothing. Test builds load on.ts instead.
+
 /** Points at which a test build can stop or kill the coordinator. */
 export type Failpoint =
   | 'block-registered'

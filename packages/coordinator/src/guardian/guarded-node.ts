@@ -1,6 +1,6 @@
 import type { GuardianSupervisor } from './guardian-supervisor.ts';
 
-/** One node as the guardian knows it, under a name of its own. */
+/** A node's handle on the guardian: forwards calls to `GuardianSupervisor` under the name that it has for this node. */
 export class GuardedNode {
   readonly #guardian: GuardianSupervisor;
   #name: string;

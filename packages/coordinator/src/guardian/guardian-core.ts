@@ -1,3 +1,9 @@
+// The guardian's decisions, as a pure state machine. Its inputs are the coordinator's lines (`told`), the events of
+// links to nodes (`linked`, `heard`) and `tick`. `Guardian` performs its effects.
+//
+// While the coordinator sends heartbeats, the guardian renews each session's lease by echoing the node's timestamps.
+// When the coordinator dies, stalls or closes, it sends `fence` to all nodes, which kill the incarnation's jobs. It
+// exits when all have confirmed that, or their leases have expired.
 import type { Constants, Message } from '@muster/rexi';
 import { surelyDeadAfter } from '@muster/rexi';
 import type { FromGuardian, ToGuardian } from './pipe.ts';
@@ -55,8 +61,8 @@ interface Node {
 type Fencing = { readonly since: number; readonly why: 'death' | 'stall' | 'release' };
 
 /**
- * Decides what a guardian does. It renews the leases while its coordinator lives, or stalls for at most V. After that,
- * it fences the incarnation at every node and exits.
+ * Decides what a guardian does. It renews the leases while its coordinator lives, or stalls for at most
+ * `constants.vouch` ms. After that, it fences the incarnation at every node and exits.
  */
 export class GuardianCore {
   readonly #constants: Constants;
@@ -169,7 +175,7 @@ export class GuardianCore {
       node.fenced = true;
       return this.#exitIfDone(now);
     }
-    // Some jobs took longer than K. The node is asked again until they are gone.
+    // Some jobs took longer than `constants.kill` to die. The node is asked again until they are gone.
     if (message.type === 'fenced') return [{ do: 'send', address, message: { type: 'fence' } }];
     return [];
   }

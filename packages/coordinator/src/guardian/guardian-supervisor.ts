@@ -1,3 +1,6 @@
+// The coordinator's side of its guardian. `GuardianSupervisor` starts the guardian and sends it heartbeats. It
+// registers nodes, sessions and blocks of job counters with it, and waits for the acknowledgements. If the guardian
+// dies or falls silent, it starts another and replays that state. pipe.ts defines the messages.
 import { withPipeTexts } from '@muster/base/os';
 import type { BackoffPolicy, Clock, Timer } from '@muster/base';
 import { backoffDelay, ClusterError } from '@muster/base';
@@ -39,9 +42,9 @@ export interface GuardianSupervisorOptions {
   readonly fenced: (why: string, error: ClusterError) => void;
 }
 
-/** If so many guardians in a row fail before they say anything, none can run here: requests fail. */
-const maxStillborn = 3;
-/** The same for guardians that were killed: they may just have been hit early. */
+/** If this many guardians in a row fail before their first message, none can run here, and requests fail. */
+const maxFailedStarts = 3;
+/** The same limit for guardians that were killed, which may just have been hit early. */
 const maxKilledEarly = 10;
 /** Deaths within a minute after which the next guardian starts later each time. Running jobs continue without one, on their lease. */
 const quickRestarts = 2;
@@ -83,8 +86,8 @@ export class GuardianSupervisor {
   readonly #ending: Map<string, Deferred<number>[]> = new Map();
   readonly #reserving: Deferred<void>[] = [];
   readonly #failures: number[] = [];
-  /** Guardians in a row that have said nothing. */
-  #stillborn = 0;
+  /** The number of guardians in a row that have exited before their first message. */
+  #failedStarts = 0;
   /** Starts the next guardian. */
   #restart: Timer | undefined;
   #process: GuardianProcess | undefined;
@@ -215,8 +218,8 @@ export class GuardianSupervisor {
   }
 
   /**
-   * Resolves when a released guardian without work has exited. If it does not exit within K, it was stopped, and is
-   * killed.
+   * Resolves when a released guardian without work has exited. If it does not exit within `constants.kill` ms, it was
+   * stopped, and is killed.
    */
   async gone(): Promise<void> {
     const guardian = this.#process;
@@ -282,8 +285,8 @@ export class GuardianSupervisor {
   }
 
   /**
-   * Restarts the timeout for the guardian's next heartbeat. It answers each beat. If it is silent for C, and at
-   * least for a whole interval, it is replaced.
+   * Restarts the timeout for the guardian's next heartbeat. It answers each beat. If it is silent for
+   * `constants.connect` ms, and at least for two heartbeat intervals, it is replaced.
    */
   #restartTimeout(): void {
     const { clock, constants } = this.#options;
@@ -299,7 +302,7 @@ export class GuardianSupervisor {
   }
 
   #received(message: FromGuardian): void {
-    this.#stillborn = 0;
+    this.#failedStarts = 0;
     if (this.#state === 'alive') this.#restartTimeout();
     switch (message.is) {
       case 'registered':
@@ -341,9 +344,9 @@ export class GuardianSupervisor {
     this.#ending.clear();
     for (const [address, { session }] of this.#sessions) this.#uncertain.add(keyOf(address, session));
     if (this.#state !== 'alive') return;
-    this.#stillborn += 1;
-    if (this.#stillborn < (why === undefined ? maxKilledEarly : maxStillborn)) return this.#startAgain();
-    const text = `${this.#stillborn} guardians have ended before they said anything. Look at what ends them, then connect again.`;
+    this.#failedStarts += 1;
+    if (this.#failedStarts < (why === undefined ? maxKilledEarly : maxFailedStarts)) return this.#startAgain();
+    const text = `${this.#failedStarts} guardians have ended before they said anything. Look at what ends them, then connect again.`;
     this.#over(why ?? new ClusterError('unavailable', text), 'no guardian can be kept alive');
   }
 

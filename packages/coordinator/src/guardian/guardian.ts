@@ -1,3 +1,4 @@
+// The I/O shell of a guardian: dials the nodes, feeds their messages to `GuardianCore`, and performs its effects.
 import type { Clock, Entropy, Timer } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import type { Constants, Identity, Keyring, Link, Transport } from '@muster/rexi';

@@ -1,7 +1,10 @@
 import type { SpawnGuardian } from './guardian-supervisor.ts';
 import type { FromGuardian, ToGuardian } from './pipe.ts';
 
-/** Stands in for the guardian of a coordinator whose only node is in its process. That node's reaper ends the jobs, and no lease runs out. */
+/**
+ * A stand-in guardian that acknowledges everything, for a coordinator whose only node is in its own process. That
+ * node's reaper ends the jobs, and no lease runs out.
+ */
 export const noGuardian: SpawnGuardian = (events) => {
   let exited: Promise<void> | undefined;
   const exit = (): Promise<void> => (exited ??= Promise.resolve().then(() => events.exited()));

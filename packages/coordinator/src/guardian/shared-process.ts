@@ -1,3 +1,5 @@
+// Lets all coordinators of a process share one guardian process: routes each guardian's messages, and ends the process
+// after the last one.
 import type { ClusterError } from '@muster/base';
 import type { OpenWaiting } from '@muster/rexi';
 import type { Socket } from 'node:net';
@@ -83,7 +85,7 @@ export class SharedProcess {
     await this.add({ said: () => undefined, exited: () => undefined }).kill();
   }
 
-  /** If there is no connection in time, the guardian asks again. */
+  /** Opens a connection that a guardian wants, and hands it over. If there is none in time, the guardian asks again. */
   async #give({ ask, name }: Wants, openWaiting: OpenWaiting | undefined): Promise<void> {
     const lost = new AbortController();
     this.#wanted.set(ask, lost);

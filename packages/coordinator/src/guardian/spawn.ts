@@ -107,8 +107,8 @@ function start({ said, exited }: ProcessEvents): StartedProcess {
 }
 
 /**
- * Both processes have the connection until the other one has confirmed that. Node goes on reading meanwhile and drops what arrives, and no
- * public method prevents it.
+ * Stops reading a socket that is being handed over. Both processes have it until the receiver confirms. Node would go
+ * on reading meanwhile and drop what arrives, and no public method prevents that.
  */
 function stopReading(socket: Socket): void {
   (socket as unknown as { readonly _handle?: { readStop(): void } })._handle?.readStop();

@@ -1,3 +1,4 @@
+// The inside of the guardian process: runs one `Guardian` for each coordinator incarnation of the parent process.
 import { onAbort } from '@muster/base';
 import { Keyring, type OpenWaiting, type WsOptions } from '@muster/rexi';
 import type { Socket } from 'node:net';
@@ -12,7 +13,7 @@ export interface WardOptions extends Pick<GuardianOptions, 'clock' | 'entropy'> 
   readonly exit: () => void;
 }
 
-/** Runs the guardians inside their process, one for each incarnation of its coordinators, and routes messages to them. */
+/** Creates and ends the guardians, and routes messages and connections to them. */
 export class Guardians {
   readonly #options: WardOptions;
   readonly #guardians: Map<number, Guardian> = new Map();
@@ -33,7 +34,7 @@ export class Guardians {
     this.#gone(number);
   };
 
-  /** A connection has arrived. Nobody may need it any more. Undefined: it ended on its way. */
+  /** A requested connection has arrived, and is closed if it is no longer needed. Undefined: it ended on its way. */
   readonly given = (ask: number, socket: Socket | undefined): void => {
     const take = this.#wanted.get(ask);
     this.#wanted.delete(ask);

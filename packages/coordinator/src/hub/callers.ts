@@ -1,8 +1,11 @@
+// Maps a job's reference to the async context of its caller, so that the job's log lines are reported in that context.
 import type { CallerContext } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import type { Incarnation } from './incarnation.ts';
 
-/** A node's line about a job may arrive after the job's reply. So a job that has logged is remembered for one or two such times, in ms. */
+/**
+ * In ms. A job that has logged is remembered for one or two such intervals, since a line may arrive after its reply.
+ */
 const sweepMs = 500;
 
 /** Finds the async context of the request for which a job runs. */

@@ -1,3 +1,5 @@
+// The state behind one cluster handle. `Coordinator` holds what lasts from `connect` to `close`, starts a new
+// `Incarnation` after each fence, and passes the events of nodes on to the handle.
 import { CallerContext, ClusterError, systemClock, warn } from '@muster/base';
 import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
@@ -65,7 +67,7 @@ export class Coordinator {
   /** Decodes rows a second time. It does not take over objects from them. */
   readonly readingCodec: ValueCodec;
   readonly unread: UnreadRows;
-  /** Keys of stores that this process has registered are theirs; others are of the cluster. */
+  /** Resolves object keys: through a store that this process has registered, or else through the cluster. */
   readonly resolver: Resolver;
   readonly nodeRequests: NodeRequests;
   readonly hedging: Hedging = new Hedging();
@@ -306,7 +308,7 @@ export class Coordinator {
     });
   }
 
-  /** A node of 0.6 has other defaults unless it was asked for these. Commands, which give a `nodeOwner`, take any node. */
+  /** Warns once of a 0.6 node that runs with its old defaults. Commands, which give a `nodeOwner`, take any node. */
   #compareDefaults({ name, defaults }: ClusterNode): void {
     if (defaults === 'start' || this.seams.nodeOwner || this.#hasWarnedOfDefaults) return;
     this.#hasWarnedOfDefaults = true;

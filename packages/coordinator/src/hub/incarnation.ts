@@ -1,3 +1,8 @@
+// One lifetime of a coordinator, from its start until it closes or is fenced. `Incarnation`:
+// - owns the guardian, the nodes (`Members`) and the memory budget of streams;
+// - admits requests and tracks them until they finish;
+// - lets requests wait for nodes to come up, and builds the errors for nodes that do not;
+// - at a fence, fails the requests that have begun, and moves the others to its successor.
 import type { Clock, Entropy, ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, ShortLivedMap, within } from '@muster/base';
 import type { Constants, Identity, Message, Transport, ValueCodec } from '@muster/rexi';
@@ -59,7 +64,7 @@ export interface IncarnationOptions extends Omit<GuardianSupervisorOptions, 'fen
 /** Maximum number of nodes in an error message. */
 const maxNamed = 10;
 
-/** Memory for batches that nobody has needed for so long is given back, in ms. */
+/** Memory for batches is freed after this many ms without use. */
 const trimMs = 5_000;
 
 /** A request as admission sees it. See `RequestSpec`. */
@@ -291,7 +296,10 @@ export class Incarnation {
     await Promise.all(Array.from(this.members.remembered, (node) => node.session.whenSurelyDead(counter, killGrace)));
   }
 
-  /** `replicas`: nodes that could do the same. If none of them exists, a retry will not help. */
+  /**
+   * The error for a node that takes no jobs. `replicas`: the alternatives. If none of them exists, a retry will not
+   * help.
+   */
   unreachable(name: string, job: string, replicas: readonly string[] = [name]): ClusterError {
     const node = this.node(name);
     if (node === undefined) return this.#unknown(name, job, replicas);
@@ -311,7 +319,7 @@ export class Incarnation {
     });
   }
 
-  /** The next list may contain it. */
+  /** The error for an unknown node. It is retryable if the next list may contain the node. */
   #unknown(name: string, job: string, replicas: readonly string[]): ClusterError {
     const { members, nodes } = this;
     const isFinal = !this.#isDynamic && !members.hasUnnamed && !replicas.some((replica) => this.node(replica));
@@ -402,12 +410,12 @@ export class Incarnation {
 
   /** Checks all awaited conditions again. */
   wake(): void {
-    for (const look of this.#waiting) look();
+    for (const check of this.#waiting) check();
   }
 
   /**
-   * Kills all jobs and waits up to their grace and K for the confirmations. The guardian takes care of nodes that did not answer. If
-   * all did, it exits too.
+   * Kills all jobs, and waits for the confirmations up to their grace plus `constants.kill` ms. The guardian takes care
+   * of nodes that did not answer. If all did, it exits too.
    */
   async close(): Promise<void> {
     this.#stopTimers();
@@ -447,7 +455,7 @@ function refuse(request: OpenRequest, retryAfter: number): void {
   request.fail('overloaded', text, { retryAfter });
 }
 
-/** If there is no next incarnation, the request fails. */
+/** Moves a waiting request to the next incarnation, or fails it if there is none. */
 function move(request: OpenRequest, next: IncarnationOptions['next']): void {
   try {
     request.moveTo(next());

@@ -1,3 +1,4 @@
+// Reports the warnings that jobs send to the service, each text only once, and only if it applies to the request.
 import { warn } from '@muster/base';
 import type { JobWarning, Selection } from '@muster/rexi';
 import type { NodeOwner } from './node-owner.ts';
@@ -27,7 +28,9 @@ export function jobWarnings(report: NodeOwner['warn'] = (text, code) => warn(tex
   };
 }
 
-/** A limit without an order takes the first keys. */
+/**
+ * Whether a selection depends on the order of this element of the key. A limit without an order takes the first keys.
+ */
 function ordersBy({ where = [], orderBy = [], limit = Infinity }: Selection, index: number): boolean {
   return (
     orderBy.some((by) => (typeof by === 'object' ? by.field : by) === index) ||

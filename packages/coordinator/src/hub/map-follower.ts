@@ -1,3 +1,5 @@
+// Keeps a service's shard map up to date by polling the nodes, which store the newest map after a move. Also packs and
+// unpacks the stored form of a map.
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Clock, Timer } from '@muster/base';
 import { ClusterError } from '@muster/base';
@@ -16,7 +18,7 @@ export interface MapFollowerOptions {
   readonly ask: (node: ClusterNode, name: string, value: unknown) => Promise<unknown>;
   /** The map that the service uses now, stored or not. */
   readonly used: () => ShardMap;
-  /** The service goes over to this map. */
+  /** Switches the service to this map. */
   readonly adopt: (map: ShardMap) => void;
 }
 
@@ -51,7 +53,10 @@ export function formerShards(next: ShardMap, before: ReturnType<typeof unpackMap
   return [...before.former, ...before.map.shards.map(({ id }) => id)].filter((id) => !kept.has(id));
 }
 
-/** Every plain list has version 1, so a further shard decides, unless a move has taken it out. A ring has all keys whatever its shards. */
+/**
+ * Whether the service's own map is newer than the stored one. Every plain list has version 1, so an extra shard
+ * decides, unless a move has taken it out. A ring has all keys whatever its shards.
+ */
 function isNewer(own: ShardMap, stored: ShardMap, former: Former): boolean {
   if (own.version > stored.version || stored.hash !== undefined) return own.version > stored.version;
   const known = new Set(stored.shards.map(({ id }) => id));
@@ -132,7 +137,7 @@ export class MapFollower implements MapSource {
     throw new ClusterError('unreachable', 'No node is up that could say which shard map is stored.');
   }
 
-  /** All nodes, after those that rest or are dialled for the first time have had their time. */
+  /** Returns all nodes, after waking those that rest and waiting for first connections. */
   async nodes(): Promise<readonly ClusterNode[]> {
     const incarnation = this.#options.incarnation();
     if (incarnation === undefined) return [];
@@ -143,7 +148,7 @@ export class MapFollower implements MapSource {
     return incarnation.nodes;
   }
 
-  /** Returns whether the map was newer. */
+  /** Adopts a stored map if it is newer, and returns whether it was. */
   offer(stored: StoredMap | undefined): boolean {
     if (stored === undefined || stored.term <= this.#term) return false;
     const [{ map, former }, used] = [unpackMap(stored, this.#options.codec), this.#options.used()];

@@ -1,3 +1,4 @@
+// Makes `connect` wait until enough nodes are up, and builds its error if they are not.
 import { anInteger, ClusterError } from '@muster/base';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import type { Discovery } from '../members/discovery.ts';
@@ -46,7 +47,7 @@ export async function whenUp(incarnation: Incarnation, discovery: Discovery | un
   throw tooFewUp(members.all, count, isDecided() ? undefined : waited);
 }
 
-/** An actor that is placed while a node is not known yet may already live there. */
+/** Waits for the first connections to all nodes, since an actor may already live on one that is not known yet. */
 async function untilTried(incarnation: Incarnation): Promise<void> {
   const { members } = incarnation;
   const isTried = (): boolean => !members.all.some(isUntried);
@@ -73,7 +74,7 @@ async function untilStuck(incarnation: Incarnation, isDecided: () => boolean, ms
   }
 }
 
-/** There is no list of nodes yet. */
+/** The error for a cluster that has no list of nodes yet. */
 export function noNodes(discovery: Discovery | undefined): ClusterError {
   const source = discovery?.source;
   const trouble = (source instanceof AcceptedNodes ? source.trouble : undefined) ?? discovery?.trouble;

@@ -1,3 +1,4 @@
+// Bounds the number of a coordinator's running and waiting requests, by priority. `Admission` is pure.
 import { ShortLivedMap } from '@muster/base';
 
 /** How many requests a coordinator accepts. */
@@ -101,7 +102,7 @@ export class Admission<Request> {
     return request;
   }
 
-  /** Estimates when the waiting requests will have started. */
+  /** Refuses the request. `retryAfter` estimates when the waiting ones will have started. */
   #refuse(request: Request): AdmissionEffect<Request> {
     const wait = ((this.#duration ?? 0) * (this.#waitingCount + 1)) / this.#limits.running;
     return { do: 'refuse', request, retryAfter: Math.ceil(Math.min(maxRetryAfter, Math.max(minRetryAfter, wait))) };

@@ -1,3 +1,4 @@
+// Limits how many connections to nodes are being opened at a time, and lets urgent ones go first.
 import PQueue from 'p-queue';
 import { ClusterError } from '@muster/base';
 import type { DialOptions, Link, Transport } from '@muster/rexi';

@@ -1,3 +1,5 @@
+// Decides when a slow call gets a second attempt (hedging): keeps each job's recent durations, and a budget.
+
 /** Default share of second attempts. */
 export const defaultShare = 0.05;
 

@@ -1,3 +1,4 @@
+// Timeouts for silent peers that do not blame the peer if this process itself was paused.
 import type { Clock, Timer } from '@muster/base';
 import type { Channel, Constants } from '@muster/rexi';
 

@@ -1,3 +1,5 @@
+// Flow control for streams: divides a coordinator's memory budget into windows, which bound the unread rows and bytes
+// that a node may send on each stream.
 import type { Constants } from '@muster/rexi';
 import { defaults, FrameMemory } from '@muster/rexi';
 
@@ -32,7 +34,7 @@ export class WindowBudget {
   readonly budget: number;
   /** Whether windows follow the distance. One that was configured stays. */
   readonly #adapts: boolean;
-  /** Streams that have a window or will need one. */
+  /** Whether windows grow with the round-trip time. A configured size stays. */
   #open = 0;
   #holders = 0;
   /** Bytes of all windows. */

@@ -1,9 +1,11 @@
 import type { Window } from './window-budget.ts';
 
-/** How many round trips' worth of rows a window should have. Less, and a node would wait for acks on a busy link. */
+/** How many round trips' worth of rows a window should have. With fewer, a node would wait for acks on a busy link. */
 const roundTrips = 4;
 
-/** The same in ms for a node nearby. Processes that share a processor take turns of some milliseconds. */
+/**
+ * The least time that a window should cover, in ms. Processes that share a processor alternate every few milliseconds.
+ */
 const minTime = 10;
 
 /**

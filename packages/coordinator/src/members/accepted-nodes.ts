@@ -1,3 +1,4 @@
+// Listens for nodes that dial the service (the option `accept`), and offers them as a source of node lists.
 import { ClusterError } from '@muster/base';
 import type { AcceptOptions, NodeListener, OpenWaiting, Refusal } from '@muster/rexi';
 import { acceptNodes } from '@muster/rexi';
@@ -89,7 +90,9 @@ export class AcceptedNodes implements NodeSource {
   }
 }
 
-/** Nobody waits for the next list while the latest one is read. An error is thrown when somebody does. */
+/**
+ * Marks a promise as handled, since nobody awaits the next list while the latest is read. A later await still throws.
+ */
 function quietly<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined);
   return promise;

@@ -59,7 +59,9 @@ export class IdleSessionCloser {
   }
 }
 
-/** Services agree by their sessions where an actor lives. Only messages to actors have names with a dot. */
+/**
+ * Whether a node has actors, whose job names have a dot. Its session stays: services agree by theirs where actors live.
+ */
 export function hasActors({ jobs }: ClusterNode): boolean {
   return [...jobs.keys()].some((name) => name.includes('.'));
 }

@@ -1,3 +1,5 @@
+// Decides from the lists of service discovery which nodes a coordinator adds, retires and forgets. `MemberList` is
+// pure; `Members` performs its effects.
 import { authorityOf } from '@muster/rexi';
 
 /** The addresses of each node of a list, at least one per node. */
@@ -51,7 +53,7 @@ export class MemberList {
   readonly #byAuthority: Map<string, MemberState> = new Map();
   #listed = 0;
   /** Set while lists lack more than half of these members, which the last accepted list contained. */
-  #doubt: { readonly since: number; readonly listed: readonly MemberState[] } | undefined;
+  #suspicion: { readonly since: number; readonly listed: readonly MemberState[] } | undefined;
   /** Whether the last list was accepted. */
   #isSure = true;
 
@@ -59,7 +61,7 @@ export class MemberList {
     return [...this.#members];
   }
 
-  /** Whether time alone can change something. Then `look` must be called regularly. */
+  /** Whether time alone can change something. Then `check` must be called regularly. */
   get hasAbsent(): boolean {
     return this.#listed < this.#members.size;
   }
@@ -67,7 +69,7 @@ export class MemberList {
   /** A complete list has arrived. An empty one is ignored. */
   take(list: NodeList, now: number): MemberEffect[] {
     if (list.length === 0) return this.failed();
-    const before = this.#doubt?.listed ?? [...this.#members].filter(({ isListed }) => isListed);
+    const before = this.#suspicion?.listed ?? [...this.#members].filter(({ isListed }) => isListed);
     const effects: MemberEffect[] = [];
     const named = new Set<MemberState>();
     for (const addresses of list) {
@@ -162,9 +164,9 @@ export class MemberList {
   #isBelievable(before: readonly MemberState[], named: ReadonlySet<MemberState>, now: number): boolean {
     const missing = before.filter((entry) => !named.has(entry)).length;
     const isMost = missing > before.length / 2;
-    const since = this.#doubt?.since ?? now;
+    const since = this.#suspicion?.since ?? now;
     const isDoubtful = isMost && now - since < doubtMs;
-    this.#doubt = isDoubtful ? { since, listed: before } : undefined;
+    this.#suspicion = isDoubtful ? { since, listed: before } : undefined;
     return !isDoubtful;
   }
 

@@ -1,3 +1,5 @@
+// The nodes of one coordinator incarnation. `Members` creates and removes connections as `MemberList` decides, indexes
+// them by id, address and state, and handles a node that answers at another address.
 import type { Clock, Timer } from '@muster/base';
 import type { Constants, Link } from '@muster/rexi';
 import { surelyDeadAfter } from '@muster/rexi';
@@ -286,7 +288,7 @@ export class Members implements KnownNodes {
     throw error;
   }
 
-  /** The member keeps its position, its speed and its circuit. */
+  /** Moves a known node to the address at which it was found. It keeps its position, its speed and its circuit. */
   #move(node: ClusterNode, found: ClusterNode, link: Link): void {
     const [member, other] = [this.#members.get(node), this.#members.get(found)];
     if (member === undefined || other === undefined) return link.abort('the node was forgotten');

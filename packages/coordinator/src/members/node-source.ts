@@ -1,3 +1,4 @@
+// The interface for sources of node lists (service discovery), and a source that polls.
 import type { Clock, Rule } from '@muster/base';
 import { anInteger, pause } from '@muster/base';
 

@@ -1,3 +1,4 @@
+// The coordinator's metrics of requests: counts, durations, rows and attempts, by job.
 import type { Clock, ClusterError, Trace } from '@muster/base';
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';

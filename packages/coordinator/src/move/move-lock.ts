@@ -1,3 +1,4 @@
+// The lock that a shard move holds on its nodes, and the channel for its commands to them.
 import { ClusterError } from '@muster/base';
 import type { Holdings, ShardCommand } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
@@ -5,7 +6,10 @@ import type { MapAnswer } from '../hub/map-follower.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
 
 const what = 'moveShards';
-/** A node flushes each order, while the copies may keep its disk busy. One that is lost ends the wait with its session. */
+/**
+ * The timeout of a command, in ms. A node flushes each, while copies may keep its disk busy. A lost session ends it
+ * sooner.
+ */
 const orderMs = 60_000;
 
 /** Locks nodes for one shard mover with a term. The nodes then refuse commands of movers with a smaller term. */
@@ -25,7 +29,7 @@ export class MoveLock {
     this.#named = new Set([...this.#needed, ...from.shards.flatMap(({ nodes }) => nodes)]);
   }
 
-  /** False: another mover has a node. All take them in the same order, so one of them gets all. */
+  /** Locks all nodes. False: another mover has one. All movers lock in the same order, so one of them gets all. */
   async take(): Promise<boolean> {
     const terms = await this.#terms();
     this.term = Math.max(0, ...terms.values()) + 1;
@@ -38,7 +42,7 @@ export class MoveLock {
     return true;
   }
 
-  /** A node that does not hear it has lost the session, which frees it too. */
+  /** Unlocks the nodes. A node that misses this has lost the session, which unlocks it too. */
   async release(): Promise<void> {
     await Promise.allSettled(this.#asked.map((node) => this.order(node, { do: 'release' })));
   }
@@ -50,7 +54,7 @@ export class MoveLock {
     throw new ClusterError('cancelled', 'Another call of moveShards has taken over.', { node, detail: 'mover' });
   }
 
-  /** The move goes on without a node that is away, unless the new map has it. */
+  /** Runs work at a node. If the node is unreachable, the move goes on without it, unless the new map has it. */
   async ifThere<T>(node: string, work: () => Promise<T>): Promise<T | undefined> {
     if (this.absent.has(node)) return undefined;
     try {

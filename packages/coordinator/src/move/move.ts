@@ -1,3 +1,5 @@
+// Implements `moveShards`: copies replicas to their new nodes with the user's jobs, switches the shard map, and drops
+// the old replicas. `runMove` restarts a `Move` after a lost session; steps.ts computes what is left to do.
 import { ClusterError, pause, shown } from '@muster/base';
 import type { StoredMap } from '@muster/rexi';
 import { isSameValue, storedPart } from '@muster/rexi';
@@ -32,10 +34,10 @@ const once = { down: 0, unreachable: 0 } as const;
 
 /** Milliseconds for which a call waits for a node whose session has ended. */
 const maxAbsence = 10_000;
-/** A call gives up after so many moves in a row that a lost session has ended before they did anything new. */
+/** A call gives up after this many moves in a row that lost a session before they made progress. */
 const maxFruitless = 5;
 
-/** The last move of each coordinator. Nodes cannot tell its moves apart, so they take turns here. */
+/** The last move of each coordinator. Nodes cannot tell its moves apart, so they are serialized here. */
 const lastMoves = new WeakMap<Coordinator, Promise<unknown>>();
 
 /** Moves the replicas of shards between nodes until they match a plan. */
@@ -51,8 +53,9 @@ export async function moveShards(coordinator: Coordinator, given: MovePlan, opti
 }
 
 /**
- * On a busy machine, a node may wait for a processor for longer than its lease. That ends its session with the jobs of the move, although
- * the node is fine. They cannot be repeated one by one, but a new move can begin anywhere.
+ * Runs a move, and starts a new one if a session is lost. On a busy machine, a healthy node may wait for a processor
+ * for longer than its lease, which ends the move's jobs. They cannot be repeated one by one, but a new move can begin
+ * anywhere.
  */
 async function runMove(
   coordinator: Coordinator,
@@ -162,7 +165,7 @@ class Move {
     return { copied: this.#tally.copied.size, dropped: this.#tally.dropped, left: [...lock.absent].sort() };
   }
 
-  /** A wrong name should not show only after hours of copying. */
+  /** Checks the job names first, so that a wrong one does not show only after hours of copying. */
   #checkJobs(copies: readonly Copy[], nodes: readonly NodeSteps[]): void {
     if (copies.length === 0 && nodes.every(({ drop }) => drop.length === 0)) return;
     const { jobs } = this.#coordinator.current().members;
@@ -181,7 +184,7 @@ class Move {
     }
   }
 
-  /** After a failure of a source, the copy begins again with the next one. */
+  /** Copies one replica to a node. If a source fails, the copy begins again with the next one. */
   async #copy({ shard, node, sources }: Copy): Promise<void> {
     await this.#lock.order(node, { do: 'retire', shards: [keyOf(shard)] });
     const first = this.#done % sources.length;
@@ -278,7 +281,10 @@ class Move {
     }
   }
 
-  /** Nothing is retired before all nodes of the new map have stored it, which shows that they still obey this mover. */
+  /**
+   * Stores the new map at the nodes. Nothing is retired before all have it, which shows that they still obey this
+   * mover.
+   */
   async #switch(nodes: readonly NodeSteps[], stored: StoredMap): Promise<void> {
     this.#tell({ step: 'switch' });
     await this.#atEach(nodes, ({ node }) => this.#lock.order(node, { do: 'store', map: stored.bytes }));
@@ -303,7 +309,9 @@ class Move {
     }
   }
 
-  /** A request cannot go over from a shard to its pieces. So services get time to learn of a split before nodes refuse the shard. */
+  /**
+   * Gives services time to learn of a split before nodes refuse the shard, since a request cannot switch to its pieces.
+   */
   async #awaitFollowers(): Promise<void> {
     for (let waited = 0; waited < 2 * followInterval; waited += pollMs) await this.#wait({});
   }

@@ -1,3 +1,5 @@
+// Plans a shard move without I/O: compares the target map with what the nodes hold, and returns the copies, adoptions
+// and drops that are left.
 import { isDeepStrictEqual } from 'node:util';
 import { ClusterError } from '@muster/base';
 import { shardKey } from '@muster/rexi';
@@ -81,7 +83,10 @@ export function keyOf({ id }: Shard): string {
   return shardKey(id);
 }
 
-/** The plan is believed only for shards that the stored map does not know. For the others, a node that has lost its disk must not count. */
+/**
+ * The replicas that a node is taken to hold without a copy. The plan is believed only for shards that the stored map
+ * does not know. For the others, a node that has lost its disk must not count.
+ */
 function adopted(node: string, { plan, stored, used, stocks, loaded }: Situation): Shard[] {
   const [held, stale] = [new Set(stocks.get(node)?.held), new Set(stocks.get(node)?.stale)];
   const known = new Set(stored?.shards.map(keyOf));

@@ -1,3 +1,4 @@
+// Runs one job and returns its value: `call` and `hedged`. The class `Call` is the fast path for a plain call.
 import type { CallerContext, ClusterError, ErrorCode, ErrorContext, Timer } from '@muster/base';
 import { onAbort } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';

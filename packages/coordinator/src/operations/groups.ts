@@ -1,3 +1,5 @@
+// Implements `groups`, a GROUP BY across nodes. Jobs store their partial groups at their nodes in bundles, divided into
+// hash buckets. The service combines them if they are few; otherwise reducer jobs do, each for a range of buckets.
 import { AsyncResource } from 'node:async_hooks';
 import type { Timer } from '@muster/base';
 import { ClusterError, onAbort, pause } from '@muster/base';
@@ -26,14 +28,14 @@ import { reducingNodes, ShardBundles } from './shard-bundles.ts';
 //   #batches        merges the pages of all reducers, or takes them as they come
 //   end             kills what is left, and drops the bundles
 
-/** The service combines partial groups itself if they have no more bytes than so many windows of a stream: 8 MiB by default. */
+/** The service combines partial groups itself if they fit into this many stream windows: 8 MiB by default. */
 const fittingWindows = 8;
-/** Meanwhile it yields to the event loop after so many ms. */
+/** While it combines, the service yields to the event loop after this many ms. */
 const maxTickMs = 4;
-/** A reducer is worth its cast for so many bytes of partial groups. */
+/** One reducer is started for this many bytes of partial groups. */
 const reducerBytes = 256 * 2 ** 10;
 const maxReducers = 32;
-/** So often in a row may a reducer fail without a page. */
+/** How often in a row a reducer may fail without delivering a page. */
 const maxFailures = 6;
 
 /**
@@ -205,7 +207,10 @@ class GroupsRequest implements RowSource<Group> {
     yield* this.#isOrdered ? mergedRuns(reducers, (a, b) => this.#compare?.(a, b) ?? 0) : asTheyCome(reducers);
   }
 
-  /** Undefined: a bundle could not be fetched. Reducers on the nodes find out why, and have it made again. */
+  /**
+   * Combines the bundles in the service. Undefined: one could not be fetched. Reducers then find out why, and have it
+   * remade.
+   */
   async #combinedHere(bundles: readonly Bundle[]): Promise<Reducer | undefined> {
     const { codec, clock } = this.#coordinator.current();
     const { signal } = this.#ending;
@@ -220,7 +225,7 @@ class GroupsRequest implements RowSource<Group> {
       signal.throwIfAborted();
       since = clock.now();
     };
-    return new Reducer(this.#orderOf(bundles, { from: { bucket: 0, count: 0, sum: 0 }, last: buckets - 1 }), {
+    return new Reducer(this.#commandFor(bundles, { from: { bucket: 0, count: 0, sum: 0 }, last: buckets - 1 }), {
       job: this.job,
       codec,
       fetch: async (bundle) => fetched.get(bundle) ?? [],
@@ -228,7 +233,7 @@ class GroupsRequest implements RowSource<Group> {
     });
   }
 
-  #orderOf(all: readonly Bundle[], { from, last }: Span): ReducerCommand {
+  #commandFor(all: readonly Bundle[], { from, last }: Span): ReducerCommand {
     const isMixed = this.#isMixed;
     // An older node has taken over a shard, and would not sort the bundles anew.
     if (isMixed && !areMixed(all))
@@ -266,7 +271,7 @@ class GroupsRequest implements RowSource<Group> {
 
   #ask(outputs: readonly Output[], span: Span, turn: number): Request<ReducerRow> {
     const bundles = outputs.flatMap((output) => output.bundles);
-    const shuffle = this.#orderOf(bundles, span);
+    const shuffle = this.#commandFor(bundles, span);
     const holders = reducingNodes(outputs);
     const at = turn % holders.length;
     const nodes = [...new Set([...holders.slice(at), ...holders.slice(0, at)])];

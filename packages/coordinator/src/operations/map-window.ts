@@ -1,3 +1,4 @@
+// Decides how many calls of a `map` are in flight if the user gives no `concurrency`.
 import { mapCallsPerNode } from '@muster/rexi';
 import type { MapOptions } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
@@ -6,17 +7,20 @@ import type { ClusterNode } from '../session/node.ts';
 
 const maxCalls = 1_024;
 
-/** Calls are judged together for a period, and are short if each slot has ended one in this time on average. Both in ms. */
+/** In ms: calls are measured for a `period`, and are short if each slot has ended one every `short` on average. */
 const judged = { period: 100, short: 10 };
 
-/** So many times as many short calls are sent as may run. That leaves a quarter of a default lane to others. */
+/**
+ * Short calls are sent at this multiple of the number that may run. That leaves a quarter of a default lane to others.
+ */
 const ahead = 3;
 
 let maps = 0;
 
 /**
- * Decides how many calls a map without `concurrency` sends. Short ones go further ahead, with a mark by which nodes limit how many of them
- * run. Calls with a timeout would use it up there, so they never do, and long ones are only sent when a node has a free slot for them.
+ * Sizes the window of one map. Short calls are prefetched, with a mark by which nodes limit how many of them run. Calls
+ * with a timeout are never prefetched, since it would expire in the node's queue; long ones are sent only when a node
+ * has a free slot.
  */
 export class MapWindow {
   readonly #id: number = (maps = (maps + 1) % 2 ** 32);

@@ -14,7 +14,8 @@ import { callAt } from './call.ts';
 import { MapWindow } from './map-window.ts';
 import { askReplicas } from './replies.ts';
 
-// `Mapping` of rexi decides what is called when. Here, its items and batches become calls.
+// Implements `map`, which runs a job for each item. `Mapping` of rexi decides what is called when; this file turns its
+// items and batches into calls.
 
 /** Runs a job for each item. @throws ClusterError `bad_options` */
 export function mapItems(

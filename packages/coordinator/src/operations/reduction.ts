@@ -1,3 +1,4 @@
+// Prepares the reducer of a `reduce` request: either the caller's fold function, or the combination of partial groups.
 import { isObject } from '@muster/base';
 import { defaultMaxGroups, Groups } from '@muster/rexi';
 import type { Selection } from '@muster/rexi';

@@ -15,7 +15,8 @@ import { QuorumError } from './quorum-error.ts';
 import type { QuorumState } from './quorum.ts';
 import { addOutcome, quorumOf, resultOf } from './quorum.ts';
 
-// Operations that get one reply from each of several parts. Each one folds the outcomes of one request.
+// Implements `quorum`, `all` and `broadcast`, which get one reply from each of several parts. Each of them folds the
+// outcomes of one request.
 
 /** Returns the value on which enough replicas agree. */
 export async function quorum<Value>(

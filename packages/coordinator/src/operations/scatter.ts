@@ -1,3 +1,4 @@
+// The operations that return rows: `scatter`, `cover`, `stream`, and `reduce`, which combines them.
 import { checkRequest } from '../contract/check-options.ts';
 import type {
   ByKey,

@@ -1,3 +1,5 @@
+// The first phase of a `groups` request: runs the jobs that store partial groups (bundles) at their nodes, and tracks
+// those until they are dropped.
 import { ClusterError, isObject, pause } from '@muster/base';
 import type { Bundle, BundleRow } from '@muster/rexi';
 import { parseObjectKey } from '@muster/store';
@@ -21,7 +23,7 @@ export function reducingNodes(outputs: readonly Output[]): string[] {
   return (newer.length > 0 ? newer : all).map(({ key }) => parseObjectKey(key).node);
 }
 
-/** A node that does not answer keeps its objects for as long as its session may return. So a drop is tried so often, a second apart. */
+/** How often a drop is tried, a second apart. A silent node keeps its objects for as long as its session may return. */
 const drops = 10;
 
 /**
@@ -33,7 +35,7 @@ export class ShardBundles implements PartBuffer<Output> {
   readonly #spec: RequestSpec<unknown>;
   readonly #ask: (parts: readonly PartSpec[], buffer: PartBuffer<Output>) => Request<Output>;
   readonly #unfinished: Map<object, Bundle[]> = new Map();
-  /** Of all attempts. */
+  /** The keys of the bundles of all attempts. */
   readonly #keys: Set<string> = new Set();
   #outputs: Promise<readonly Output[]>;
 
@@ -45,7 +47,7 @@ export class ShardBundles implements PartBuffer<Output> {
     this.#coordinator = coordinator;
     this.#spec = spec;
     this.#ask = ask;
-    this.#outputs = this.#made(spec.parts);
+    this.#outputs = this.#run(spec.parts);
   }
 
   /** One for each part that has groups. */
@@ -53,14 +55,14 @@ export class ShardBundles implements PartBuffer<Output> {
     return this.#outputs;
   }
 
-  /** A reducer has failed with these outputs. Unless another one has said so before, the parts whose bundles are gone are asked again. */
+  /** A reducer has failed with these outputs. The parts whose bundles are gone run again, once for all reducers. */
   doubt(outputs: Promise<readonly Output[]>): void {
     if (outputs !== this.#outputs) return;
-    this.#outputs = this.#mended(outputs);
+    this.#outputs = this.#replaceLost(outputs);
     this.#outputs.catch(() => undefined); // A reducer gets the error, unless the request ends first.
   }
 
-  async #mended(doubted: Promise<readonly Output[]>): Promise<readonly Output[]> {
+  async #replaceLost(doubted: Promise<readonly Output[]>): Promise<readonly Output[]> {
     const outputs = await doubted;
     const { resolver, incarnation } = this.#coordinator;
     // The bundles of a part belong to one session, and go together.
@@ -74,7 +76,7 @@ export class ShardBundles implements PartBuffer<Output> {
     const lost = outputs.filter((output) => !kept.includes(output));
     for (const output of lost) this.#expectRepeatable(output);
     for (const { bundles } of lost) for (const { key } of bundles) void this.#drop(key);
-    return [...kept, ...(await this.#made(kept.length === 0 ? this.#spec.parts : lost.map(({ part }) => part)))];
+    return [...kept, ...(await this.#run(kept.length === 0 ? this.#spec.parts : lost.map(({ part }) => part)))];
   }
 
   #expectRepeatable({ part, bundles: [{ key }] }: Output): void {
@@ -85,7 +87,7 @@ export class ShardBundles implements PartBuffer<Output> {
     throw new ClusterError('down', text, { job, node: parseObjectKey(key).node, shard: part.shard });
   }
 
-  async #made(parts: readonly PartSpec[]): Promise<Output[]> {
+  async #run(parts: readonly PartSpec[]): Promise<Output[]> {
     const request = this.#ask(parts, this);
     const outputs: Output[] = [];
     for (let some = await request.pull(); some !== undefined; some = await request.pull()) outputs.push(...some);

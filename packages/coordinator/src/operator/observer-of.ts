@@ -1,3 +1,4 @@
+// Gives the dashboard a read-only operator for the nodes of a cluster handle, and signals for that handle's end.
 import { coordinatorOf } from '../children/direct-cast.ts';
 import { isNodeSource } from '../members/node-source.ts';
 import { operate, type Operator } from './operator.ts';

@@ -1,3 +1,5 @@
+// The handle for people and tools that inspect or administer a cluster. Each method of `Operator` sends one request to
+// the selected nodes, and returns their answers and failures side by side.
 import { ClusterError, systemClock, systemEntropy, refuseUnknown } from '@muster/base';
 import { expectNode } from '@muster/base/files';
 import { mayAsk, newIdentity, wsTransport } from '@muster/rexi';
@@ -68,13 +70,13 @@ export interface JobSelection {
 
 /** Selects events of a node. */
 export interface EventSelection {
-  /** The `next` of its answer before. Default: all that it remembers. */
+  /** The `next` of the node's previous answer. Default: all events that it remembers. */
   readonly after?: number | undefined;
   /** How long the node may hold the answer until something happens, in ms: at most 10,000. Default: 0. */
   readonly wait?: number | undefined;
   /** 1 to 4096, the default. */
   readonly limit?: number | undefined;
-  /** Above so many jobs a second, the node sums up short ones. Default: 2000. */
+  /** Above this many jobs a second, the node sums up short ones. Default: 2000. */
   readonly rate?: number | undefined;
 }
 
@@ -194,7 +196,7 @@ export class Operator implements AsyncDisposable {
     return this.#resolve('discard', failed);
   }
 
-  /** Any other node than the one that runs the actor would take its log away. */
+  /** Sends the command to the node that runs the actor, since any other would take the actor's log away. */
   async #resolve(what: FailedMessageCommand['do'], { kind, key, number }: FailedSelection): Promise<number> {
     const found = await this.#ask('node-failed-messages', { kind, key, limit: 1 });
     const holders = found.answers.filter(({ value }) => value.messages.length > 0);

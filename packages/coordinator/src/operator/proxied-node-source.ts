@@ -42,7 +42,8 @@ export class ProxiedNodeSource implements NodeSource {
       if (found.length + dialled.length > 0) return [...dialled, ...found];
       throw new ClusterError('unreachable', `No node has dialled ${this.#service}.`);
     } catch (error) {
-      // The others are there. Its address stands for its nodes, and cannot be reached either, so that somebody sees what is missing.
+      // The service is unreachable, but the other nodes may be fine. Its address is listed in place of its nodes, and
+      // fails too, so that the user sees what is missing.
       if ((error as ClusterError).code !== 'unreachable' || dialled.length === 0) throw error;
       return [...dialled, `${this.#about.tls === undefined ? 'ws' : 'wss'}://${this.#service}`];
     } finally {

@@ -1,13 +1,14 @@
+// Spreads waiting calls to a node that has just come up, by recalling them from busier nodes.
 import type { FreeCast } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { rankOf } from './candidates.ts';
 
-/** Counters in one message. */
+/** The most job counters in one `recall` message. */
 const maxCounters = 1_000;
 
 /**
- * Moves calls that wait at other nodes to a node that has come up, until it has its share. A call's node decides,
- * since only it knows whether the call has begun.
+ * Moves calls that wait at other nodes to a node that has come up, until it has its share. The node that holds a call
+ * decides whether to give it up, since only it knows whether the call has begun.
  */
 export class CallRebalancer {
   readonly #targets: WeakMap<FreeCast['part'], ClusterNode> = new WeakMap();
@@ -36,7 +37,7 @@ export class CallRebalancer {
     const counters: number[] = [];
     for (const counter of session.casts.counters.sort((a, b) => b - a)) {
       const cast = session.casts.get(counter)?.free;
-      if (cast === undefined || this.#targets.has(cast.part) || !suits(cast, target, from)) continue;
+      if (cast === undefined || this.#targets.has(cast.part) || !canMoveTo(cast, target, from)) continue;
       this.#targets.set(cast.part, target);
       if (counters.push(counter) === count) break;
     }
@@ -46,7 +47,7 @@ export class CallRebalancer {
   }
 }
 
-function suits({ job, part: { prefer } }: FreeCast, target: ClusterNode, from: ClusterNode): boolean {
+function canMoveTo({ job, part: { prefer } }: FreeCast, target: ClusterNode, from: ClusterNode): boolean {
   if (prefer === undefined) return false;
   return target.jobs.get(job)?.stream === false && rankOf(target, prefer) <= rankOf(from, prefer);
 }

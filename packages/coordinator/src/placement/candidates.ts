@@ -1,3 +1,4 @@
+// Preselects the nodes that placement compares for a request, so that its cost is bounded in a large cluster.
 import { isLoopback } from '@muster/base';
 import { authorityOf } from '@muster/rexi';
 import type { Preference } from '../contract/options.ts';

@@ -1,3 +1,4 @@
+// Derives the next version of a hash ring: splits a shard, or moves one of its replicas.
 import { anInteger, badOptions } from '@muster/base';
 import type { Ring, RingShard } from './ring.ts';
 import { idOf } from './ring.ts';

@@ -1,8 +1,8 @@
-/*
- * A flow of least cost, by shortest paths. Each shard begins at the best nodes for itself. Then one replica at a time is shifted from a fuller
- * node to an emptier one, along the chain of exchanges that needs the fewest moves. So after each step, no other placement with these numbers
- * of replicas needs fewer moves. Nodes are numbers here.
- */
+// Balances the replicas of shards over nodes with the fewest moves, for `rebalance`.
+//
+// It is a minimum-cost flow, solved by shortest paths. Each shard begins at the best nodes for itself. Then one replica
+// at a time is shifted from a fuller node to an emptier one, along the chain of exchanges that needs the fewest moves.
+// So after each step, no other placement with these numbers of replicas needs fewer moves. Nodes are numbers here.
 
 export interface Wanted {
   readonly replicas: number;
@@ -35,7 +35,9 @@ class Layout {
   readonly #load: number[];
   /** For each pair of nodes and each cost: how many shards could go from the one to the other. */
   readonly #exchanges: Int32Array;
-  /** For the same: no shard before this index could. So a search goes on where the last one ended. */
+  /**
+   * For each such exchange: the first shard index that might allow it, so that a search resumes where the last ended.
+   */
   readonly #firsts: Int32Array;
 
   constructor(shards: readonly Wanted[], zones: readonly unknown[]) {

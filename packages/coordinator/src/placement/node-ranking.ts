@@ -1,3 +1,4 @@
+// Orders the nodes for a request by reachability, circuit state, preference, load and speed.
 import type { Preference } from '../contract/options.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { KnownNodes } from './candidates.ts';
@@ -22,7 +23,7 @@ export class NodeRanking {
   readonly #prefer: readonly Preference[];
   readonly #turn: number;
   #known: Map<string, NodeScore | undefined> | undefined;
-  /** Parts that had no choice, by the names of their nodes. Their load counts as soon as another part has one. */
+  /** The nodes of parts that had no choice. Their load is counted only once another part has a choice. */
   #fixed: string[] | undefined;
 
   /** `turn` decides between equal nodes. It changes with each request. */

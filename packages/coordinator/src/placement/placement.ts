@@ -1,3 +1,5 @@
+// Turns the target of a request (a shard, node, key, list of values or nothing) into its parts, each with the nodes
+// that may run it, best first.
 import { badOptions, type ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { placeOf, rendezvous, storedPart, withConversion } from '@muster/rexi';

@@ -1,3 +1,5 @@
+// Plans a new shard map for a changed set of nodes: `rebalance`. even-out.ts computes the assignment; this file checks
+// the input, keeps replicas in different zones, and lists the moves.
 import type { Rules } from '@muster/base';
 import { aText, badOptions, checkOptions, ClusterError } from '@muster/base';
 import { evenOut } from './even-out.ts';
@@ -103,7 +105,7 @@ function placed(shard: Shard, chosen: readonly string[]): Shard {
 const pairsOf = ({ nodes }: Shard): string[] =>
   nodes.flatMap((a) => nodes.flatMap((b) => (a === b ? [] : `${a},${b}`)));
 
-/** Nodes that the map has never put together may share a zone, so a plan should not do it either. */
+/** Guesses zones for nodes without labels: nodes that the map has never put together may share one. */
 function likelyZones(from: ShardMap, names: readonly string[]): string[] {
   const known = new Set(from.shards.flatMap(pairsOf));
   const zones: string[][] = [];
@@ -115,7 +117,10 @@ function likelyZones(from: ShardMap, names: readonly string[]): string[] {
   });
 }
 
-/** Nodes without labels are known to be apart only if the map has put them together before. `planned`: the shards that had a choice. */
+/**
+ * Throws if the plan may put replicas in one zone. Nodes without labels are known to be apart only if the map has put
+ * them together before. `planned`: the shards that had a choice.
+ */
 function checkApart(from: ShardMap, planned: readonly Shard[], bare: readonly string[]): void {
   const known = new Set(from.shards.flatMap(pairsOf));
   const groups = distinctGroups(from.shards);
@@ -134,7 +139,7 @@ const groupOf = ({ nodes }: Shard): string => nodes.toSorted().join();
 const distinctGroups = (shards: readonly Shard[]): Map<string, readonly string[]> =>
   new Map(shards.map((shard) => [groupOf(shard), shard.nodes]));
 
-/** Beyond so many other nodes, there are too many possible zones to try. */
+/** With more other nodes than this, there are too many possible zones to try. */
 const maxOthers = 12;
 
 /**

@@ -1,3 +1,5 @@
+// Hash rings: shard maps whose shards own ranges of key hashes. Builds a ring, validates one, finds the shard of a key,
+// and reports each node's share.
 import type { Rule, Rules } from '@muster/base';
 import {
   anInteger,
@@ -251,7 +253,7 @@ function check({ count, replicas, nodes }: Wanted): void {
     throw badOptions(`replicas must be an integer from 1 to ${nodes.length} (the number of nodes); got ${replicas}.`);
 }
 
-/** With an unknown label, all replicas could silently end up close to each other. */
+/** Rejects a label that no node has, since all replicas could then silently end up close to each other. */
 export function checkSpread(spread: string, nodes: readonly RingNode[]): void {
   const known = [...new Set(nodes.flatMap(({ labels = {} }) => Object.keys(labels)))].sort();
   if (known.includes(spread)) return;

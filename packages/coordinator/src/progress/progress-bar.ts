@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell owns the error stream that it draws on unless told otherwise */
+// `progressBar`, which shows users the progress that the jobs of a request report.
 import type { Clock, Timer } from '@muster/base';
 import { systemClock, refuseUnknown } from '@muster/base';
 import type { NoticeSource } from '../contract/options.ts';

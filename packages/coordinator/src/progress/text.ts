@@ -1,3 +1,5 @@
+// Formats the line of a progress bar.
+
 /** The data of a progress line. */
 export interface ProgressView {
   readonly label: string;

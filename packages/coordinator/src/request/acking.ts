@@ -1,3 +1,4 @@
+// Decides when the coordinator acks the rows that a caller has consumed, which gives the job credit for more.
 import { defaults } from '@muster/rexi';
 import type { Window } from '../limits/window-budget.ts';
 

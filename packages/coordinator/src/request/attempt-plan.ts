@@ -1,3 +1,8 @@
+// The retry and failover policy for one part of a request, as a pure state machine. `AttemptPlan` is told what happens
+// to attempts (`ready`, `failed`, `late`), and returns effects that `Attempts` performs.
+//
+// After a failure that is not final, it tries the next replica. If none is left, it follows a moved actor or a newer
+// shard map, then uses the caller's `retry`, then waits for a lost node, and at last fails the part.
 import type { ClusterError, ErrorCode } from '@muster/base';
 import { codes } from '@muster/base';
 import type { RetryPolicy } from '../contract/options.ts';
@@ -41,7 +46,7 @@ export interface AttemptPlanOptions {
   /** Never run two attempts at once, even if the first one is lost. Default: no. */
   readonly exclusive?: boolean;
   readonly retry?: RetryPolicy | undefined;
-  /** Those of the owned and borrowed objects that each attempt gets. Default: none. */
+  /** The pins of the owned and borrowed objects that each attempt gets. Default: none. */
   readonly escorts?: readonly { readonly isPassedOn: boolean }[];
   /** Wait in one node's queue instead of asking another node: all nodes may be busy. Default: no. */
   readonly patient?: boolean;
@@ -62,7 +67,7 @@ export interface AttemptPlanOptions {
 const besideAnother = /\b(grace|patience|event loop|kill|breach) of \S+-\d+$|, by several jobs together$/;
 
 const none: readonly never[] = [];
-/** Most parts have only this attempt. A list that is spread reserves room for many. */
+/** Shared by all parts, since most have only this attempt, and a spread array reserves room for many. */
 const first: readonly number[] = [0];
 
 /**
@@ -149,7 +154,7 @@ export class AttemptPlan {
   failed(ordinal: number, error: ClusterError): PlanEffect[] {
     if (!this.#forget(ordinal) || this.#over) return [];
     this.#cause ??= error;
-    // One node that reloads is enough to hope for the job.
+    // Prefer this error: one reloading node is enough to expect that the job will exist.
     if (this.#cause.code === error.code && error.detail === 'deployment') this.#cause = error;
     // A generator computes nothing until it is chosen.
     const mayHaveBegun = this.#stream ? this.#chosen === ordinal : !isRefusal(error);
@@ -209,7 +214,7 @@ export class AttemptPlan {
     return this.#over ? [] : this.#castNext();
   }
 
-  /** These nodes are up again; none: the wait was in vain. */
+  /** These nodes are up again. Empty: the wait has timed out. */
   reached(nodes: readonly string[], error: ClusterError): PlanEffect[] {
     if (this.#over) return [];
     if (nodes.length === 0) return this.#fail(error);
@@ -349,7 +354,7 @@ export class AttemptPlan {
     return more ? [cast, { do: 'arm' }] : [cast];
   }
 
-  /** These attempts have not failed. If the chosen one does, their replicas are asked again. */
+  /** Cancels the attempts that lost to the chosen one. If that fails, their replicas are asked again. */
   #dropSlower(chosen: number): PlanEffect[] {
     const slower = this.#live.filter((ordinal) => ordinal !== chosen);
     this.#live = [chosen];

@@ -1,3 +1,5 @@
+// The receiving end of one cast: `Attempt` buffers the rows or value that a node sends for a part, and does the
+// stream's flow control. Its state goes from `cast` through `ready` and `started` to `complete` or `failed`.
 import type { CallerContext, Clock, ErrorContext, Timer, Trace } from '@muster/base';
 import { ClusterError, duringDeployment, ProtocolError } from '@muster/base';
 import type { Constants, Exit, FrameMemory, Rows, ValueCodec } from '@muster/rexi';
@@ -26,7 +28,7 @@ interface Batch {
   readonly single: boolean;
 }
 
-/** A reader keeps up as long as fewer batches wait for it. So many arrive at once. */
+/** A reader counts as keeping up while fewer batches than this wait for it, since as many can arrive at once. */
 const maxAtOnce = 5;
 
 /** Returns a wider window if the budget allows it. `needed`: the one without which the node would wait for acks. */
@@ -97,7 +99,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   state: 'cast' | 'ready' | 'started' | 'complete' | 'failed' | 'over' = 'cast';
   /** Its error, while earlier rows are still read. */
   failure: ClusterError | undefined;
-  /** When it left. */
+  /** When it was cast. */
   readonly castAt: number;
   /** When its last message arrived. */
   heard: number;
@@ -123,7 +125,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   #isQuick = false;
   #wider: Wider = noWider;
 
-  /** `now`: when it leaves. */
+  /** `now`: when it is cast. */
   constructor(
     options: AttemptOptions<P>,
     { part, node, ordinal }: Pick<Attempt<P>, 'part' | 'node' | 'ordinal'>,
@@ -307,7 +309,9 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#options.events.log(this, this.#options.codec.unpack(value));
   }
 
-  /** The link uses the memory of a batch again. Large rows are copied out of it as values, which saves a second copy. */
+  /**
+   * Takes a batch out of the link's buffer, which is reused. Large rows are decoded at once, which saves a second copy.
+   */
   #own(borrowed: Uint8Array, count: number): Batch {
     const { codec, batches, constants } = this.#options;
     const size = borrowed.length;
@@ -387,9 +391,10 @@ export class Attempt<P extends TriedPart> implements CastHandler {
 }
 
 /**
- * A list that does not come from a literal. Once V8 has seen what a literal made survive together, as in a wide scatter, it puts all that
- * follow among the old objects. If those point to their request, every request outlives its end until a full collection, and the
- * coordinator needs twice the processor time from then on. Instances of classes are safe too.
+ * Creates an array without a literal, to avoid V8's pretenuring. Once many arrays from one literal have survived, as in
+ * a wide scatter, V8 allocates all later ones in the old generation. If those point to their request, every request
+ * outlives its end until a full collection, and the coordinator needs twice the processor time from then on. Instances
+ * of classes are safe too.
  */
 export function listOf<T>(...items: T[]): T[] {
   return items;

@@ -1,3 +1,7 @@
+// Runs the attempts of one request. Each part's `AttemptPlan` decides, and `Attempts.perform` carries out its effects:
+// casting (`#castAt`, batched by node), starting, cancelling, hedging and waiting. The events of each `Attempt` come
+// back through `#ready`, `#changed` and `#attemptFailed`, which tell the plan, record metrics and spans, and notify
+// `Parts`.
 import type { Carrier, ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError, fitting } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
@@ -44,7 +48,7 @@ export interface AttemptsEvents {
   changed(part: Part, attempt: PartAttempt): void;
   /** Whether the rows of the failed attempt are still delivered. `failed` is called after them. */
   outlasts(part: Part, attempt: PartAttempt, error: ClusterError): boolean;
-  /** Whether the failed attempt has only come before its turn. */
+  /** Whether the attempt was only refused because the request's streams take turns, so that it is postponed. */
   mayWait(attempt: PartAttempt, error: ClusterError): boolean;
   /** An attempt has failed. Its undelivered rows are void. */
   lost(part: Part, attempt: PartAttempt): void;
@@ -52,7 +56,7 @@ export interface AttemptsEvents {
   partFailed(part: Part, error: ClusterError, isFinal: boolean): void;
 }
 
-/** The request's specification, without what concerns only its rows. */
+/** The request's specification, without the options that concern only its rows. */
 type AttemptsSpec = Omit<RequestSpec<never>, 'merge' | 'replyFormat' | 'partBuffer'>;
 
 /** A request, as its attempts see it. */
@@ -75,7 +79,7 @@ export interface AttemptsOptions {
   readonly record: PlanRecord<PartAttempt> | undefined;
 }
 
-/** A cast that has left. */
+/** A cast that was sent. */
 export interface SentCast {
   readonly node: ClusterNode;
   readonly counter: number;
@@ -130,7 +134,7 @@ export class Attempts {
 
   /** Ends these parts. Nothing is cast afterwards. */
   end(parts: readonly Part[], failure?: ClusterError): void {
-    // The caller holds its owned and borrowed objects again if nothing has left.
+    // If nothing was cast, the caller holds its owned and borrowed objects again.
     if (!this.#hasCast)
       for (const packed of [this.#spec.args, ...this.#spec.parts.map(({ value }) => value)]) takeBack(packed);
     this.#over = true;
@@ -161,13 +165,13 @@ export class Attempts {
       else if (effect.do === 'rest') this.#backOff(part, effect.retry);
       else if (effect.do === 'await') void this.#await(part, effect);
       else if (effect.do === 'follow') void this.#follow(part, effect.error);
-      else if (effect.do === 'look') void this.#look(part, effect);
+      else if (effect.do === 'look') void this.#checkNewMap(part, effect);
       else this.options.events.partFailed(part, effect.error, effect.isFinal);
     }
     if (!this.#over) this.#sendKills();
   }
 
-  /** Begins the part of a function whose first cast has left already. */
+  /** Adopts a cast that a `Call` has already sent as the first attempt of the part. */
   inherit(part: Part, { node, counter, at, release }: SentCast): PartAttempt {
     this.#hasCast = true;
     const repeatable = isRepeatable(this.#spec, part.spec, this.#incarnation.members.jobs);
@@ -192,14 +196,14 @@ export class Attempts {
     part.attempt = attempt;
     const reservation = (part.reservation ??= new Reservation(this.#incarnation.windows));
     attempt.keeps = part.resumable;
-    attempt.start(this.#cut(reservation.window()), (needed) => {
+    attempt.start(this.#limited(reservation.window()), (needed) => {
       const wider = reservation.wider(needed);
-      return wider && this.#cut(wider);
+      return wider && this.#limited(wider);
     });
   }
 
-  /** No part has to deliver more rows than the whole request. */
-  #cut(window: Window): Window {
+  /** Limits a window to the rows that the whole request needs. */
+  #limited(window: Window): Window {
     const { limit, skip = 0 } = this.#spec;
     return { ...window, rows: Math.max(1, Math.min(window.rows, limit + skip)) };
   }
@@ -226,7 +230,7 @@ export class Attempts {
     this.#sendKills();
   }
 
-  /** Asks again for a part whose attempt had to leave the executors to others, or was recalled for the node `instead`. */
+  /** Asks again for a part whose attempt had to give way to others, or was recalled for the node `instead`. */
   postpone(part: Part, attempt: PartAttempt, instead?: string): void {
     this.#record?.ended(attempt, 'cancelled');
     part.remove(attempt);
@@ -296,7 +300,7 @@ export class Attempts {
     if (!this.#over) this.perform(part, part.plan.followed(node, failure));
   }
 
-  async #look(part: Part, { error, ordinal }: Extract<PlanEffect, { do: 'look' }>): Promise<void> {
+  async #checkNewMap(part: Part, { error, ordinal }: Extract<PlanEffect, { do: 'look' }>): Promise<void> {
     const { maps, shard } = part.spec;
     part.hedge?.cancel();
     if (maps?.map === undefined || maps.map === part.map) await maps?.refresh();
@@ -306,7 +310,7 @@ export class Attempts {
     if (!this.#over && !part.over) this.perform(part, part.plan.looked(nodes, error, ordinal));
   }
 
-  /** Every phase of a request gives a lost replica the same time to return. */
+  /** Waits for a lost replica to return. It gets the same time in every phase of a request. */
   async #await(part: Part, { nodes, error, again }: Extract<PlanEffect, { do: 'await' }>): Promise<void> {
     part.hedge?.cancel();
     const { clock, constants } = this.#incarnation;
@@ -323,7 +327,7 @@ export class Attempts {
     part.hedge = clock.after(backoff(retry, entropy), () => this.perform(part, part.plan.rested()));
   }
 
-  /** Casts of one tick share a message per node, as far as they fit. */
+  /** Queues a cast. Casts of one tick share a message per node, as far as they fit. */
   #want(part: Part, { ordinal, node }: { readonly ordinal: number; readonly node: string }): void {
     if (ordinal > 0) {
       this.options.request.stats.replaced += 1;
@@ -404,7 +408,7 @@ export class Attempts {
     if (!this.#over && maySpill(this.#spec)) spill.offer(this.#spec);
   }
 
-  /** Only the parts of a quorum have a map and do not follow it. */
+  /** Whether a write would miss a replica of its shard. Only the parts of a quorum have a map and do not follow it. */
   #missesReplica({ spec: { map, maps, shard } }: Part): boolean {
     const replicas = (maps?.map ?? map)?.shards.find(({ id }) => id === shard)?.nodes.length ?? 0;
     return replicas > (maps === undefined ? this.#spec.parts.length : 1);
@@ -426,7 +430,10 @@ export class Attempts {
     return lacksConnection(error) && (this.#connectionWaits += 1) <= maxConnectionWaits * this.#spec.parts.length;
   }
 
-  /** A quorum cannot wait, since another replica may have its write already. A child cannot, since the move may wait for its parent. */
+  /**
+   * Whether a refused write waits for its shard's move. A quorum cannot, since another replica may have its write
+   * already. A child cannot, since the move may wait for its parent.
+   */
   #waitsForMove({ spec: { maps } }: Part, { detail }: ClusterError): boolean {
     if (detail !== shardMoving || maps === undefined || this.#spec.isChild || this.#spec.retry?.unavailable === 0)
       return false;
@@ -618,7 +625,9 @@ function isTimeUp({ code, cause }: ClusterError): boolean {
   return code === 'deadline' || (code === 'cancelled' && cause instanceof ClusterError && cause.code === 'deadline');
 }
 
-/** Without this, a node takes the kills that follow for cancellations. */
+/**
+ * Tells nodes that these attempts have timed out. Otherwise they would count the kills that follow as cancellations.
+ */
 function tellOverdue(code: 'deadline' | 'timeout', attempts: readonly PartAttempt[]): void {
   const held = attempts.filter(({ node, counter }) => node.holds(counter));
   for (const [node, counters] of countersByNode(held)) node.session.send({ type: 'overdue', code, counters });
@@ -640,7 +649,7 @@ function noticeSource({ origin, part }: PartAttempt): NoticeSource {
   return range === undefined ? origin : { ...origin, range };
 }
 
-/** If a callback of the caller throws, only its own request ends. */
+/** Runs a callback of the caller. If it throws, only its own request ends. */
 export function callBack(request: AttemptsOwner, callback: () => void): void {
   try {
     callback();

@@ -106,7 +106,9 @@ interface Unplaced {
   readonly isGone: (position: Position) => boolean;
 }
 
-/** If only some pieces of a split shard were asked, the others take its position. Undefined: that is not so. */
+/**
+ * If only some pieces of a split shard were asked, returns its position for the others. Undefined: it does not apply.
+ */
 function handedDown(
   position: Position,
   asked: readonly ShardRange[],

@@ -1,3 +1,4 @@
+// Runs a request over overlapping shards: creates, starts and drops its parts as `Cover` decides.
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';

@@ -49,11 +49,11 @@ function rebuild(bytes: Uint8Array, codec: ValueCodec): unknown {
 
 /** Whether parts are missing, and a retry cannot fix any of them. */
 export function areLasting(missing: readonly MissingPart[]): boolean {
-  return missing.length > 0 && missing.every(({ error: { code, retryable } }) => !retryable && !passing.has(code));
+  return missing.length > 0 && missing.every(({ error: { code, retryable } }) => !retryable && !transient.has(code));
 }
 
 /** Errors that more time may fix. */
-const passing: ReadonlySet<ErrorCode> = new Set(['deadline', 'timeout']);
+const transient: ReadonlySet<ErrorCode> = new Set(['deadline', 'timeout']);
 
 /** Copies an error with another text or more context. The error of a job stays a `JobError`. */
 export function retold(error: ClusterError, text: string, context: ErrorContext = {}): ClusterError {
@@ -115,7 +115,7 @@ export function lacksConnection({ cause }: ClusterError): boolean {
   return (cause as Partial<ClusterError> | undefined)?.detail === 'database-full';
 }
 
-/** More causes than any error of ours has. */
+/** How deep to follow `cause`. Muster's own chains are shorter. */
 const maxCauses = 4;
 
 /** Whether a job was asked for its value, and has turned out to give rows. */

@@ -12,7 +12,7 @@ export interface BookmarkContext {
   readonly readingCodec: ValueCodec;
   /** 64 bytes that only those with the cluster's secret know, for each secret. New tokens use the first. */
   pageKeys(): readonly Buffer[];
-  /** How tokens would last, if they do not. */
+  /** Advice on how to make tokens last, if they do not. */
   readonly pageAdvice?: string | undefined;
   /** Whether the key of other copies is in a database that has not answered yet. */
   readonly awaitsPageKey?: boolean;
@@ -25,8 +25,9 @@ interface Opened extends Pick<Bookmark, 'parts'> {
 }
 
 /**
- * If JSON would change the position, its data is a packed text, and `after` and `range` are not enumerable. Unlike a `toJSON`, that
- * survives copies. Earlier releases refuse such a copy, because it has no `after`.
+ * Returns a position in a form that survives JSON. If JSON would change it, its data is a packed text, and `after` and
+ * `range` are not enumerable. Unlike a `toJSON`, that survives copies. Earlier releases refuse such a copy, because it
+ * has no `after`.
  */
 export function keepable(position: Position, codec: ValueCodec): Position {
   const { shard, ...rest } = position;
@@ -81,13 +82,14 @@ function unpacked(
   return { shard, ...(range && { range }), after };
 }
 
-/** Earlier releases refuse the second. They would take its position for that of one shard. */
+/** The versions of page tokens. Earlier releases refuse `unique`, whose position they would take for one shard's. */
 const versions = { perShard: 1, unique: 2 };
 const tagBytes = 16;
 
 /**
- * A version, a tag, and the encrypted positions. The tag authenticates them and the job, and is also the cipher's start value (SIV).
- * `fields`: all that is kept of each row. The first position ends with the fingerprint of the order, which earlier releases ignore.
+ * Encodes a bookmark as a page token: a version, a tag, and the encrypted positions. The tag authenticates them and the
+ * job, and is also the cipher's start value (SIV). `fields`: all that is kept of each row. The first position ends with
+ * the fingerprint of the order, which earlier releases ignore.
  */
 export function tokenOf<T>(
   { parts, unique }: Bookmark,

@@ -1,6 +1,8 @@
+// A tournament tree that picks the next row in an ordered merge of a request's parts. Each source has a seat, which is
+// a leaf; each inner node is a match, which the lower key wins.
 import type { Compare } from '../contract/options.ts';
 
-/** An order of keys. Most are decided by numbers, which are compared many times faster than dates, or by a function. */
+/** An order of keys. Most comparisons are decided by a number, which is many times faster than a date or a function. */
 export interface KeyOrder<K> {
   /** A key with a lower measure comes first. Never NaN. */
   readonly measure: (key: K) => number;
@@ -30,7 +32,7 @@ export class TournamentTree<S, K> {
   #winners: Int32Array = new Int32Array(2).fill(nobody);
   /** The measure of each winner. */
   #measures: Float64Array = new Float64Array(2).fill(Infinity);
-  /** The best of those that have the winner's measure. Known only while one source wins again and again. */
+  /** The runner-up among the seats with the winner's measure. Known only while one source wins again and again. */
   #second: number = nobody;
 
   constructor(order: KeyOrder<K>) {
@@ -77,7 +79,10 @@ export class TournamentTree<S, K> {
     this.#play(seat, nobody, Infinity);
   }
 
-  /** Plays the matches from this seat to the final. The winner is computed, since a processor would guess half of such branches wrong. */
+  /**
+   * Plays the matches from this seat to the final. The winner is computed without a branch, which would often
+   * mispredict.
+   */
   #play(seat: number, entrant: number, entrantMeasure: number): void {
     const winners = this.#winners;
     const measures = this.#measures;
@@ -94,7 +99,7 @@ export class TournamentTree<S, K> {
     this.#second = nobody;
   }
 
-  /** The second is one of those that the winner has beaten. */
+  /** Finds the runner-up, which is one of the seats that the winner has beaten. */
   #findSecond(top: number): void {
     for (let match = this.#heads.length + top; match > 1; match >>= 1) {
       const beaten = this.#winners[match ^ 1] as number;

@@ -1,3 +1,4 @@
+// Enforces a request's `messageTimeout`, and keeps the streams of a slow caller alive at their nodes.
 import type { Clock, Timer } from '@muster/base';
 import type { Constants } from '@muster/rexi';
 import type { Part, PartAttempt } from './part.ts';

@@ -1,3 +1,4 @@
+// The state of one part of a running request: its attempts, its buffered rows, and the row after which it would resume.
 import type { ClusterError, Timer } from '@muster/base';
 import type { TransferPin } from '@muster/store';
 import { pinOf } from '@muster/store';
@@ -43,7 +44,7 @@ export class Part {
   readonly rank: number;
   readonly plan: AttemptPlan;
   readonly askedRange: number;
-  /** Those of the owned and borrowed objects that its job gets. */
+  /** The pins of the owned and borrowed objects that its job gets. */
   readonly escorts: readonly TransferPin[];
   /** Whether its rows count. They do not while an overlapping part may answer instead. */
   counts: boolean;

@@ -1,3 +1,6 @@
+// Connects a request with its parts. `Parts` begins them, passes their rows to `RowGatherer`, and turns failed parts
+// into missing ones or into the request's error. `Attempts` runs each part, and `Covering` chooses among overlapping
+// ones.
 import type { ClusterError } from '@muster/base';
 import { rowsName } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
@@ -197,7 +200,10 @@ export class Parts<T> implements AttemptsEvents {
     if (this.#covering !== undefined) stats.replaced = this.#covering.replaced;
   }
 
-  /** If another replica answers instead, the rows of the failed attempt would arrive twice. */
+  /**
+   * Whether a failed attempt's rows are still delivered. Not if another replica answers instead: they would arrive
+   * twice.
+   */
   outlasts(part: Part, attempt: PartAttempt, error: ClusterError): boolean {
     const hasRows = part.attempt === attempt && (part.hasRows || attempt.hasRows);
     // Rows that are held until their part is complete are never delivered. Overlapping parts resume for each other while there is time.
@@ -214,7 +220,7 @@ export class Parts<T> implements AttemptsEvents {
     return this.#failing.some(isDrained);
   }
 
-  /** Lets the failure of those attempts take effect whose rows have all been read. */
+  /** Fails the attempts whose remaining rows have all been read. */
   failDrained(): void {
     if (!this.hasDrained) return;
     const drained = this.#failing.filter(isDrained);
@@ -297,8 +303,7 @@ export class Parts<T> implements AttemptsEvents {
     return new ScatterError(job, this.missing, trace);
   }
 
-  /** Kills what is left, and releases rows that nobody will read. */
-  /** `failure`: why the request has ended. */
+  /** Kills the remaining jobs, and releases rows that nobody will read. `failure`: why the request has ended. */
   end(failure?: ClusterError): void {
     this.timeouts?.end();
     this.#attempts.end(this.all, failure);
@@ -332,7 +337,7 @@ function undeclaredOption<T>(
   return undefined;
 }
 
-/** Some groups of the part were counted early, for lack of room to hold them. The value is neither with nor without the part. */
+/** The error for a part of which some groups were counted early, so that the result can neither include nor omit it. */
 function halfCounted(error: ClusterError): ClusterError {
   // A job with partials cannot be resumable.
   const what = error.text.replace(resumeAdvice, '').replace(/\.$/, '');

@@ -1,3 +1,4 @@
+// Batches the casts of a request into one message per node, and holds them until the guardian knows their references.
 import { maxListed } from '@muster/rexi';
 import type { Part } from './part.ts';
 
@@ -14,7 +15,7 @@ export class PendingCast {
   }
 }
 
-/** A cast waits until the guardian knows its reference. */
+/** The guardian's registration of job counters. */
 export interface Registry {
   has(count: number): boolean;
   reserve(count: number): Promise<void>;

@@ -86,7 +86,7 @@ export interface RequestSpec<T> {
   readonly isChild?: boolean | undefined;
   /** A job that may keep its process waits for it, perhaps through actors. So no node may hold it back. */
   readonly isNested?: boolean | undefined;
-  /** That job is a queued one, or descends from one. */
+  /** The job that makes the request is a queued one, or descends from one. */
   readonly ofQueue?: boolean | undefined;
   /** See `Cast`. */
   readonly ofMap?: number | undefined;
@@ -125,7 +125,7 @@ export interface RequestSpec<T> {
   readonly explain?: ((plan: RequestPlan) => void) | undefined;
   readonly onProgress?: ((value: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
   readonly onLog?: ((line: unknown, part: number | string | undefined, from: NoticeSource) => void) | undefined;
-  /** Of a request for groups. It decides which warnings of the jobs hold. */
+  /** The filter and order of a request for groups. They decide which warnings of the jobs apply. */
   readonly selection?: Selection | undefined;
   /** Receives the log lines that are warnings, in place of `onLog`. */
   readonly onWarning?: Coordinator['warnOfJob'] | undefined;
@@ -152,7 +152,7 @@ export class ChildArgs {
   readonly ofQueue: boolean;
   readonly onCast: RequestSpec<never>['onCast'];
   readonly carrier: Carrier | undefined;
-  /** That of the request for which its parent runs. */
+  /** The async context of the request for which its parent runs. */
   context: CallerContext | undefined;
   pin: ReleasePin | undefined;
   isNested = false;
@@ -187,7 +187,7 @@ export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'lim
 /** The target of a request, if its options do not name it. */
 export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOrder' | 'isBackground' | 'ofMap'>;
 
-/** No field can be forgotten. */
+/** Makes every field required, so that `specOf` cannot forget one. */
 type Complete<T> = { readonly [Name in keyof Required<T>]: T[Name] };
 
 /**

@@ -10,7 +10,7 @@ const pauseMs = 100;
 export class Autogroups {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #write: (pid: number, niceness: number) => void;
-  /** By the PID of the leader. */
+  /** The niceness values that await a retry, by the PID of the session's leader. */
   readonly #refused: Map<number, number> = new Map();
   #isWaiting = false;
 
@@ -32,7 +32,7 @@ export class Autogroups {
     }
   }
 
-  /** Tries all, so that a process that has ended is forgotten before another has its PID. */
+  /** Retries all refused changes, so that a process that has ended is forgotten before its PID is reused. */
   #setRefused(): void {
     this.#isWaiting = false;
     for (const [pid, niceness] of Array.from(this.#refused)) this.set(pid, niceness);

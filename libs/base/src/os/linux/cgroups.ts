@@ -1,3 +1,4 @@
+// Lists and kills the processes of a Linux cgroup (v2), given by its path.
 import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 

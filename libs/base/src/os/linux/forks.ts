@@ -6,7 +6,7 @@ export class Forks {
   readonly #own: ReadonlySet<string> = new Set(threadsOfAll());
   /** The state when it was last idle: how many processes it has waited for, and its number of threads. */
   #base: { reaped: string; threads: string } = { reaped: '', threads: '' };
-  /** The machine's newest PID at the last poll that found none. */
+  /** The machine's newest PID at the last poll that found no children. */
   #newest: string | undefined;
 
   /** Ignores children that have ended so far. This opens the files that stay open. */
@@ -16,7 +16,7 @@ export class Forks {
   }
 
   note(): void {
-    // The kernel counts.
+    // Nothing to note: the kernel tracks children.
   }
 
   /** Whether the process has had children since the last poll. One that has ended may have left others. */

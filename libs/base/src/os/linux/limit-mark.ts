@@ -1,10 +1,14 @@
 /**
- * The mark that descendants keep when they leave their parent and clear their environment: the soft limit of file locks, which Linux
- * passes on and does not enforce. The watchdog of an executor sets it, and computes the same number in C.
+ * Identifies an executor's descendants that have left their parent and cleared their environment. They still inherit
+ * the soft limit of file locks, which Linux does not enforce. The executor's watchdog sets that limit to a hash of the
+ * marker, and computes the same hash in C.
  */
 import { lockLimitOf } from './proc.ts';
 
-/** The marker of a process among these. Undefined: it has none of them, or may not be killed, so nobody must wait for its end. */
+/**
+ * Returns the marker that matches the process's limit. Undefined if none does, or if the process may not be killed, so
+ * that nobody waits for its end.
+ */
 export function markerByLimit(pid: number, markers: readonly string[]): string | undefined {
   const limit = lockLimitOf(pid);
   const marker = limit === undefined ? undefined : markers.find((one) => limitFor(one) === limit);

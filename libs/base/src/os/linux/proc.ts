@@ -24,7 +24,7 @@ export interface ProcessStat {
   readonly hasWaited: boolean;
   /** CPU time in seconds, including children that it has waited for. */
   readonly cpuSeconds: number;
-  /** The part of these children. */
+  /** The children's share of `cpuSeconds`. */
   readonly childSeconds: number;
   /** Resident memory in bytes. */
   readonly resident: number;
@@ -92,7 +92,7 @@ function threadsOf(pid: number): string[] {
   return ifExists(() => readdirSync(`/proc/${pid}/task`)) ?? [];
 }
 
-/** Resident bytes of a process and its descendants that belong to no file. Undefined: that cannot be read now. */
+/** Resident bytes of a process and its descendants, without file-backed pages. Undefined: that cannot be read now. */
 export function privateMemoryOf(pid: number): number | undefined {
   return orUndefined(() => {
     let pages = 0;
@@ -104,7 +104,7 @@ export function privateMemoryOf(pid: number): number | undefined {
   });
 }
 
-/** The fields of /proc/PID/stat, or those of a thread, behind the name, which is in parentheses and may contain some. */
+/** The fields of /proc/PID/stat, or of a thread's, after the name, which is in parentheses and may contain more. */
 function fieldsOf(pid: number, thread = ''): string[] | undefined {
   const text = read(`/proc/${pid}${thread}/stat`);
   return text?.slice(text.lastIndexOf(')') + 2).split(' ');
@@ -230,8 +230,9 @@ export function childrenOf(pid: number, ofAllThreads = true): number[] {
 }
 
 /**
- * Bytes of memory that a process holds and that belong to no file: of pages that it shares, its part. Undefined where the kernel does not
- * tell. @throws like `statOf`
+ * Bytes of a process's memory that belong to no file, with shared pages counted proportionally (PSS). Undefined if the
+ * kernel does not tell.
+ * @throws like `statOf`
  */
 export function ownMemoryOf(pid: number): number | undefined {
   const [, anonymous, shared] =
@@ -260,8 +261,8 @@ function numbers(text: string): number[] {
 let buffer = Buffer.allocUnsafeSlow(16_384);
 
 /**
- * Undefined if the process does not exist or may not be read. Twice as fast as `readFileSync`, because a search reads
- * hundreds of files.
+ * Reads a file of /proc. Undefined if the process does not exist or may not be read. Twice as fast as `readFileSync`,
+ * which matters because a search reads hundreds of files.
  */
 function read(path: string): string | undefined {
   return ifExists(() => {

@@ -1,3 +1,4 @@
+// Scans /proc for processes that may descend from an executor, for the tree killer.
 import { allPids, inodeOf, isAlive, statOf } from './proc.ts';
 import type { ProcessStat } from './proc.ts';
 

@@ -93,12 +93,12 @@ function marked(variable: string, ending: string): ProcessTree[] {
 /** The kernel adds this many thousandths of all memory to the size of a process, so this outweighs any difference. */
 const maxOomScore = 1_000;
 
-/** Its programs inherit it. A score above that of this process needs no privilege. */
+/** Sets how readily the OOM killer picks a process and its children. A score above ours needs no privilege. */
 function setOomScore(pid: number, score: number): void {
   orUndefined(() => writeFileSync(`/proc/${pid}/oom_score_adj`, String(score)));
 }
 
-/** It includes the kills in all cgroups. NaN: the kernel does not tell. */
+/** The number of OOM kills on the machine, in all cgroups. NaN: the kernel does not tell. */
 function memoryKills(): number {
   return Number(/^oom_kill (\d+)$/m.exec(readOr('/proc/vmstat') ?? '')?.[1]);
 }

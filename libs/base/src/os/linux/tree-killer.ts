@@ -1,3 +1,6 @@
+// Kills an executor with all its descendants on Linux. `TreeKiller` does so from outside, for agent and reaper: it
+// kills the cgroup or a childless leader at once, and otherwise scans /proc until nothing is left. `killOwnTree` is for
+// a process that ends itself, and `findDescendants` only lists. The leader is the first process of a tree.
 import type { Clock } from '../../seams.ts';
 import type { ProcessTree } from '../processes.ts';
 import { markerByLimit } from './limit-mark.ts';
@@ -77,8 +80,9 @@ export class TreeKiller {
   }
 
   /**
-   * At once, since a busy process takes processor time from all that follows. Only a single kill first checks whether there are
-   * descendants. Afterwards it is mostly too late for that, and a search of all processes would delay the next job.
+   * Kills the cgroup at once, since a busy process takes processor time from all that follows. If this is the only
+   * kill, it first checks for descendants. Afterwards it is mostly too late for that, and a search of all processes
+   * would delay the next job.
    */
   #killCgroup(pending: Kill): void {
     let wasAlone = false;
@@ -124,7 +128,7 @@ export class TreeKiller {
   #killAll(): void {
     const killed = this.#followCgroups();
     for (const pending of this.#pendingKills) if (!pending.isKilled && this.#killIfAlone(pending)) killed.push(pending);
-    // Dying needs processor time too. Those that are not killed yet take it from this process, so they come first.
+    // Dying needs processor time too. Raise priorities only after all kills, since running leaders compete with us.
     for (const { tree } of killed) renice(tree.pid, 0);
     // Both decisions share one scan. Otherwise a leader that dies between them would cause a needless search.
     const dying = new Set([...this.#pendingKills].filter(isDying));
@@ -134,8 +138,8 @@ export class TreeKiller {
   }
 
   /**
-   * Descendants may have left a killed cgroup. Unless the leader shows that it has none, they are searched while it dies. That
-   * takes the kernel longer than the search.
+   * Kills the process groups of the cgroups that were just killed. Descendants may have left a cgroup, so unless the
+   * leader shows that it has none, they are searched while it dies. Dying takes longer than the search.
    */
   #followCgroups(): Kill[] {
     const killed = this.#dying.splice(0);
@@ -312,7 +316,7 @@ function addGroupMembers({ tree, known }: Kill): void {
   for (const pid of membersOf(tree.group)) addProcess(known, pid);
 }
 
-/** Returns false if the system cannot answer now, e.g. for lack of file descriptors. */
+/** Runs a read of /proc. Returns false if the system cannot answer now, e.g. for lack of file descriptors. */
 function attempt(look: () => void): boolean {
   try {
     look();

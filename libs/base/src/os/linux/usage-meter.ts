@@ -18,14 +18,14 @@ import type { ProcessorTimes, ProcessTree, TreeUsage } from '../processes.ts';
  * before. Others are found when the executor ends.
  */
 export class UsageMeter {
-  readonly #prey: ProcessTree;
+  readonly #tree: ProcessTree;
   /** PID and start time of its descendants. */
   readonly #known: Map<number, number> = new Map();
   /** Minimum number of its threads so far. Children of other threads are only searched if there are more. */
   #threads = Infinity;
 
-  constructor(prey: ProcessTree) {
-    this.#prey = prey;
+  constructor(tree: ProcessTree) {
+    this.#tree = tree;
   }
 
   /** Undefined: the process is gone, or cannot be measured now. */
@@ -35,24 +35,24 @@ export class UsageMeter {
 
   times(): ProcessorTimes | undefined {
     return orUndefined(() => {
-      const own = statOf(this.#prey.pid);
-      const { ran, waited } = schedulingOf(this.#prey.pid);
+      const own = statOf(this.#tree.pid);
+      const { ran, waited } = schedulingOf(this.#tree.pid);
       if (own === undefined || ran === 0) return undefined;
-      const seconds = this.#company(own).reduce((sum, { cpuSeconds }) => sum + cpuSeconds, own.childSeconds);
+      const seconds = this.#descendants(own).reduce((sum, { cpuSeconds }) => sum + cpuSeconds, own.childSeconds);
       return { ran, waited, children: 1_000 * seconds };
     });
   }
 
   #read(): TreeUsage | undefined {
-    const { pid, start } = this.#prey;
+    const { pid, start } = this.#tree;
     const own = statOf(pid);
     if (own?.start !== start || !isAlive(own)) return undefined;
-    const company = this.#company(own);
-    const all = [own, ...company];
+    const descendants = this.#descendants(own);
+    const all = [own, ...descendants];
     return {
       memory: all.reduce((sum, { resident }) => sum + resident, 0),
       cpu: all.reduce((sum, { cpuSeconds: computed }) => sum + computed, 0),
-      processes: company.length,
+      processes: descendants.length,
       isRunnable: own.state === 'R',
       get isComputing() {
         return own.state === 'R' || orUndefined(() => all.some((stat) => hasRunnableThread(stat.pid)));
@@ -73,17 +73,17 @@ export class UsageMeter {
     };
   }
 
-  #company(own: ProcessStat): ProcessStat[] {
+  #descendants(own: ProcessStat): ProcessStat[] {
     this.#threads = Math.min(this.#threads, own.threads);
     const found = new Map<number, ProcessStat>();
-    const look = (pid: number, start?: number): void => {
+    const visit = (pid: number, start?: number): void => {
       const stat = found.has(pid) ? undefined : statOf(pid);
       if (stat === undefined || !isAlive(stat) || (start ?? stat.start) !== stat.start) return;
       found.set(pid, stat);
-      for (const child of childrenOf(pid, stat.threads > 1)) look(child);
+      for (const child of childrenOf(pid, stat.threads > 1)) visit(child);
     };
-    for (const child of childrenOf(own.pid, own.threads > this.#threads)) look(child);
-    for (const [pid, start] of this.#known) look(pid, start);
+    for (const child of childrenOf(own.pid, own.threads > this.#threads)) visit(child);
+    for (const [pid, start] of this.#known) visit(pid, start);
     this.#known.clear();
     for (const { pid, start } of found.values()) this.#known.set(pid, start);
     return [...found.values()];

@@ -1,3 +1,6 @@
+// The `Processes` of macOS, which has neither /proc nor cgroups. `PsKiller` kills trees, and `Samples` shares one run
+// of `ps` among all usage meters. An executor lists its detached children in a file, the ledger, so that they can be
+// found after its death.
 import { appendFileSync, readFileSync, rm } from 'node:fs';
 import type { Clock } from '../../seams.ts';
 import { descendantsIn, notedForks, renice, send } from '../portable-processes.ts';
@@ -59,12 +62,15 @@ function seconds(): number {
   return Math.floor(Date.now() / 1_000);
 }
 
-/** macOS hides the environment of its own programs, such as `sh`. Once their parent is dead, only this note tells whose they are. */
+/**
+ * Records a detached child. macOS hides the environment of its own programs, such as `sh`, so once their parent is
+ * dead, only the ledger tells whose they are.
+ */
 function noteInLedger({ ledger }: ProcessTree, pid: number, hasEnded: boolean): void {
   try {
     if (ledger !== undefined) appendFileSync(ledger, noteOf(pid, seconds(), hasEnded));
   } catch {
-    // Its parent and its marker remain.
+    // The child can still be found by its parent and its marker.
   }
 }
 
@@ -76,7 +82,7 @@ function readLedger({ ledger }: ProcessTree): string {
   }
 }
 
-/** `findTree`, with what the ledger tells. */
+/** Finds the processes of a tree, including those in its ledger. */
 function findNoted(table: readonly Row[], tree: ProcessTree, known: Known = new Map()): Row[] {
   for (const [pid, time] of knownFrom(readLedger(tree), table)) if (!known.has(pid)) known.set(pid, time);
   return findTree(table, tree, known);
@@ -96,7 +102,7 @@ function viewOf(table: readonly Row[]): ProcessView {
   };
 }
 
-/** With their groups, which hold what they have started since the table was made. */
+/** Kills the processes outside the tree's group, with their own groups, which hold children newer than the table. */
 function killOutsiders(found: readonly Row[], tree: ProcessTree): void {
   for (const { pid, group } of found) if (group !== tree.pid) send(group === pid ? -pid : pid, 'SIGKILL');
 }
@@ -180,7 +186,7 @@ class PsKiller implements TreeKiller {
     this.#isSearching = false;
   }
 
-  /** The clock's timers would not keep a reaper alive whose agent has gone. */
+  /** Pauses between searches. Not on the clock, whose timers would not keep a reaper alive after its agent has gone. */
   #rest(): Promise<void> {
     const pause = this.#pause;
     this.#pause = Math.min(2 * pause, lastPause);
@@ -191,7 +197,10 @@ class PsKiller implements TreeKiller {
   }
 }
 
-/** Returns whether nothing was left. The group comes last: otherwise its watchdog could not finish the work of a killer that dies. */
+/**
+ * Kills a tree's processes in the table, and returns whether there were none. The group comes last, so that its
+ * watchdog can finish the work if the killer dies.
+ */
 function killListed({ tree, known }: Kill, table: readonly Row[]): boolean {
   const found = findNoted(table, tree, known);
   killOutsiders(found, tree);
@@ -204,7 +213,7 @@ function killBlindly(kill: Kill): boolean {
   return !send(-kill.tree.pid, 'SIGKILL') && kill.failures >= maxFailures;
 }
 
-/** The latest table, for all meters. A new one is made only while somebody asks. */
+/** The latest process table, shared by all meters. It is refreshed only while a meter reads it. */
 class Samples {
   readonly #ps: Ps;
   #latest: { readonly table: readonly Row[]; readonly at: number } = { table: [], at: -Infinity };

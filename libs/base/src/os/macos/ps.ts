@@ -60,10 +60,10 @@ export class Ps {
     timeout: 10_000,
     killSignal: 'SIGKILL',
   } as const;
-  /** The one that has worked. */
+  /** The index in `ways` that has worked. */
   #way: number | undefined;
 
-  /** Blocks. @throws if `ps` gives no table */
+  /** Runs `ps` synchronously. @throws if `ps` gives no table */
   now(): Row[] {
     for (let way = this.#way ?? 0; ; way += 1) {
       const table = this.#tableOf(way, this.#run.spawnSync(...commandOf(way, true), this.#options));
@@ -71,7 +71,7 @@ export class Ps {
     }
   }
 
-  /** @throws like `now` */
+  /** Runs `ps` asynchronously. @throws like `now` */
   async soon({ hasWords }: { readonly hasWords: boolean }): Promise<Row[]> {
     for (let way = this.#way ?? 0; ; way += 1) {
       const outcome = await new Promise<Outcome>((resolve) => {
@@ -84,7 +84,10 @@ export class Ps {
     }
   }
 
-  /** Undefined: try the next way. Only a refusal at first leads there, since `-e` means something else on macOS. */
+  /**
+   * Parses the output. Undefined: try the next way. Only an initial refusal does that, since `-e` means something else
+   * on macOS.
+   */
   #tableOf(way: number, { pid, stdout, stderr, error }: Outcome): Row[] | undefined {
     const table = error === undefined ? parseTable(stdout) : [];
     if (table.some((row) => row.pid === process.pid)) {

@@ -1,4 +1,6 @@
 /* oxlint-disable no-restricted-globals -- a thin shell around the system */
+// Named local sockets on macOS, which has no abstract namespace. Each name is a socket file plus a lock file. The lock
+// decides who owns the name, and the files of killed owners are swept.
 import {
   closeSync,
   constants,
@@ -16,12 +18,15 @@ import { digestOf, listenAt, type HeldName, type Sockets } from '../sockets.ts';
 
 /** O_EXLOCK of macOS and the BSDs, for which Node has no name. The kernel ends such a lock with its process. */
 const exclusive = 0x20;
-/** How often to look, and after how many milliseconds, whether who has a lock begins to listen or lets go. */
+/** How often to poll, and at what interval in ms, until the holder of a lock begins to listen or releases it. */
 const looks = { most: 100, pause: 10 };
 
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 
-/** Not below TMPDIR: all processes of a user must agree on it, whatever their environment, and a socket's path has at most 103 bytes. */
+/**
+ * The private folder of the sockets. Not below TMPDIR: all processes of a user must agree on it, whatever their
+ * environment, and a socket's path has at most 103 bytes.
+ */
 function directory(): string {
   const user = process.geteuid?.();
   const path = `/tmp/muster-sockets-${user}`;
@@ -31,7 +36,7 @@ function directory(): string {
   throw new Error(`${path} is not a directory that only user ${user} can enter; remove it`);
 }
 
-/** Locks the file beside a socket, and returns what removes it. Undefined if another has the lock. */
+/** Locks the file beside a socket, and returns the function that unlocks it. Undefined if it is locked already. */
 function lock(socket: string): (() => void) | undefined {
   const { O_CREAT, O_RDWR, O_NONBLOCK } = constants;
   const path = `${socket}.lock`;
@@ -70,11 +75,11 @@ async function clear(path: string): Promise<boolean> {
   return true;
 }
 
-/** Most names are used once, so nobody else would remove what killed processes left. */
+/** Removes the files of killed processes. Most names are used once, so no later owner would do that. */
 async function sweep(folder: string): Promise<void> {
   for (const name of new Set(readdirSync(folder).map((file) => file.replace(/\.lock$/, '')))) {
     const path = `${folder}/${name}`;
-    // A new one may be in the making.
+    // A recent socket may belong to an owner that is still starting.
     if (Date.now() - (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Infinity) < 60_000) continue;
     const unlock = lock(path);
     if (unlock !== undefined) await clear(path).finally(unlock);

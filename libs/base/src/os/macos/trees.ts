@@ -6,8 +6,8 @@ import type { Row } from './ps.ts';
 const slackSeconds = 2;
 
 /**
- * Whether this is the process that had its PID at a time, in seconds since the epoch. A successor has started later. So nobody has to
- * ask `ps` when a process starts.
+ * Whether this process already had its PID at `time`, in seconds since the epoch. One that reuses the PID has started
+ * later. This saves a run of `ps` at each start of a process.
  */
 export function wasThere({ start }: Row, time: number): boolean {
   return start <= time + slackSeconds;
@@ -22,8 +22,9 @@ export function noteOf(pid: number, time: number, hasEnded: boolean): string {
 }
 
 /**
- * The PIDs in a ledger. An executor whose event loop is blocked notes no end, but does not collect the child either. So that keeps its
- * PID as long as the executor lives, and all in its group is its own, however late it has started.
+ * The PIDs in a ledger. An executor whose event loop is blocked notes no end, but does not reap the child either. So
+ * the child keeps its PID while the executor lives, and all members of its group belong to the tree, however late they
+ * started.
  */
 export function knownFrom(ledger: string, table: readonly Row[]): Known {
   const known: Known = new Map();

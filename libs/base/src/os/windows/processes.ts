@@ -1,3 +1,4 @@
+// The `Processes` of Windows, built on job objects through a native addon.
 import type { Socket } from 'node:net';
 import { descendantsIn, notedForks, renice, send } from '../portable-processes.ts';
 import type { Abilities, Processes, ProcessTree, ProcessView, Resident, TreeUsage } from '../processes.ts';
@@ -20,14 +21,14 @@ interface Member {
   readonly parent: number;
   readonly resident: number;
   readonly cpuSeconds: number;
-  /** Windows starts a `conhost.exe` for each console. It is nothing that a job has left. */
+  /** Windows starts a `conhost.exe` for each console. It does not count as a job's leftover process. */
   readonly isConsole: boolean;
 }
 
 /** A child of this process. */
 interface Adopted {
   readonly handle: number | undefined;
-  /** From then on, its PID may be another's. */
+  /** After the exit, its PID may be reused. */
   hasExited: boolean;
 }
 
@@ -49,9 +50,10 @@ export function windowsProcesses(): Processes {
 class WindowsProcesses implements Processes {
   // `detached` would take it out of libuv's job object.
   readonly leading: Processes['leading'] = { detached: false, windowsHide: true };
-  // libuv adds those that Windows needs.
+  // No extra environment variables: libuv adds those that Windows needs.
   readonly variables: Processes['variables'] = {};
-  // It would stay bound to our completion port, and the child would have to wait for each write in a thread pool.
+  // A socket passed to a child would stay bound to our completion port, and the child would have to wait for each write
+  // in a thread pool.
   readonly handsOnSockets = false;
   readonly viewPauseMs = 0;
   // SIGBREAK is Ctrl-Break, and SIGHUP a console that is being closed.
@@ -61,7 +63,7 @@ class WindowsProcesses implements Processes {
   #jobs: JobObjects | undefined;
   /** The job object of this process. */
   #own: string | undefined;
-  #lack = `there is no addon for ${process.arch}, or it cannot be written`;
+  #whyNoAddon = `there is no addon for ${process.arch}, or it cannot be written`;
   /** By marker. */
   readonly #adopted: Map<string, Adopted> = new Map();
 
@@ -74,7 +76,7 @@ class WindowsProcesses implements Processes {
       this.#jobs = addon.exports as JobObjects;
       return true;
     } catch (error) {
-      this.#lack = `the addon cannot be loaded (${(error as Error).message.replaceAll(/\s+/g, ' ')})`;
+      this.#whyNoAddon = `the addon cannot be loaded (${(error as Error).message.replaceAll(/\s+/g, ' ')})`;
       return false;
     }
   };
@@ -85,7 +87,7 @@ class WindowsProcesses implements Processes {
       return { measures: ['memory', 'cpu', 'processes'], sampleMs: 100, finds: 'by job object', escapes };
     }
     const escapes = 'a process that a job starts behind a shell or detached';
-    const warning = `Executors have no job objects, because ${this.#lack}. So ${escapes} survives its job and its node. Use Node for x64, and allow addons.`;
+    const warning = `Executors have no job objects, because ${this.#whyNoAddon}. So ${escapes} survives its job and its node. Use Node for x64, and allow addons.`;
     return { measures: [], sampleMs: 100, finds: 'only as direct children', escapes, warning };
   }
 
@@ -115,13 +117,13 @@ class WindowsProcesses implements Processes {
 
   async #kill(tree: ProcessTree): Promise<void> {
     const adopted = this.#adopted.get(tree.marker);
-    for (let pause = firstPause; this.#strike(tree, adopted); pause = Math.min(2 * pause, lastPause))
+    for (let pause = firstPause; this.#killMembers(tree, adopted); pause = Math.min(2 * pause, lastPause))
       await new Promise((go) => void setTimeout(go, pause));
     if (this.#adopted.delete(tree.marker) && adopted?.handle !== undefined) this.#jobs?.close(adopted.handle);
   }
 
-  /** Kills what is alive, and returns whether there was any. */
-  #strike({ pid, group }: ProcessTree, adopted: Adopted | undefined): boolean {
+  /** Kills the tree's live processes, and returns whether there were any. */
+  #killMembers({ pid, group }: ProcessTree, adopted: Adopted | undefined): boolean {
     if (group === undefined || this.#jobs === undefined) return adopted?.hasExited !== true && send(pid, 'SIGKILL');
     this.#jobs.end(group);
     return (this.#list(group)?.members.length ?? 0) > 0;
@@ -173,7 +175,7 @@ class WindowsProcesses implements Processes {
     return cpu === undefined ? undefined : { cpu, members };
   }
 
-  /** Nothing that could be found outlives its node. */
+  /** Always empty: the kernel kills every tracked process with its node. */
   marked(): ProcessTree[] {
     return [];
   }

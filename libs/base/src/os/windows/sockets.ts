@@ -3,7 +3,10 @@ import { digestOf, listenAt, type Sockets } from '../sockets.ts';
 
 let user: string | undefined;
 
-/** All users share the names of pipes, and have no numbers. Accounts of two domains may have one name, but not one home. */
+/**
+ * The pipe for a name. All users share one namespace and have no ids, so the hash includes user name and home: accounts
+ * of two domains may have one name, but not one home.
+ */
 function pathOf(name: string): string {
   if (user === undefined) {
     const { username, homedir } = process.getBuiltinModule('node:os').userInfo();
