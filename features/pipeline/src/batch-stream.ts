@@ -1,3 +1,7 @@
+// The loop behind `batches.stream`: claims a task's rows, reads them ahead, yields them in parts, and acknowledges each
+// part when the loop asks for the next. If the loop is left, the part in hand counts as failed, and is retried after a
+// backoff.
+
 import { delayAfter, onAbort, pause, whenAborted, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
 import {
@@ -29,7 +33,7 @@ export interface Failures {
   outage?: Promise<void>;
 }
 
-/** So many parts that fail in a row look like an outage. */
+/** The number of consecutive failed parts that counts as an outage. */
 const outageAfter = 2;
 
 export interface StreamSource {
@@ -41,9 +45,9 @@ export interface StreamSource {
   /** Claims that are read ahead. */
   readonly prefetch: number;
   readonly backoff: number | undefined;
-  /** Undefined: later rows wait for those that have failed. */
+  /** Set if later rows may pass rows that have failed. Undefined: they wait for them. */
   readonly passing: Failures | undefined;
-  /** Later rows wait for some that have failed again. */
+  /** Called when later rows wait for rows that have failed more than once. */
   readonly onWait: () => unknown;
   readonly signal: AbortSignal | undefined;
   claim(signal: AbortSignal): Promise<Claim | undefined>;
@@ -63,11 +67,11 @@ const left = Symbol('left');
 
 interface Read {
   readonly claim: Claim;
-  /** Those of its rows that nobody has removed. */
+  /** The claim's rows that have not been removed. */
   readonly meta: BatchMeta;
   readonly columns: Record<string, Column>;
   readonly changes: Watch;
-  /** Its lease is no longer extended. */
+  /** Stops extending the lease. */
   end(): void;
 }
 
@@ -124,12 +128,12 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         if (read === undefined) return;
         const { claim } = read;
         const count = BatchMeta.count(read.meta);
-        /** The rows from a place on, behind the last part that has lost some. */
+        /** The rows from index `from` on, after the last part from which rows were removed. */
         let whole = { meta: read.meta, from: 0 };
         for (let at = 0; at < count; at += size) {
           await yieldToLoop();
           let part = partOf(read, at, size);
-          if (read.changes.touches(part.meta)) part = await this.#again(claim, part.meta, over.signal);
+          if (read.changes.touches(part.meta)) part = await this.#reread(claim, part.meta, over.signal);
           mustGoOn(signal);
           if (over.signal.aborted) return;
           const [given, end] = [BatchMeta.count(part.meta), Math.min(count, at + size)];
@@ -172,7 +176,10 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     return this.#source.claim(signal);
   }
 
-  /** Where later rows pass, those that have failed stay in their claim during the backoff, so that the next loop gets others. */
+  /**
+   * Gives a failed part back. If later rows may pass, it stays in its claim during the backoff, so that the next loop
+   * gets other rows.
+   */
   async #fail(read: Read, meta: BatchMeta): Promise<void> {
     const [{ claim }, { clock, backoff, closed, passing }] = [read, this.#source];
     const giveBack = async (): Promise<void> => {
@@ -187,7 +194,10 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     endOf(claim).resolve();
   }
 
-  /** Reads again what a loop has finished, in the same order. Nothing is consumed. Rows that were removed are missing. */
+  /**
+   * Reads again the rows that a loop has finished, in the same order. Nothing is consumed. Rows that were removed are
+   * missing.
+   */
   async *replay(): AsyncGenerator<BatchPart, void, undefined> {
     for (const seen of this.#seen.parts(this.#source.size)) {
       const meta = await this.#source.remaining(seen);
@@ -233,13 +243,13 @@ export class BatchStream implements AsyncIterable<BatchPart> {
   }
 
   /** Reads a part anew that may have changed since it was read ahead. Rows that are gone go back. */
-  async #again(claim: Claim, meta: BatchMeta, signal: AbortSignal): Promise<BatchPart> {
+  async #reread(claim: Claim, meta: BatchMeta, signal: AbortSignal): Promise<BatchPart> {
     const rest = await this.#source.remaining(meta);
     await releaseGone(claim, meta, rest);
     return this.#cells(claim, rest, signal);
   }
 
-  /** Others may remove rows at any time, as a filter does. */
+  /** Reads the cells, and leaves out removed rows. Other consumers, such as a filter, may remove rows at any time. */
   async #cells(claim: Claim, meta: BatchMeta, signal: AbortSignal): Promise<BatchPart> {
     try {
       return { meta, columns: await this.#source.get(meta, { signal }) };

@@ -1,3 +1,7 @@
+// `Claim` is a consumer's handle on the rows that it has leased from a pipeline's catalog: it reads their cells, adds
+// columns, and acknowledges or returns them. The functions after it renew the lease and handle retries, for consumer
+// loops.
+
 import { shown, whenAborted, type Clock, type Timer } from '@muster/base';
 import { shortened } from '@muster/base/text';
 import type { Change, Claimed } from './catalog/ops.ts';
@@ -40,7 +44,7 @@ export class SuspectRows {
   }
 }
 
-/** Of a claim, or of rows that came from one. */
+/** The task and claim that hold these rows. */
 export const holderOf = (rows: SomeRows | undefined): Holder | undefined =>
   originOf(rows instanceof Claim ? rows.meta : rows)?.holder;
 
@@ -149,7 +153,7 @@ export class Claim {
     return some === undefined ? undefined : runsFrom(some);
   }
 
-  /** Rows of another partition have the same numbers. */
+  /** Refuses rows of another partition, which have the same numbers. */
   #mustBeHere(some: SomeRows | undefined): void {
     const [named, { partition }] = [partitionOf(some), this.#parts];
     if (named !== undefined && named !== partition)
@@ -195,7 +199,10 @@ export async function beginRetry(claim: Claim, lease: number): Promise<void> {
   if (isRetry(claim)) await partsOf.get(claim)?.link.ask({ op: 'extend', claim: claim.id, lease, begins: true });
 }
 
-/** Gives those of these rows back that others have removed, or whose cells. Returns the rest. @throws `error` if there are none */
+/**
+ * Releases the rows that others have removed, or whose cells they have removed. Returns the rest.
+ * @throws `error` if no row is gone
+ */
 export async function withoutGone(
   claim: Claim,
   meta: BatchMeta,
@@ -234,7 +241,7 @@ export function loopYielder(clock: Clock): () => Promise<void> | undefined {
   return () => {
     if (due === Infinity) return plan();
     if (clock.now() <= due) return undefined;
-    // After input, the first of these comes before the timers.
+    // Yield twice: after an I/O callback, the first `soon` runs before the timers.
     return new Promise<void>((resolve) => clock.soon(() => clock.soon(resolve))).then(plan);
   };
 }

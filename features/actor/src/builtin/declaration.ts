@@ -1,3 +1,5 @@
+// Declares the built-in actors, on which queues, workflows and pipelines are built.
+
 import { LogCheck } from './log-check.ts';
 
 interface LifeContext {
@@ -6,13 +8,13 @@ interface LifeContext {
 
 type Handler<State> = (state: State, args: never, ctx: never) => unknown;
 
-/** The options of a durable actor. Those that are not named here reach the node as they are. */
+/** The options of a durable actor. Options that are not listed here reach the node unchanged. */
 interface OwnActorOptions<State, Context, Name extends string> {
   readonly init: (key: string, ctx: Context) => State;
   readonly restore: (key: string, snapshot: never, ctx: Context) => State;
   readonly apply: (state: State, event: never) => void;
   readonly handlers: Readonly<Record<Name, Handler<State>>>;
-  /** Calls that need less than `LogCheck.strict`. */
+  /** The handlers that need a weaker check than `LogCheck.strict`. */
   readonly logChecks?: { readonly [Each in NoInfer<Name>]?: 'recent' | 'none' };
   readonly [option: string]: unknown;
 }

@@ -4,8 +4,8 @@ import { systemClock, untilAborted } from '@muster/base';
 const pollMs = 1_000;
 
 /**
- * Checks that an activation of a built-in actor still owns its log. A replaced activation would deny what its successor
- * has acknowledged, and keep its callers waiting for ever.
+ * Checks that an activation of a built-in actor still owns its log. A replaced activation would answer without the
+ * writes that its successor has acknowledged, and keep its callers waiting for ever.
  */
 export class LogCheck {
   readonly #saved: () => Promise<void>;
@@ -22,8 +22,8 @@ export class LogCheck {
   }
 
   /**
-   * Answers only if no later activation had begun when the message came. A write shows that, since the node holds
-   * answers back for it.
+   * Answers only if no later activation had begun when the message came. If the handler has written, no extra check is
+   * needed: the node holds the answer back until the write succeeds.
    */
   async strict<T>(handle: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
     const writes = this.#writes;
@@ -34,7 +34,7 @@ export class LogCheck {
 
   /** Answers only if this activation owned its log half a second ago. All such messages share one check. */
   async recent<T>(handle: () => T | Promise<T>): Promise<T> {
-    const [answer] = await Promise.all([handle(), this.#sharedQuestion()]);
+    const [answer] = await Promise.all([handle(), this.#sharedCheck()]);
     return answer;
   }
 
@@ -42,7 +42,7 @@ export class LogCheck {
   async *polled(rows: AsyncIterable<unknown>): AsyncGenerator {
     let isOpen = true;
     const plan = (): unknown => isOpen && (timer = systemClock.after(pollMs, ask));
-    const ask = (): void => void this.#sharedQuestion().then(plan, () => undefined);
+    const ask = (): void => void this.#sharedCheck().then(plan, () => undefined);
     let timer = systemClock.after(pollMs, ask);
     try {
       return yield* rows;
@@ -52,7 +52,7 @@ export class LogCheck {
     }
   }
 
-  #sharedQuestion(): Promise<void> {
+  #sharedCheck(): Promise<void> {
     const now = systemClock.now();
     if (this.#last === undefined || now - this.#last.at >= pollMs / 2) this.#last = { at: now, done: this.#saved() };
     return this.#last.done;

@@ -1,3 +1,5 @@
+// Retries messages to built-in actors after the actor or its node was lost.
+
 import { ClusterError, retry, type RetryOptions } from '@muster/base';
 
 /** Whether the actor or its node was lost, and may be there again. */
@@ -20,7 +22,7 @@ export function callWithRetry<T>(send: (attempt: number) => Promise<T>, options:
   const { signal } = options;
   const last: { attempt: number; error?: unknown } = { attempt: 0 };
   const isTemporary = (error: unknown, attempt: number): boolean => {
-    // The last attempt has little time, and its end says less than the error before it.
+    // The last attempt has little time, and its timeout is less informative than the previous error.
     if (attempt === 0 || !(error instanceof ClusterError && error.code === 'deadline')) last.error = error;
     last.attempt = attempt;
     return options.isTemporary(error, attempt);

@@ -1,3 +1,10 @@
+// The coordinator's entry point for actors: creates actor handles, and routes each message to its actor's node.
+//
+// An actor's home is the node that hashing chooses (`#homeOf`), unless another node has its log (`#claimedHome`). If
+// the home has changed, `#target` holds messages back until the old node has stopped the actor and its snapshot has
+// arrived. If a node refuses a message, `#followingTarget` finds the next node, with `LogLocator` for a durable actor
+// and `SnapshotMoves` for an actor with snapshots.
+
 import type { Clock, ClusterError } from '@muster/base';
 import { badOptions, pause, systemClock } from '@muster/base';
 import type { Delivery, SnapshotAnswer, ValueCodec, WakeArgs } from '@muster/rexi';
@@ -49,7 +56,7 @@ export interface ActorHosts {
   readonly all: readonly ActorHost[];
   /** Changes whenever a node changes. */
   readonly version: number;
-  /** The time by which nodes have to be old enough; Infinity: all of them are. */
+  /** The current time, for comparing the nodes' ages with `settling`. Infinity: all nodes are old enough. */
   readonly now: number;
   find(name: string): ActorHost | undefined;
 }
@@ -57,33 +64,30 @@ export interface ActorHosts {
 /** The maximum number of cached homes. The cache saves ranking all nodes for each message. */
 const maxPlaced = 65_536;
 /** Milliseconds for which a home is cached while some nodes may be too new to get actors. */
-const remembered = 1_000;
+const homeCacheMs = 1_000;
 
 /** How often a message is sent again to an actor that another service is ending, and the pause before that in ms. */
 const [maxRefusals, refusalMs] = [100, 100];
 
-/** The codes with which a caller leaves, and how long its handler may then go on by default, in ms. */
+/** The error codes of a caller that stops waiting, and how long its handler may then continue by default, in ms. */
 const leaving: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);
 const leftMs = 30_000;
 
 /** States in which a node can hand over an actor. */
 const linked: ReadonlySet<string> = new Set(['up', 'suspect', 'draining']);
 
-/**
- * The coordinator's entry point for actors: finds the node of each actor, sends it messages, and follows it when it
- * moves.
- */
+/** Finds the node of each actor, sends it messages, and follows it when it moves. */
 export class ClusterActors {
   readonly logMoves: LogMoves;
   readonly #options: ClusterActorsOptions;
   readonly #locations: ActorLocationCache = new ActorLocationCache();
   /** Where actors live, for one version of the nodes. */
-  readonly #placed: Map<string, { readonly home: string; readonly until: number }> = new Map();
+  readonly #homeCache: Map<string, { readonly home: string; readonly until: number }> = new Map();
   #version = -1;
   #leftAt = -Infinity;
   /** Actors that are moving. Messages to the new node wait until the old node has stopped the actor. */
   readonly #moves: Map<string, Promise<void>> = new Map();
-  /** The open commands to leave a node. */
+  /** The unanswered commands that tell an actor to leave a node. */
   readonly #departures: Set<{ readonly actor: string; readonly node: string }> = new Set();
   readonly #locator: LogLocator;
   readonly #snapshots: SnapshotMoves;
@@ -139,7 +143,9 @@ export class ClusterActors {
     else if (node.state === 'up') this.#joined(node);
   }
 
-  /** Actors whose logs are shared spread out again. */
+  /**
+   * A node has come up. Forgets the owners of logs in shared stores, so that their actors spread over all nodes again.
+   */
   #joined(node: ActorHost): void {
     const { rosters } = this;
     rosters.joined(node);
@@ -179,7 +185,7 @@ export class ClusterActors {
     return handle;
   }
 
-  /** Whether a caller has left so recently that its handler may still run. */
+  /** Whether a caller has stopped waiting so recently that its handler may still run. */
   get wasLeft(): boolean {
     return this.#now < this.#leftAt + leftMs;
   }
@@ -284,7 +290,7 @@ export class ClusterActors {
           ?.jobs.has(name.kind + movingMark) === true;
       const isSought = error.detail === 'elsewhere' || (hasSnapshot && error.detail === 'moved');
       if (isSought && hasSnapshot && !this.#moves.has(actorOf(name))) this.#bring(name);
-      // Another service is ahead of this one, or behind it, in what it has seen of a rolling restart.
+      // In a rolling restart, another service may see the nodes' states earlier or later than this one.
       const isMoving = wasToldToMove(error) || taker?.state === 'draining' || taker?.hasLeft === true;
       const isEarly =
         !isSought &&
@@ -351,13 +357,13 @@ export class ClusterActors {
   #homeOf(name: ActorName): string {
     const { all, version, now } = this.#options.nodes();
     if (name.node !== undefined) return name.node;
-    if (version !== this.#version || this.#placed.size >= maxPlaced) this.#placed.clear();
+    if (version !== this.#version || this.#homeCache.size >= maxPlaced) this.#homeCache.clear();
     this.#version = version;
     const actor = actorOf(name);
-    const known = this.#placed.get(actor);
+    const known = this.#homeCache.get(actor);
     if (known !== undefined && (known.until === Infinity || now < known.until)) return known.home;
     const home = homeOf(name, all, now);
-    this.#placed.set(actor, { home, until: now + remembered });
+    this.#homeCache.set(actor, { home, until: now + homeCacheMs });
     return home;
   }
 
@@ -371,7 +377,10 @@ export class ClusterActors {
     this.#holdBack(actor, Promise.allSettled([moved, this.#moves.get(actor)]).then(nothing));
   }
 
-  /** Brings the actor's snapshot to the node for which messages wait. No `home`: its node has refused one. */
+  /**
+   * Brings the actor's snapshot to the node that is to run it, while messages wait. Without `home`, the actor's node
+   * has refused a message.
+   */
   #bring(name: ActorName, home?: string): void {
     const actor = actorOf(name);
     const node = (): ActorHost | undefined => this.#options.nodes().find(home ?? this.#homeOf(name));
@@ -390,7 +399,7 @@ export class ClusterActors {
 
 const nothing = (): void => undefined;
 
-/** Nodes give the same detail if the actor has lost its log, and the caller should get that error. */
+/** Checks the text too: nodes also use the detail `moved` for a lost log, and the caller should get that error. */
 function wasToldToMove({ detail, text }: ClusterError): boolean {
   return detail === 'moved' && text.endsWith(' is moving to another node.');
 }

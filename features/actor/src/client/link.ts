@@ -1,3 +1,5 @@
+// Links between two actors: when one ends, the other is ended or notified. The caller's process holds the link.
+
 import type { ActorDown } from './monitor.ts';
 import { whenDown } from './monitor.ts';
 

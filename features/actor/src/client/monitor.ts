@@ -1,3 +1,5 @@
+// Monitors, with which a caller learns when and why an actor ends.
+
 import { ClusterError } from '@muster/base';
 
 /** Why an actor has ended, or why its state is unknown. */

@@ -1,3 +1,6 @@
+// The caller's side of a subscription to the messages that an actor publishes. It follows the actor through moves and
+// crashes, and reports missed messages.
+
 import type { Clock } from '@muster/base';
 import { anything, backoffDelay, checkOptions, ClusterError, onAbort, pause, reportInterruption } from '@muster/base';
 import type { RowSource, SubscriptionPosition, SubscriptionRow, ValueCodec } from '@muster/rexi';
@@ -21,12 +24,10 @@ interface SubscriptionOptions extends SubscriptionHost {
 
 /** Milliseconds until a stream is opened again. */
 const backoff = { first: 10, max: 1_000 };
-/**
- * Codes which say that the activation has ended. Only they delay a new subscription, which otherwise fails like a call.
- */
-const ofMoves: ReadonlySet<string> = new Set(['maintenance', 'executor_lost']);
+/** Codes which say that the activation has ended. The first attempt to subscribe is retried only after these. */
+const movedCodes: ReadonlySet<string> = new Set(['maintenance', 'executor_lost']);
 /** Codes after which reopening the stream would not help. */
-const lasting: ReadonlySet<string> = new Set([
+const permanentCodes: ReadonlySet<string> = new Set([
   'closed',
   'bad_options',
   'job_failed',
@@ -62,7 +63,7 @@ class Subscription implements RowSource<Published<unknown>> {
   readonly #ended: AbortController = new AbortController();
   readonly #unlisten: (() => void)[];
   #batches: AsyncGenerator<readonly unknown[], void> | undefined;
-  #place: SubscriptionPosition | undefined;
+  #position: SubscriptionPosition | undefined;
   #attempts = 0;
   readonly #unread: Published<unknown>[] = [];
 
@@ -76,8 +77,8 @@ class Subscription implements RowSource<Published<unknown>> {
   async open(): Promise<void> {
     const { signal, leaving } = this.#options;
     if (signal?.aborted === true || leaving.aborted) this.end();
-    await this.#readUntil(() => this.#place !== undefined);
-    if (this.#place === undefined) throw new ClusterError('closed', 'The cluster is shutting down or closed.');
+    await this.#readUntil(() => this.#position !== undefined);
+    if (this.#position === undefined) throw new ClusterError('closed', 'The cluster is shutting down or closed.');
   }
 
   async pull(): Promise<readonly Published<unknown>[] | undefined> {
@@ -106,7 +107,7 @@ class Subscription implements RowSource<Published<unknown>> {
   /** Returns whether the stream goes on. */
   async #read(): Promise<boolean> {
     this.#batches ??= this.#options.actor
-      .stream(subscribeHandler, this.#place, { signal: this.#ended.signal })
+      .stream(subscribeHandler, this.#position, { signal: this.#ended.signal })
       .batches();
     const { done = false, value: rows } = await this.#batches.next();
     for (const row of rows ?? []) this.#take(row as SubscriptionRow);
@@ -114,7 +115,7 @@ class Subscription implements RowSource<Published<unknown>> {
   }
 
   #failed(error: ClusterError): false {
-    const goesOn = this.#place === undefined ? ofMoves.has(error.code) : !lasting.has(error.code);
+    const goesOn = this.#position === undefined ? movedCodes.has(error.code) : !permanentCodes.has(error.code);
     if (this.#ended.signal.aborted || (goesOn && error.detail !== 'deleted')) return false;
     this.end();
     if (error.detail === 'deleted') return false;
@@ -122,16 +123,16 @@ class Subscription implements RowSource<Published<unknown>> {
   }
 
   #take(row: SubscriptionRow): void {
-    const before = this.#place;
+    const before = this.#position;
     if (row instanceof Uint8Array) {
-      this.#place = before && { series: before.series, seen: before.seen + 1 };
+      this.#position = before && { series: before.series, seen: before.seen + 1 };
       return void this.#unread.push({ message: this.#options.codec.unpack(row) });
     }
     const { series, seen, first } = row;
     const missed = before === undefined ? 0 : missedBetween(before, row);
     if (missed > 0) this.#unread.push({ missed });
     for (const message of first) this.#unread.push({ message });
-    this.#place = { series, seen };
+    this.#position = { series, seen };
     this.#attempts = 0;
   }
 }

@@ -1,3 +1,5 @@
+// The public types of actor handles (`cluster.actor`, `cluster.actors`), inferred from an actor's definition.
+
 import type { ReservedName, RowReader } from '@muster/rexi';
 import type { ActorCallOptions, ActorStreamOptions, FirstOf, RowStream, Sendable, Wire } from '@muster/coordinator';
 import type { ActorLink } from './link.ts';

@@ -1,3 +1,6 @@
+// Polls the nodes for durable actors that are due, and delivers their reminders and their `ctx.send` messages. Runs in
+// the coordinator, since a handler needs one to make requests.
+
 import type { Clock, Timer } from '@muster/base';
 import { messageOf, pause, Semaphore, within } from '@muster/base';
 import type { Delivery, Receipt, WakeArgs } from '@muster/rexi';
@@ -22,14 +25,17 @@ interface DueActors {
 /** The maximum and minimum ms between two polls of a node. */
 const [pollMs, minPollMs] = [500, 10];
 /**
- * A node is not polled while this many of its actors get their first reminder. As many again may get further reminders.
+ * A node is not polled while this many of its actors get their first reminder. The same limit applies separately to
+ * further reminders.
  */
 const maxWaking = 48;
 /** Milliseconds for which a handle that is being closed waits for the reminders that it is delivering. */
 const closingMs = 10_000;
-/** The receivers of one sender that begin to get their messages at a time. Each receipt takes another. */
+/** The maximum number of receivers that get one sender's messages at a time. Each receipt starts the next receiver. */
 const maxReceivers = 8;
-/** Milliseconds for which they count as waking. Receivers that hang must not stop all others. */
+/**
+ * Milliseconds for which those deliveries count towards `maxWaking`, so that receivers that hang do not block others.
+ */
 const carryingMs = 250;
 /** How often a receipt is offered to a sender that is starting or ending, and the pause between offers in ms. */
 const [maxOffers, offerMs] = [300, 100];
@@ -68,12 +74,12 @@ export class WakeUps {
     this.#options = options;
   }
 
-  /** A node has announced its jobs. */
+  /** Starts to poll a node that has announced its jobs, if it has a kind with reminders. */
   watch(node: ActorHost): void {
     if (this.#watches.has(node) || !hasReminders(node)) return;
     const watch: Watch = { timer: undefined, waking: 0, permits: new Semaphore(maxWaking) };
     this.#watches.set(node, watch);
-    this.#plan(node, watch, pollMs);
+    this.#schedulePoll(node, watch, pollMs);
   }
 
   /**
@@ -86,7 +92,7 @@ export class WakeUps {
     return within(Promise.allSettled(this.#reminding), { ms: closingMs, clock: this.#options.clock });
   }
 
-  #plan(node: ActorHost, watch: Watch, ms: number): void {
+  #schedulePoll(node: ActorHost, watch: Watch, ms: number): void {
     watch.timer?.cancel();
     watch.timer = this.#options.clock.after(ms, () => void this.#poll(node, watch));
   }
@@ -100,8 +106,8 @@ export class WakeUps {
     const answer = isAsked ? await this.#options.ask(node, pollMs).catch(() => undefined) : undefined;
     const { due = [] } = (answer ?? {}) as Partial<DueActors>;
     watch.asksAtOnce = answer !== undefined;
-    if (watch.asksAtOnce) this.#plan(node, watch, due.every(({ hasSent }) => hasSent) ? 0 : minPollMs);
-    else this.#plan(node, watch, pollMs);
+    if (watch.asksAtOnce) this.#schedulePoll(node, watch, due.every(({ hasSent }) => hasSent) ? 0 : minPollMs);
+    else this.#schedulePoll(node, watch, pollMs);
     for (const { kind, key, isLive, hasSent = false } of due)
       // An actor that runs may be pinned to its node.
       this.#attend({ kind, key, node: isLive ? node.name : undefined }, hasSent, node, watch).catch(() => undefined);
@@ -120,7 +126,7 @@ export class WakeUps {
     watch.waking += 1;
     const isDue = await work.finally(() => (watch.waking -= 1));
     if (watch.timer !== undefined && !watch.asksAtOnce && watch.waking % (maxWaking / 2) === 0)
-      this.#plan(node, watch, minPollMs);
+      this.#schedulePoll(node, watch, minPollMs);
     return isDue;
   }
 
@@ -155,7 +161,10 @@ export class WakeUps {
     return reason === 'due';
   }
 
-  /** A receipt must arrive, since a receiver that was deleted meanwhile would not recognize a repetition. */
+  /**
+   * Sends `$wake`, and retries if it carries a receipt. A receipt must arrive, since a receiver that was deleted
+   * meanwhile would not recognize a repetition.
+   */
   async #sendWake(
     name: ActorName,
     max: number,
@@ -175,13 +184,15 @@ export class WakeUps {
   async #carry(sender: ActorName, first: Delivery): Promise<void> {
     for (let next: Delivery | undefined = first; next !== undefined;) {
       const pair: string = `${next.from} ${next.to}`;
-      const receipt: Receipt | undefined = this.#carrying.has(pair) ? undefined : await this.#pass(pair, next);
+      const receipt: Receipt | undefined = this.#carrying.has(pair)
+        ? undefined
+        : await this.#deliverInOrder(pair, next);
       next = (await this.#sendWake(sender, 1, receipt)).deliveries?.[0];
     }
   }
 
-  /** One after the other, since a receiver remembers only the highest number. */
-  async #pass(pair: string, delivery: Delivery): Promise<Receipt> {
+  /** Delivers the messages one at a time, since a receiver remembers only the highest number. */
+  async #deliverInOrder(pair: string, delivery: Delivery): Promise<Receipt> {
     const receipt = { from: delivery.from, to: delivery.to, done: 0 };
     this.#carrying.add(pair);
     try {

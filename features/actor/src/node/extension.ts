@@ -1,3 +1,6 @@
+// Plugs actors into a node: answers the operator and wake-up requests about them, reports their log events and metrics,
+// and takes part in reloads, drains and the shutdown.
+
 import type { Registry } from '@muster/metrics';
 import type { JobTraits, PartFacts } from '@muster/rexi';
 import { ClusterError, movingMark, workHandler } from '@muster/rexi';
@@ -189,7 +192,10 @@ export class ActorExtension implements Extension, LazyActors {
     return [...this.#jobs.executors.jobs.values()].some((entry) => isRefused(this.#places, entry));
   }
 
-  /** The requests of a search are answered, so that the refusal reaches the caller as it is. */
+  /**
+   * Throws if a job needs lasting state on a node with a temporary data directory. The commands of a log search pass,
+   * so that the caller gets this refusal.
+   */
   expectLasting(entry: JobEntry): void {
     const { temporary } = this.#places;
     if (temporary === undefined) return;
@@ -202,7 +208,7 @@ export class ActorExtension implements Extension, LazyActors {
       throw new ClusterError('bad_options', temporary.refusal, { detail: 'dataDir' });
   }
 
-  /** Whether the jobs module has actors. Queues are some. */
+  /** Whether the jobs module has actors. Queues count as actors. */
   get isNeeded(): boolean {
     return [...this.#jobs.executors.jobs.values()].some(({ actor }) => actor !== undefined);
   }
@@ -272,7 +278,7 @@ export class ActorExtension implements Extension, LazyActors {
     this.warnOfRefusal();
   }
 
-  /** Schedules and reminders have no caller who would get the error. */
+  /** Logs the refusal, since schedules and reminders have no caller who would get the error. */
   warnOfRefusal(): void {
     const { temporary } = this.#places;
     if (temporary !== undefined && this.lacksDataDir) this.#log.write('warn', temporary.refusal);

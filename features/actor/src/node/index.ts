@@ -1,4 +1,4 @@
-// What a node needs to run actors, and what queues use of that.
+// The entry point for nodes: the code that runs actors, and the parts of it that queues use.
 export type { ActorsOptions } from './agent/actors-options.ts';
 export { Actors } from './agent/actors.ts';
 export { StoredActors } from './agent/archive/log-archive.ts';

@@ -1,3 +1,5 @@
+// The kinds of log store that a node knows, and the lazy loading of their code and client libraries.
+
 import { debuglog } from 'node:util';
 import type { StorageOptions } from './options.ts';
 
@@ -38,7 +40,10 @@ export async function loadLogClient(kind: string): Promise<void> {
   await (await clients.get(kind)?.())?.loadClient(`${kind} log`);
 }
 
-/** A local cluster gives its nodes one directory for snapshots, which is no choice against the log store unless its actors are its own. */
+/**
+ * Whether a node keeps snapshots in its shared log store: it does unless the user has chosen another place. The
+ * directory that a local cluster passes to its nodes counts as such a choice only with `plainActors: 'separate'`.
+ */
 export function keepsSnapshotsInLogs({
   logs,
   snapshots,

@@ -20,6 +20,9 @@ import { hasSnapshots, requestsMs } from './define/actor-rules.ts';
 const codec = new ValueCodec();
 const nothing = new Uint8Array(0);
 
+// Runs messages to actors as jobs of a node's job table, and decides when a message that must end is killed.
+// A message whose caller has left may be detached: it leaves the table, but keeps running in its actor.
+//
 // The time that a running message gets when it is told to end:
 //
 //   its caller has left                   its finish time, with its requests. Then its actor is halted, or it is abandoned if concurrent
@@ -31,7 +34,7 @@ const nothing = new Uint8Array(0);
 interface Detached {
   /** When its time is over. */
   until: number;
-  /** While it still asks, a kill does not drop its output. This ends that. */
+  /** While the message may still make requests, a kill does not drop its output. This function ends that. */
   readonly releaseOutput: (() => void) | undefined;
 }
 
@@ -127,7 +130,7 @@ export class Messages implements JobHost {
     return true;
   }
 
-  /** The actor cannot go on with this message. One that is detached then gets no more time than any other. */
+  /** Fails a message that its actor cannot continue. A detached message then gets no more time than any other job. */
   fail(job: Job, reason: Reason): void {
     if (!job.isOver) return this.#jobs.termination.end(job, reason);
     if (!this.#detached.has(job)) return;
@@ -152,7 +155,7 @@ export class Messages implements JobHost {
   finished(job: Job, isAgain: boolean): void {
     if (this.#detached.has(job) !== isAgain) return;
     if (isAgain) {
-      this.#stopAsking(job);
+      this.#endRequests(job);
       this.#detached.delete(job);
       this.#jobs.table.detached.delete(job);
       for (const listener of job.exitListeners.splice(0)) listener();
@@ -201,7 +204,7 @@ export class Messages implements JobHost {
     this.#limit(job, ms, asks);
   }
 
-  /** Sets anew when a detached message is killed. */
+  /** Resets the time at which a detached message is killed. */
   #limit(job: Job, ms: number, asks: boolean): void {
     const { clock, constants } = this.#jobs;
     const { began = 0, limits } = job;
@@ -211,7 +214,10 @@ export class Messages implements JobHost {
     this.#killAfter(job, Math.min(asks ? ms + 2 * constants.killGrace : ms, wallLeft));
   }
 
-  /** The time in which its actor is suspended does not count, since the handler cannot use it. */
+  /**
+   * Counts down a detached message's finish time. The time in which its actor is suspended does not count, since the
+   * handler cannot use it.
+   */
   #countDown(job: Job, end: number): void {
     const { clock } = this.#jobs;
     const since = clock.now();
@@ -231,18 +237,18 @@ export class Messages implements JobHost {
     const { clock, constants } = this.#jobs;
     // Only a process whose event loop runs can go on without one of its actors.
     const halt = job.isAborting ? this.#turns.get(job)?.halt : undefined;
-    this.#stopAsking(job);
+    this.#endRequests(job);
     if (halt === undefined) return this.#killAfter(job, 0);
     job.wait?.cancel();
     job.wait = clock.after(constants.killGrace, halt);
   }
 
   #shorten(job: Job, ms: number): void {
-    this.#stopAsking(job);
+    this.#endRequests(job);
     this.#killAfter(job, ms);
   }
 
-  #stopAsking(job: Job): void {
+  #endRequests(job: Job): void {
     if (job.stillAsks === undefined) return;
     job.stillAsks.cancel();
     job.stillAsks = undefined;
@@ -252,7 +258,7 @@ export class Messages implements JobHost {
     this.#jobs.port.release(job.task.id);
   }
 
-  /** Other jobs do that themselves when they are aborted. */
+  /** Cancels a message's requests. Other jobs do that themselves when they are aborted. */
   #cancelRequests({ entry, task }: Job): void {
     if (requestsMs(entry) !== undefined) this.#jobs.port.cancelRequests?.(task.id);
   }

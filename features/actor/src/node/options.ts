@@ -15,11 +15,11 @@ export interface StorageOptions {
    * at another node when its own is lost. Default: LMDB in `logs` in the node's own directory.
    */
   readonly logs?: LogStoreConfig;
-  /** The node is that of one copy of a service, with these options. @internal */
+  /** Set if the node belongs to one copy of a service. @internal */
   readonly copies?: {
     readonly work?: boolean | undefined;
     readonly plainActors?: 'shared' | 'separate' | undefined;
-    /** Hears that a node of any copy has ended. */
+    /** Called when a node of any copy has ended. */
     readonly left?: () => void;
     /** Lets plain actors run for this many more ms, after which they are suspended. */
     readonly renewed?: ((ms: number) => void) | undefined;

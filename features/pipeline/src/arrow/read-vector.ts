@@ -1,3 +1,5 @@
+// Converts Apache Arrow vectors to the plain columns of a pipeline, for `fromArrow`.
+
 import type { Data, DataType, Decimal, Dictionary, Timestamp, Vector } from 'apache-arrow';
 import { values, type Column, type TypedArray } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
@@ -62,7 +64,7 @@ function mapsOf(vector: Vector, data: Data, path: string): unknown[] {
   });
 }
 
-/** Arrow's own reader drops a byte order mark. */
+/** Decodes a chunk of strings. Arrow's own reader would drop a byte order mark. */
 function textsOf(data: Data): unknown[] {
   const { buffer, byteOffset, byteLength } = data.values as Uint8Array;
   const [bytes, offsets] = [Buffer.from(buffer, byteOffset, byteLength), data.valueOffsets as Int32Array];
@@ -70,7 +72,10 @@ function textsOf(data: Data): unknown[] {
   return Array.from({ length: data.length }, (_, at) => (data.getValid(at) ? textAt(at) : null));
 }
 
-/** The same for views: 16 bytes with the length, and then a short text itself, or where a long one is. */
+/**
+ * Like `textsOf`, for `Utf8View`. A view has 16 bytes: the length, then a short text itself or the location of a long
+ * one.
+ */
 function viewsOf(data: Data): unknown[] {
   const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
     Buffer.from(buffer, byteOffset, byteLength);
@@ -90,7 +95,8 @@ function viewsOf(data: Data): unknown[] {
 
 function entriesOf(data: Data, path: string): unknown[] {
   const dictionary = data.dictionary as Vector;
-  // Each list of a column comes here by itself, with the whole dictionary.
+  // Each list of a column is converted separately, with the whole dictionary. So a much larger dictionary is read entry
+  // by entry.
   const all = data.length === 0 || dictionary.length > 16 * data.length ? undefined : columnOf(dictionary, path);
   const entryAt = (at: number): unknown => (all ? all[at] : columnOf(dictionary.slice(at, at + 1), path)[0]);
   return Array.from({ length: data.length }, (_, at) =>

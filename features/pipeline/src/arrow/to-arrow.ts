@@ -1,3 +1,5 @@
+// Converts the columns of a pipeline to an Apache Arrow table, and chooses an Arrow type for each.
+
 import { types } from 'node:util';
 import type { Data, DataType, Field } from 'apache-arrow';
 import {

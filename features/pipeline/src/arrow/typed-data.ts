@@ -1,3 +1,5 @@
+// Builds Apache Arrow's buffers for a column whose Arrow type is known, for `toArrow`.
+
 import type { Data, DataType, Decimal, Dictionary, Field, FixedSizeList, Timestamp } from 'apache-arrow';
 import { interner, isArray, type Column } from '../columns/column.ts';
 import { decimalWords, timeTicks } from './exact-numbers.ts';
@@ -17,7 +19,7 @@ function offsetsOf(lists: readonly { readonly length: number }[]): Int32Array {
   return offsets;
 }
 
-/** The items of all lists, one behind another. */
+/** The items of all lists, concatenated. */
 export function itemsOf(lists: readonly Column[]): Column {
   const [first] = lists;
   const tag = isArray(first) ? first[Symbol.toStringTag] : undefined;

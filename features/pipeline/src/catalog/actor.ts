@@ -1,3 +1,6 @@
+// Declares the catalog of a pipeline as a built-in durable actor. Its handlers pass the clients' calls to
+// `CatalogServer`, and its events are applied by `Catalog`.
+
 import { onAbort, systemClock, wallClock } from '@muster/base';
 import { ownActor } from '@muster/actor/builtin';
 import type { Actor, ActorContext, MessageContext } from '@muster/actor';
@@ -37,7 +40,10 @@ function begin(ctx: ActorContext): State {
   return state;
 }
 
-/** Not before the first message: while the log is read, nothing can be recorded. */
+/**
+ * Returns the server, and starts its timer at the first message. Nothing can be recorded earlier, while the log is
+ * read.
+ */
 function begun(state: State): CatalogServer {
   const { watch } = state;
   state.watch = undefined;

@@ -1,3 +1,5 @@
+// The catalog's reference counts of blocks. A block is an object in the storage that holds cells of a put.
+
 import type { BlockList } from './ops.ts';
 import { eachOf, runsOf, type Runs } from './runs.ts';
 
@@ -32,7 +34,7 @@ export class Blocks {
     if (note !== undefined) this.notes.set(block, note);
   }
 
-  /** Those of some blocks that have no cells any more. */
+  /** The given blocks that have no cells left. */
   unused(blocks: Runs): Runs {
     const cellsOf = (block: number): number =>
       this.#pages.get(Math.floor(block / pageBlocks))?.cells[block % pageBlocks] ?? 0;

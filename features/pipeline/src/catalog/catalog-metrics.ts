@@ -1,3 +1,6 @@
+// Reports the progress of the pipeline catalogs in this process as gauges: rows by state, and the age of rows and
+// checkpoints.
+
 import { wallClock } from '@muster/base';
 import { maxLabelValues, otherValue, shared } from '@muster/metrics';
 import { labelOf } from '../row-metrics.ts';
@@ -49,7 +52,10 @@ function observe(): void {
 
 type StageLabels = readonly [catalog: string, partition: string, task: string];
 
-/** Characters for the series of a gauge: 200 of them with usual names. A process reports only so much to its node. */
+/**
+ * The character budget for the series of a gauge, enough for 200 with typical names. A process's report to its node is
+ * limited in size.
+ */
 const stageCharacters = 20_000;
 const partitionCharacters = 16_000;
 const charactersPerSeries = 60;

@@ -1,3 +1,7 @@
+// Serves the calls of a pipeline's clients inside the catalog actor. `ask` validates calls, answers those that only
+// read, and records the others in the log. `wait` parks a call that finds no rows or no capacity, and `wake` retries
+// the parked calls after each change.
+
 import { spacedWarnings, type SpacedWarnings } from '@muster/base';
 import { asideWarning } from '../errors.ts';
 import { refusalOf } from './ops.ts';
@@ -23,7 +27,7 @@ const questions: ReadonlySet<string> = new Set([
   'stop',
 ] satisfies Question['op'][]);
 
-/** How a caller changes the catalog: the entry is in the log before the answer leaves. */
+/** Records an entry in the log, applies it, and returns its answers. The entry is durable before an answer is sent. */
 export type Record = (entry: LoggedCall) => OpOutcome<Change>[];
 
 /** A call that waits for rows or for capacity. */
@@ -62,9 +66,12 @@ const idleAnswers: { readonly [Name in Change['op']]?: OpOutcome } = {
 /** Tokens in one entry of the log. */
 const maxForgotten = 1_000;
 
-/** For so long, a put keeps its position while its caller asks again. */
+/** Milliseconds for which a put keeps its position while its caller asks again. */
 const returnMs = 1_000;
-/** For so long, a put expects claimed or reserved rows to free capacity. Their holder may itself wait behind it. */
+/**
+ * Milliseconds for which a put expects claimed or reserved rows to free capacity. Their holder may itself wait behind
+ * it.
+ */
 const expectMs = 60_000;
 
 /** The rows that count against the capacity. */
@@ -93,7 +100,10 @@ export class CatalogServer {
     this.#options = options;
   }
 
-  /** Also warns of rows that the end of a lease sets aside, since their consumer cannot. A replay of the log stays silent. */
+  /**
+   * Wraps `record`, so that it warns of rows that the end of a lease sets aside, since their consumer cannot. A replay
+   * of the log stays silent.
+   */
   telling(record: Record): Record {
     return (entry) => {
       const answers = record(entry);
@@ -150,7 +160,7 @@ export class CatalogServer {
     const { waiter, returns, ...op } = (call ?? {}) as Waiter;
     const [first] = this.ask([op], record) as [OpOutcome];
     const { room = 0, partition } = op as { readonly room?: number; readonly partition?: string };
-    // Its room is too small, and may be what it would wait for.
+    // The put's own reservation is too small, and may hold the capacity that it would wait for.
     if (first === 'full' && this.#options.catalog.rooms.get(room)?.partition === partition) {
       this.ask([{ op: 'leave', room }], record);
       return this.wait(call, record, signal);
@@ -289,7 +299,7 @@ export class CatalogServer {
         }
   }
 
-  /** Ends what is overdue. */
+  /** Ends the leases that have expired, and retries the waiting calls. */
   tick(record: Record): void {
     const now = this.#options.now();
     if (this.#options.catalog.nextDeadline <= now) record({ at: now, ops: [] });

@@ -1,3 +1,9 @@
+// The state machine of a pipeline's catalog, which holds metadata only; the cells are in blocks of a storage.
+//
+// `apply` runs the logged calls of ops.ts, and `ask` answers those that only read. Producers `begin` and `publish`
+// puts. Consumers `claim` rows under a lease, then `ack` or `nack` them. Blocks without cells become garbage, which
+// clients delete (`sweep`, `swept`). `#expire` ends overdue puts, claims and reservations.
+
 import { values } from '../columns/column.ts';
 import { BatchError, hadRows, type AsideRow } from '../errors.ts';
 import { Blocks } from './blocks.ts';
@@ -52,7 +58,10 @@ type Claiming = Extract<Change, { op: 'claim' | 'take' }>;
 
 /** Puts and claims whose end is remembered, so that a late call is refused. */
 const keptFailures = 100_000;
-/** Removed partitions whose rows are not numbered from 0 again, so that no row is taken for one that is gone. */
+/**
+ * The number of removed partitions whose next row number is kept, so that a new row never gets the number of a removed
+ * one.
+ */
 const keptRemoved = 1_000;
 
 /**
@@ -63,7 +72,9 @@ const keptRemoved = 1_000;
  *                  └──abandon, or its time is over──────^
  */
 export class Catalog implements CatalogState {
-  /** Part of the names of blocks, so that those of another catalog with the same name are not taken for its own. */
+  /**
+   * A unique prefix for the names of blocks, which tells them from the blocks of another catalog with the same name.
+   */
   born = '';
   /** The storage that all clients use. */
   storage = '';
@@ -122,11 +133,13 @@ export class Catalog implements CatalogState {
       return isSame && !hasShare(this, task, op) && !this.hasNoMore(op) && !isBehind(this, op);
     }
     if (task !== undefined && this.partitions.get(op.partition)?.reads(task, op.columns) === false) return false;
-    if (task === undefined || isEnough(task, op) || this.#earlier(op) !== undefined) return false;
+    if (task === undefined || isEnough(task, op) || this.#earlierClaim(op) !== undefined) return false;
     return !this.hasNoMore(op);
   }
 
-  /** Whether a task will get nothing more than what is ready. This is stricter than what entries of the log go by. */
+  /**
+   * Whether a task will get no rows beyond the ready ones. Stricter than `Partition.isOver`, which logged calls use.
+   */
   hasNoMore(names: { readonly partition: string; readonly task: string }): boolean {
     const partition = this.partitions.get(names.partition);
     const task = partition?.tasks.get(names.task);
@@ -181,7 +194,7 @@ export class Catalog implements CatalogState {
       case 'claim':
         return this.#claim(op);
       case 'take':
-        return this.#again(op) ?? takeDrawn(this, op);
+        return this.#repeatClaim(op) ?? takeDrawn(this, op);
       case 'fetch':
         return fetched(this, op);
       case 'task':
@@ -258,7 +271,7 @@ export class Catalog implements CatalogState {
     if (partition === undefined) return { blocks: [] };
     for (const [id, put] of this.puts) if (put.partition === name) this.#abandon(id);
     for (const [id, room] of this.rooms) if (room.partition === name) leave(this, id);
-    for (const [id, claim] of this.claims) if (claim.partition === name && this.claims.delete(id)) this.#remember(id);
+    for (const [id, claim] of this.claims) if (claim.partition === name && this.claims.delete(id)) this.#noteFailed(id);
     const garbage = this.#remove(partition, [...partition.all()]);
     this.partitions.delete(name);
     this.removed.set(name, partition.next);
@@ -342,7 +355,7 @@ export class Catalog implements CatalogState {
     const put = this.puts.get(id);
     if (put === undefined) return { blocks: [] };
     this.#endPut(id, put);
-    this.#remember(id);
+    this.#noteFailed(id);
     const blocks: number[] = [];
     if (put.blocks > 0) append(blocks, put.block, put.blocks);
     // Its writer may still be writing. So nobody else deletes them before it must have noticed that its time is over.
@@ -350,7 +363,7 @@ export class Catalog implements CatalogState {
     return { blocks };
   }
 
-  #remember(id: number): void {
+  #noteFailed(id: number): void {
     this.failed.add(id);
     const [oldest = 0] = this.failed;
     if (this.failed.size <= keptFailures) return;
@@ -362,7 +375,7 @@ export class Catalog implements CatalogState {
     const { partition: name, task: taskName, columns, count, lease, key, spares } = op;
     const partition = this.partition(name);
     const task = partition.task(taskName, columns, this.now);
-    const earlier = this.#again(op, columns);
+    const earlier = this.#repeatClaim(op, columns);
     if (earlier !== undefined) return earlier;
     if (!isEnough(task, op)) {
       if (!partition.isOver(task)) return 'empty';
@@ -385,15 +398,15 @@ export class Catalog implements CatalogState {
     return this.#handOver(claim, columns);
   }
 
-  /** The claim that a call has made whose answer was lost. */
-  #earlier({ key, isAgain }: Claiming): number | undefined {
+  /** The claim that an earlier attempt of this call has made, if its answer was lost. */
+  #earlierClaim({ key, isAgain }: Claiming): number | undefined {
     if (isAgain !== true || key === undefined) return undefined;
     for (const [id, claim] of this.claims) if (claim.key === key) return id;
     return undefined;
   }
 
-  #again(op: Claiming, columns?: readonly string[]): Claimed | undefined {
-    const earlier = this.#earlier(op);
+  #repeatClaim(op: Claiming, columns?: readonly string[]): Claimed | undefined {
+    const earlier = this.#earlierClaim(op);
     if (earlier === undefined) return undefined;
     this.#extend(earlier, op.lease);
     return this.#handOver(earlier, columns);
@@ -410,7 +423,10 @@ export class Catalog implements CatalogState {
     return { claim, lease: until - this.now, attempts: task.attemptsOf(rows), ...limit, ...located };
   }
 
-  /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */
+  /**
+   * An open claim. Undefined: all its rows have ended, and the caller repeats a call whose answer was lost.
+   * @throws BatchError `expired`
+   */
   #claimOf(id: number): Claim | undefined {
     const claim = this.claims.get(id);
     if (claim === undefined && (id >= this.nextId || mayHaveExpired(this, id)))
@@ -418,7 +434,7 @@ export class Catalog implements CatalogState {
     return claim;
   }
 
-  /** The rows of a claim that the caller means. The others stay claimed. */
+  /** Takes the given rows out of a claim, by default all. The others stay claimed. */
   #take(id: number, claim: Claim, some: Runs | undefined): { partition: Partition; task: Task; rows: number[] } {
     const partition = this.partition(claim.partition);
     const task = partition.tasks.get(claim.task) as Task;
@@ -579,7 +595,7 @@ export class Catalog implements CatalogState {
           claim.hasOthers,
         );
         if (aside) this.expiredAside.push(aside);
-        this.#remember(id);
+        this.#noteFailed(id);
       }
     }
   }

@@ -1,3 +1,5 @@
+// Validates the fields of each call that a client sends to a pipeline's catalog, by a table of rules.
+
 import { isInteger, isObject, shown } from '@muster/base';
 import { types } from 'node:util';
 import { BatchError } from '../errors.ts';

@@ -1,6 +1,9 @@
 import { Heap } from '@muster/base';
 
-/** A heap of the ids of puts, claims and rooms, by their deadline. Equal times go by id, so that the order never depends on history. */
+/**
+ * A heap that tells a pipeline's catalog which put, claim or reservation expires next. Equal times are ordered by id,
+ * so that the order never depends on history.
+ */
 export class Deadlines {
   readonly #heap = new Heap<{ id: number; at: number }>((a, b) => (a.at === b.at ? a.id < b.id : a.at < b.at));
 

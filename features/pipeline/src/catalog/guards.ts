@@ -4,9 +4,13 @@ import type { Change } from './ops.ts';
 import { eachOf, splitRuns } from './runs.ts';
 import type { CatalogState, Put } from './state.ts';
 
-// Refuses or narrows calls before they reach the log, so that every build gets the same state from it.
+// Checks that refuse or narrow a client's call before a pipeline's catalog logs it. They run outside the state machine,
+// so that every build gets the same state from the log.
 
-/** Only earlier builds made metas with neither columns nor a count. @throws BatchError `bad_request` if none has used the catalog */
+/**
+ * Refuses rows that have neither columns nor a count, which only earlier builds made.
+ * @throws BatchError `bad_request` if no such build has used the catalog
+ */
 export function checkRows(catalog: CatalogState, op: Change): void {
   if ('isUncounted' in op && !catalog.hasOldMetas)
     throw unclearRows('an object with rows and an empty list of columns');
@@ -53,7 +57,7 @@ function checkEndedRows(
     throw new BatchError('expired', `rows of claim ${claim} were given back, so step ${step} is drawn anew`);
 }
 
-/** A row that has failed before has its last attempt alone, so that it takes no good rows with it. */
+/** Shrinks a claim, so that a row has its last attempt alone, and takes no good rows with it if it fails. */
 export function narrowed(catalog: CatalogState, claim: Extract<Change, { op: 'claim' }>): Change {
   const partition = catalog.partitions.get(claim.partition);
   const task = partition?.tasks.get(claim.task);

@@ -1,4 +1,8 @@
 // The protocol between a pipeline's clients and its catalog: all calls, and their answers.
+//
+// A `Change` is written to the log, a `Question` only reads, and `Results` has the answer to each. A producer calls
+// `begin`, writes blocks to the storage, and calls `publish`. A consumer calls `claim`, or `draw` and `take` with a
+// sampler, and then `ack` or `nack`. Clients delete unused blocks with `sweep` and `swept`.
 import type { BatchErrorCode } from '../errors.ts';
 import type { Runs } from './runs.ts';
 import { BatchError, type AsideRow } from '../errors.ts';
@@ -109,7 +113,7 @@ export type Change =
       readonly born?: string | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
-      /** In place of `claim`: one of which only the lease counts. */
+      /** In place of `claim`: a claim of which only the lease is checked. */
       readonly lentBy?: number | undefined;
       /** The task of that claim, which may have been reset. Without a claim, it only says who writes these columns. */
       readonly task?: string | undefined;
@@ -134,7 +138,7 @@ export type Change =
       readonly key?: number | undefined;
       /** Its answer was lost. If it has claimed rows, it gets the same ones. */
       readonly isAgain?: boolean | undefined;
-      /** The end of its lease is like a `nack` that spares. */
+      /** If its lease expires, that counts as a `nack` with `spares`. */
       readonly spares?: boolean | undefined;
       /** Its consumer holds several claims at a time, so the end of its lease spares a single row too. */
       readonly hasOthers?: boolean | undefined;
@@ -201,7 +205,7 @@ export type Change =
       readonly op: 'extend';
       readonly claim: number;
       readonly lease: number;
-      /** The claim no longer waits for its consumer's others. */
+      /** The consumer begins to work on this claim, which has waited behind its other claims. */
       readonly begins?: boolean | undefined;
     }
   /** A sampler has ended, and chosen none of the `count` rows that were ready at this `version`. */
@@ -266,7 +270,7 @@ export type Change =
       readonly from?: number | undefined;
       readonly born?: string | undefined;
     }
-  /** Sets what `keys` says of rows that were put with a key. */
+  /** Sets the tags that `keys` returns for rows that were put with a key. */
   | { readonly op: 'tag'; readonly partition: string; readonly key: string; readonly tags: unknown }
   /** Lets a token be used again. */
   | {
@@ -337,7 +341,7 @@ export type Question =
 
 export type Op = Change | Question;
 
-/** Where the cells of a column are: a block for so many rows, then the next. Block 0: these rows have no such cell. */
+/** Where the cells of a column are: pairs of a block and its number of rows. Block 0: these rows have no such cell. */
 export interface ColumnPlaces extends ColumnForm {
   readonly blocks: Runs;
 }

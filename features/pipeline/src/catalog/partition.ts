@@ -1,3 +1,6 @@
+// One partition of a pipeline's catalog: which rows exist, which block holds each cell, and the tasks that consume
+// them. Rows are kept in pages of bit sets. When a row has all columns of a task, it is offered to that task.
+
 import { BatchError } from '../errors.ts';
 import { bitsOf, clearBit, hasBit, lowestBit, pageOf, pageRows, pageWords, setBit } from './bits.ts';
 import type {
@@ -119,7 +122,7 @@ export class Partition {
     return null;
   }
 
-  /** Those of these columns that are declared, or have cells of other widths. */
+  /** The names of the given columns whose known width differs from the given one. */
   raggedOf(forms: readonly ColumnForm[]): string[] {
     const isOther = ({ name, width }: ColumnForm): boolean =>
       (this.columns[this.find(name)]?.form?.width ?? width) !== width;
@@ -185,7 +188,7 @@ export class Partition {
     return block;
   }
 
-  /** Removes a row without cells, and what tasks know of it. */
+  /** Removes a row without cells, and the tasks' progress on it. */
   drop(row: number): void {
     const number = pageOf(row);
     const page = this.pages.get(number);
@@ -231,7 +234,7 @@ export class Partition {
     return names.length === columns.length && names.every((name) => columns.includes(this.find(name)));
   }
 
-  /** Whether a task will get nothing more than what is ready. Rows that others have given up may never be complete. */
+  /** Whether a task will get no rows beyond the ready ones. Rows that others have given up may never be complete. */
   isOver(task: Task): boolean {
     if (!this.isFinished || this.writing > 0 || task.claimed > 0) return false;
     const left = this.rows - task.done - task.setAside.size - task.ready;

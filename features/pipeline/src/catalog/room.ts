@@ -17,7 +17,7 @@ export function hasRoom({ options, rows, writing, bytes }: Partition, op: Adding
   return rows + writing + op.count <= (options.rows ?? Infinity) && bytes + op.bytes <= (options.bytes ?? Infinity);
 }
 
-/** Why so much can never fit. */
+/** Why these rows can never fit into the partition. Undefined: they can. */
 export function tooLarge({ name, options }: Partition, op: Adding): string | undefined {
   if (!addsRows(op)) return undefined;
   if (op.count > (options.rows ?? Infinity)) return `"${name}" takes at most ${options.rows} rows; got ${op.count}`;

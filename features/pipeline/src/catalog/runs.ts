@@ -1,3 +1,5 @@
+// Run-length encoded lists of numbers, in which a pipeline's catalog and its clients pass rows and blocks.
+
 import { isInteger } from '@muster/base';
 
 /** A run-length encoded list of numbers: `[first, count, first, count, …]`. Rows of one put are neighbours, so most lists are one run. */
@@ -49,7 +51,7 @@ export function isRuns(value: unknown): value is Runs {
   return Array.isArray(value) && value.length % 2 === 0 && value.every((part, at) => isInteger(part, at % 2));
 }
 
-/** Those of the numbers that are among `some`, and the others, both in their order. */
+/** Splits a list into the numbers that are in `some` and the others, both in their order. */
 export function splitRuns(runs: Runs, some: Runs): [among: Runs, others: Runs] {
   const count = countOf(some);
   const first = sliceRuns(runs, 0, count);

@@ -1,3 +1,5 @@
+// Converts the state of a pipeline's catalog to plain data and back, for the actor's snapshots and for checkpoints.
+
 import type { CatalogState, Claim, Put, Room } from './state.ts';
 import type { ColumnForm, Mark, PartitionOptions, UnitList } from './ops.ts';
 import { pageRows, pageWords } from './bits.ts';

@@ -1,12 +1,14 @@
+// Serves the large answers of a pipeline's catalog in pieces that fit into a message, from one copy per reader.
+
 import { BatchError } from '../errors.ts';
 import type { StatePiece } from './ops.ts';
 
 /** Bytes in one message. */
 const pieceBytes = 4 * 1024 * 1024;
-/** So many readers may have answers of any size. Further ones share `maxBytes` with them. */
+/** Up to this many readers, size is not limited. With more, the oldest are evicted until the total fits `maxBytes`. */
 const fewReaders = 4;
 const maxBytes = 256 * 1024 * 1024;
-/** A reader that has died never asks for the rest. */
+/** An answer is dropped after this many ms without a read, since its reader may have died. */
 const silentMs = 60_000;
 
 /** Serves answers that may be larger than a message in pieces. Each stays as it was when its first piece was asked for. */

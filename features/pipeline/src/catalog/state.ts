@@ -1,3 +1,5 @@
+// The types of a pipeline catalog's state: its open puts, claims and reservations, and the whole `CatalogState`.
+
 import type { Blocks } from './blocks.ts';
 import type { ColumnForm, Mark, UnitList } from './ops.ts';
 import type { Partition } from './partition.ts';
@@ -33,11 +35,14 @@ export interface Claim {
   doneBy?: readonly number[] | undefined;
   /** Its ranks that have not fetched it. Undefined: nobody keeps track. */
   absent?: readonly number[] | undefined;
-  /** The end of its lease is like a `nack` that spares. */
+  /** If its lease expires, that counts as a `nack` with `spares`. */
   readonly spares?: boolean | undefined;
   /** Its consumer holds several claims at a time, so the end of its lease spares a single row too. */
   readonly hasOthers?: boolean | undefined;
-  /** It has rows that have failed before, and waits for those others. The end of its lease costs no attempt. */
+  /**
+   * It has rows that have failed before, and waits behind its consumer's other claims. The end of its lease costs no
+   * attempt.
+   */
   isAhead?: boolean | undefined;
 }
 
@@ -51,7 +56,9 @@ export interface Room {
 
 /** The state of a catalog, which the modules of this folder share. */
 export interface CatalogState {
-  /** Part of the names of blocks, so that those of another catalog with the same name are not taken for its own. */
+  /**
+   * A unique prefix for the names of blocks, which tells them from the blocks of another catalog with the same name.
+   */
   born: string;
   /** The storage that all clients use. */
   storage: string;
@@ -81,7 +88,7 @@ export interface CatalogState {
   readonly garbage: Map<number, number>;
   /** Puts that ended without becoming visible, and claims whose lease ended. All others that are not there have succeeded. */
   readonly failed: Set<number>;
-  /** The highest number that has left `failed`. Up to there, absence says nothing. */
+  /** The highest id that was evicted from `failed`. The outcomes of ids up to it are unknown. */
   forgotten: number;
   partition(name: string): Partition;
   /** Watches the deadline of a put, a claim or a room. */

@@ -1,4 +1,6 @@
-// Gives the ranks of a training step their shares of the rows that a sampler has drawn for it.
+// Gives the ranks (the workers of a distributed training) their shares of the rows for each step, in a pipeline's
+// catalog. The first rank draws the ready rows, its sampler chooses, and `takeDrawn` claims them for all ranks. The
+// other ranks then get their shares by the step's name.
 import { BatchError } from '../errors.ts';
 import type { Change, Claimed, Drawn, Op } from './ops.ts';
 import type { Partition } from './partition.ts';
@@ -6,7 +8,7 @@ import { eachOf, type Runs } from './runs.ts';
 import type { CatalogState, Claim } from './state.ts';
 import type { Step, Task } from './task.ts';
 
-/** Steps of a task whose rows are remembered. While the oldest is open, there are more. */
+/** The number of a task's steps whose rows are remembered. More are kept while the oldest is open. */
 const keptSteps = 1_000;
 
 type Draw = Extract<Op, { op: 'draw' }>;

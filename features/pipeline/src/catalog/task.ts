@@ -1,3 +1,6 @@
+// Tracks one task's progress through a partition of a pipeline's catalog: which rows are ready, claimed, done or set
+// aside.
+
 import { clearBit, hasBit, lowestBit, LowestFirst, pageOf, pageRows, pageWords, setBit } from './bits.ts';
 import type { Change } from './ops.ts';
 import { append, eachOf, type Runs } from './runs.ts';
@@ -142,7 +145,7 @@ export class Task {
     return runs;
   }
 
-  /** Those of these rows that have failed before, each with the number of its next attempt. */
+  /** The given rows that have failed before, each with the number of its next attempt. */
   attemptsOf(rows: Runs): [row: number, attempt: number][] {
     if (this.failures.size === 0) return [];
     return [...eachOf(rows)].flatMap((row) => {

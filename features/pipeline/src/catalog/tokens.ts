@@ -40,7 +40,7 @@ function areGone(partition: Partition, rows: Runs): boolean {
   return true;
 }
 
-/** Those whose last rows this `clear` has removed. They store their rows again. */
+/** The tokens whose last rows this `clear` has removed. A put with such a token stores its rows again. */
 export function clearedTokens(partition: Partition, { rows: cleared }: Clear): string[] {
   const tokens: string[] = [];
   for (const [token, rows] of partition.tokens)
@@ -48,7 +48,10 @@ export function clearedTokens(partition: Partition, { rows: cleared }: Clear): s
   return tokens;
 }
 
-/** Of those whose rows are gone, all but the newest. It looks only when an eighth of all may have joined them. */
+/**
+ * The tokens to forget: those whose rows are gone, except the newest. Scans only when an eighth of all tokens may have
+ * lost their rows.
+ */
 export function oldTokens(partition: Partition): string[] {
   const { tokens, options, next, rows, writing } = partition;
   const [kept, left] = [options.tokens ?? defaultKept, next - rows - writing];

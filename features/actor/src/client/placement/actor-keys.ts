@@ -1,3 +1,5 @@
+// Lists the keys of all durable actors of a kind by asking the nodes. Fails if a missing node may hold further actors.
+
 import { ClusterError } from '@muster/base';
 import type { ActorHost } from './actor-place.ts';
 import { hasKind, mayRun } from './actor-place.ts';
@@ -45,7 +47,7 @@ export async function* keysOf(options: KeysOptions): AsyncGenerator<string, void
     throw new ClusterError('unknown_job', `No node has actors of the kind "${kind}".`);
 }
 
-/** Returns whether logs may have moved meanwhile. */
+/** Yields the new keys of all nodes. Returns whether logs may have moved meanwhile. */
 async function* round(options: KeysOptions, seen: Set<string>): AsyncGenerator<string, boolean> {
   const { kind, rosters } = options;
   await learnRoster(rosters);
@@ -75,7 +77,7 @@ function learnRoster(rosters: Rosters, args?: object): Promise<Heard[]> {
   );
 }
 
-/** Returns the last page. */
+/** Yields the new keys of one node. Returns the last page. */
 async function* keysAt(node: ActorHost, { ask }: KeysOptions, seen: Set<string>): AsyncGenerator<string, KeyPage> {
   for (let cursor: unknown; ;) {
     const page = (await ask(node, cursor)) as KeyPage;
@@ -84,7 +86,11 @@ async function* keysAt(node: ActorHost, { ask }: KeysOptions, seen: Set<string>)
   }
 }
 
-/** The list is complete under the same condition that lets a new actor begin. @throws ClusterError */
+/**
+ * Throws if a store that may hold actors of the kind was not listed. The same rule decides whether a new actor may
+ * start.
+ * @throws ClusterError
+ */
 function expectWhole({ kind, rosters }: KeysOptions, all: readonly Heard[], { failures, isShared }: Findings): void {
   const heard = all.map((each) => {
     const { node, cause } = each;

@@ -1,3 +1,6 @@
+// A coordinator's bounded cache of where actors are: the node that last got each actor's messages, and the node that
+// has its log.
+
 /**
  * Maximum number of remembered actors. Beyond that, the one that was used least recently is forgotten, and counts
  * as one that was never called.

@@ -1,3 +1,6 @@
+// Chooses the node of an actor (its home) by rendezvous hashing, for the coordinator. Also validates actor names, and
+// builds the request part that addresses an actor.
+
 import { anything, checkOptions, ClusterError, shown } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { rendezvous } from '@muster/rexi';
@@ -32,7 +35,10 @@ const maxKeyBytes = 512;
 /** The maximum bytes of a sender's name in an address. */
 const maxFromBytes = 200;
 
-/** `checkActorName` checks `node`. @throws ClusterError `bad_options` for an unknown option */
+/**
+ * Checks the names of the options. `checkActorName` checks the value of `node`.
+ * @throws ClusterError `bad_options` for an unknown option
+ */
 export function checkActorOptions(options: Pick<ActorName, 'node'>): void {
   checkOptions(options, { node: anything }, { of: 'actor' });
 }
@@ -102,18 +108,18 @@ export function hasKind(jobs: ActorHost['jobs'], kind: string): boolean {
   return kindsOf(jobs).has(kind);
 }
 
-/** Whether it runs actors of any kind. */
+/** Whether a node runs actors of any kind. */
 export function hasActors({ jobs }: ActorHost): boolean {
   const all = kindsOf(jobs);
   return all.size > Number(all.has(''));
 }
 
-/** Whether it runs this kind, or has not yet said which jobs it has. */
+/** Whether a node runs this kind, or has not yet said which jobs it has. */
 export function mayRun({ jobs }: ActorHost, kind: string): boolean {
   return jobs.size === 0 || hasKind(jobs, kind);
 }
 
-/** Nodes that were started together with the oldest one count from the beginning. */
+/** The nodes that may get actors: those older than `settling`, and those that started together with the oldest node. */
 function settled(nodes: readonly ActorHost[], now: number): readonly ActorHost[] {
   const bornAt = (host: ActorHost): number => host.bornAt ?? -Infinity;
   const oldest = nodes.reduce((first, host) => Math.min(first, bornAt(host)), Infinity);

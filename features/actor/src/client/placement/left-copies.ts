@@ -1,4 +1,7 @@
-/** Pure functions that judge the copies of a log which nodes have kept after an interrupted move. */
+/**
+ * Decides which copies of an actor's log are outdated after an interrupted move between nodes. Pure functions, for
+ * `LogLocator`.
+ */
 import { ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
 import type { Heard } from './log-answer.ts';
@@ -9,7 +12,7 @@ export function outdatedOf(heard: readonly Heard[]): Heard[] {
   return heard.filter(({ reason, departure = '' }) => reason === 'given' && replaced.has(departure));
 }
 
-/** Whether all stores with logs of the kind have answered, and no more than one of them has this one. */
+/** Whether all stores with logs of the kind have answered, and at most one of them has this actor's log. */
 export function hasNoCopies(kind: string, heard: readonly Heard[], roster: Roster): boolean {
   const answers = heard.filter(({ reason }) => reason !== 'unknown');
   return (
@@ -32,7 +35,7 @@ export function expectOne(actor: string, given: readonly Heard[]): void {
   throw new ClusterError('unavailable', text, { detail: 'log' });
 }
 
-/** Nodes may share a store. */
+/** Counts the distinct stores, since nodes may share one. */
 function storesOf(heard: readonly Heard[]): number {
   return new Set(heard.map(({ store, isShared, node }) => isShared ?? (store || node))).size;
 }

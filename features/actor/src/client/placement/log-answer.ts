@@ -1,3 +1,5 @@
+// The types and helpers with which a coordinator asks nodes about the logs of durable actors.
+
 import type { Roster } from '@muster/rexi';
 import type { ActorName } from '@muster/coordinator';
 import type { ActorHost } from './actor-place.ts';
@@ -26,7 +28,7 @@ export interface LogAnswer {
   readonly journey?: string;
   /** The id of its first transfer, which identifies this copy. Empty: that transfer had no id. */
   readonly departure?: string;
-  /** The departures of copies that are outdated, and may not have been removed. */
+  /** The `departure` ids of outdated copies that may still exist. */
   readonly replaces?: readonly string[];
   /** The log has left this node a moment ago. */
   readonly hasLeft?: boolean;
@@ -44,6 +46,7 @@ export type AskAboutLog = (
   args?: unknown,
 ) => Promise<LogAnswer>;
 
+/** An answer, with the node that gave it. */
 export interface Heard extends LogAnswer {
   readonly node: ActorHost;
 }
@@ -56,7 +59,7 @@ export function isConnected({ session }: ActorHost): boolean {
   return session?.channel !== undefined;
 }
 
-/** `actor`: `kind/key`. */
+/** Parses a name of the form `kind/key`. */
 export function nameOf(actor: string): ActorName {
   return { kind: actor.slice(0, actor.indexOf('/')), key: actor.slice(actor.indexOf('/') + 1) };
 }

@@ -9,10 +9,11 @@ import { hasNoLogs, inDoubt } from './missing-logs.ts';
 import type { RostersOptions } from './rosters.ts';
 import { Rosters } from './rosters.ts';
 
-// How a coordinator finds the node of an actor:
+// Finds the node that has a durable actor's log, and creates or moves the log if needed. The files that place actors:
 //
-//   actor-place.ts    chooses a node for its key
-//   actor-location-cache.ts          remembers where it was found
+//   actor-place.ts    chooses a node for an actor's key
+//   actor-location-cache.ts
+//                     remembers where it was found
 //   LogLocator        searches for a log that only one node has, and moves it
 //   log-moves.ts      moves many logs: in a drain, and to spread them out
 //   rosters.ts        knows which nodes hold such logs
@@ -30,7 +31,7 @@ export interface LogLocatorOptions extends RostersOptions {
 
 interface MoveTerms {
   readonly ticket: number | undefined;
-  /** An actor that has messages stays. */
+  /** Moves the log only if its actor has no messages. */
   readonly ifIdle?: boolean;
 }
 
@@ -38,8 +39,10 @@ interface MoveTerms {
 const maxRounds = 8;
 
 /**
- * Finds the nodes of durable actors whose logs do not leave them. Such an actor lives where its log is, and nowhere else: so it begins
- * anew only if every node that may have logs says that it has none. A log is moved if its node drains, or no longer has the kind.
+ * Finds durable actors whose logs are stored on the nodes themselves. Such an actor runs only where its log is, so it
+ * starts empty only if every node that may have the log denies it. A log moves if its node drains, or no longer has the
+ * kind. A search asks all nodes (`#askAll`), judges the answers (`#settle`), and creates or moves the log (`#place`).
+ * A ticket is the home's permission to create the log:
  *
  *     coordinator ── where ──> home      gives a ticket
  *                 ── where ──> others    void their tickets for this actor, so that of two searches at most one begins it
@@ -162,7 +165,7 @@ export class LogLocator {
     }
     if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];
-    // It may have arrived at a node after that one answered.
+    // The log may have arrived at a node after that node answered.
     if (holder === undefined && round === 0 && heard.some(({ hasLeft }) => hasLeft)) return undefined;
     const sharing = holder?.isShared === true && holders.length === 0 ? residentOf(name, given) : undefined;
     if (sharing !== undefined) return this.#takeBack(name, sharing.node, heard);
@@ -213,7 +216,7 @@ export class LogLocator {
 
   /** A leftover copy from a move would bring the actor back after it is deleted. */
   async #removeCopies(name: ActorName, given: readonly Heard[], resident: Heard): Promise<void> {
-    // If its answer is the older one, the log that has begun to leave may be the only one.
+    // Ask the resident again: if its answer was outdated, the copy that has begun to leave may be the only one.
     if (given.length === 0 || (await this.rosters.ask('where', name, resident.node)).reason !== 'here') return;
     await this.#remove(name, given);
   }
@@ -222,7 +225,7 @@ export class LogLocator {
     await Promise.all(copies.map(({ node, journey }) => this.ask('gone', name, node.name, { seen: journey })));
   }
 
-  /** Nodes need not remember copies that are gone. */
+  /** Tells the nodes to forget the outdated copies that no longer exist. */
   async #forgetCopies(name: ActorName, heard: readonly Heard[]): Promise<void> {
     const knowing = heard.filter(({ replaces = [] }) => replaces.length > 0);
     if (knowing.length > 0 && hasNoCopies(name.kind, heard, this.rosters.entries))
@@ -259,7 +262,7 @@ export class LogLocator {
     if (!(await this.#enrol(name, heard, answer, round))) return undefined;
     if (holder !== undefined && holder.node.name !== home) {
       if (!(await this.#move(name, holder, home, { ticket }))) return undefined;
-      // A drain does that for many logs at once.
+      // A drain exchanges the rosters itself, once for many logs.
       if (holder.node.state !== 'draining') await this.rosters.exchange();
       return home;
     }
@@ -270,8 +273,9 @@ export class LogLocator {
   }
 
   /**
-   * Other nodes must know that a node holds logs of a kind before it does. False: some have only just learnt it. Their
-   * answers then do not count, because another search may have used their earlier roster.
+   * Adds the home to the roster, which other nodes must store before the home gets a log of the kind. False: some nodes
+   * have only just learnt it. Their answers then do not count, because another search may have used their earlier
+   * roster.
    */
   async #enrol({ kind }: ActorName, heard: readonly Heard[], home: Heard, round: number): Promise<boolean> {
     const { rosters } = this;
@@ -292,7 +296,7 @@ export class LogLocator {
     return !told.some((each) => isIgnorant(each) || (round === 0 && !rosters.isCurrent(each)));
   }
 
-  /** False: another search has moved it, or is moving it. */
+  /** Moves a log to another node, part by part. False: another search has moved it, or is moving it. */
   async #move(name: ActorName, holder: Heard, to: string, { ticket, ifIdle }: MoveTerms): Promise<boolean> {
     const [from, seen] = [holder.node.name, holder.journey ?? ''];
     const journey = this.#options.journey();

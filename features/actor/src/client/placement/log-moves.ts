@@ -1,3 +1,5 @@
+// Moves many logs of durable actors between nodes, for a drain or a rebalance. Runs in the coordinator.
+
 import type { Clock } from '@muster/base';
 import { backoffDelay, ClusterError, pause, systemClock } from '@muster/base';
 import type { ActorHost } from './actor-place.ts';
@@ -37,7 +39,7 @@ export class LogMoves {
     this.#clock = clock;
   }
 
-  /** Moves the logs of a node for as long as it drains. The others forget it when it has none. */
+  /** Moves the logs of a node for as long as it drains. The other nodes forget it when it has no logs left. */
   async drain(node: ActorHost): Promise<void> {
     const [rosters, clock] = [this.#rosters, this.#clock];
     if (!hasActors(node) && !rosters.entries.some((entry) => entry.node === node.name)) return;
@@ -54,7 +56,7 @@ export class LogMoves {
       if (away.some((other) => left.some((kind) => mayRun(other, kind))))
         await waitWhile(() => isStuck() && clock.now() < until);
       if (!isStuck()) continue;
-      // The node waits for this, also if logs are left.
+      // The draining node waits for this command, even if logs are left.
       if (isConnected(node)) await rosters.ask('roster', noActor, node, { leave: true }).then(() => rosters.spread());
       if (left.length === 0) return;
       await waitWhile(isStuck);
@@ -119,7 +121,10 @@ export class LogMoves {
     return [...left];
   }
 
-  /** Pages of names `kind/key`. A node that says why it cannot use its store has none to give. @throws ClusterError `unavailable` */
+  /**
+   * Lists a node's logs, in pages of names `kind/key`. A node that says why it cannot use its store has none to give.
+   * @throws ClusterError `unavailable`
+   */
   async *#heldBy(node: ActorHost, args?: { accept: true }): AsyncGenerator<readonly string[]> {
     for (let after = ''; ;) {
       const {
@@ -140,7 +145,7 @@ export class LogMoves {
     }
   }
 
-  /** Returns the actors whose logs have arrived at their homes. */
+  /** Moves logs to their homes in batches. Returns the actors whose logs have arrived. */
   async #inBatches(from: ActorHost, actors: readonly string[]): Promise<Set<string>> {
     const rosters = this.#rosters;
     const moved = new Set<string>();
@@ -155,7 +160,7 @@ export class LogMoves {
       if (open !== undefined) open.actors.push(actor);
       else batches.push({ to, actors: [actor] });
     }
-    // The others must know that a node holds logs of a kind before it does.
+    // The other nodes must know that a node holds logs of a kind before it gets the first one.
     if (
       (await rosters.spread([from, ...rosters.nodes.filter((node) => node !== from && rosters.takesLogs(node))]))
         .length > 0

@@ -1,3 +1,6 @@
+// The operator's commands behind `muster actors` that concern the roster: the nodes that store the logs of durable
+// actors.
+
 import { badOptions, ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
 import { sharedStoreOf } from '@muster/rexi';
@@ -59,9 +62,9 @@ export class RosterAdmin {
   }
 
   /**
-   * * The nodes that each keep a log of their own for this actor, if there are several: it has begun twice, on nodes
-   * that knew nothing of each other. It asks only if the roster names several, and not during a drain, since the
-   * request would void the ticket for a move.
+   * The nodes that each keep a log of their own for this actor, if there are several: it has begun twice, on nodes that
+   * knew nothing of each other. It asks only if the roster names several, and not during a drain, since the request
+   * would void the ticket for a move.
    */
   async rivalsFor(name: ActorName): Promise<string[]> {
     const rosters = this.#rosters;
@@ -74,7 +77,8 @@ export class RosterAdmin {
   }
 
   /**
-   * The actors in the missing stores and snapshots of these nodes may begin anew. If one of the nodes has none, nothing is given up.
+   * Gives up the missing stores and snapshots of these nodes, so that their actors may start empty. If nothing is
+   * missing of one of the nodes, nothing is given up.
    * @throws ClusterError `bad_options`; `unavailable` if no node has stored the decision
    */
   async giveUp(names: readonly string[]): Promise<void> {
@@ -104,7 +108,8 @@ export class RosterAdmin {
   }
 
   /**
-   * The node goes on with the store that it has now, and gives up what only its earlier one had. False: its store has not changed.
+   * Lets a node continue with its current store, and gives up the logs that only its earlier store had. False: its
+   * store has not changed.
    * @throws ClusterError `bad_options`, `unavailable`
    */
   async accept(name: string): Promise<boolean> {

@@ -1,3 +1,6 @@
+// The coordinator's copy of the roster, which lists the nodes that may hold logs of durable actors. The coordinator
+// spreads it between the nodes, and uses it to tell whether a missing node may have an actor's log.
+
 import type { Roster, RosterEntry } from '@muster/rexi';
 import { changeRoster, digestOfRoster, isRoster, mergeRosters, workHandler } from '@muster/rexi';
 import type { ActorName } from '@muster/coordinator';
@@ -43,7 +46,7 @@ export class Rosters {
   readonly #stores: WeakMap<ActorHost, Pick<Heard, 'store' | 'isShared' | 'isRestored'>> = new WeakMap();
   /** The number of the session of that report. */
   readonly #heardIn: WeakMap<ActorHost, number | undefined> = new WeakMap();
-  #isUsed = false;
+  #usesActors = false;
   /** Whether the nodes are known to be all that exist, as those of a local cluster are. */
   isComplete = false;
   /** Whether this is the runner of a node, which knows all its peers. */
@@ -65,15 +68,18 @@ export class Rosters {
     return this.#options.nodes().some(({ jobs }) => jobs.has(`${kind}.${workHandler}`));
   }
 
-  /** Whether no other node can have logs of the kind. A second queue would accept jobs that never run, so it takes no chance. */
+  /**
+   * Whether no other node can have logs of the kind. Never true for a queue, since a duplicate queue would accept jobs
+   * that never run.
+   */
   knowsAllFor(kind: string): boolean {
     return this.isComplete && !this.isQueue(kind);
   }
 
   /** Called before a message to an actor is sent. A service without actors never asks for the roster. */
   use(): void {
-    if (this.#isUsed) return;
-    this.#isUsed = true;
+    if (this.#usesActors) return;
+    this.#usesActors = true;
     for (const node of this.#options.nodes()) this.joined(node);
   }
 
@@ -81,7 +87,7 @@ export class Rosters {
   joined(node: ActorHost): void {
     if (!['up', 'suspect'].includes(node.state) || this.#sessions.get(node) === node.session?.number) return;
     this.#digests.delete(node);
-    if (!this.#isUsed && this.#roster.length === 0) return;
+    if (!this.#usesActors && this.#roster.length === 0) return;
     this.#sessions.set(node, node.session?.number);
     this.#introduce(node).catch(() => undefined);
   }
@@ -155,9 +161,9 @@ export class Rosters {
     return this.#roster.some((entry) => entry.store === store && entry.state === 'given-up');
   }
 
-  /** The node is about to get a log. */
+  /** Adds a node to the roster before it gets a log of this kind. */
   enrol({ node: host, store }: Pick<Heard, 'node' | 'store'>, kind: string): void {
-    // Everybody would miss a store that the node has left empty.
+    // A restarted node may have another store. All services would wait for the old store if it were listed.
     if (!this.knowsStoreOf(host)) return;
     const { name: node, address } = host;
     const id = store ?? this.storeOf(host).store;

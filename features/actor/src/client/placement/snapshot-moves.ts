@@ -1,3 +1,10 @@
+// Moves the snapshots of plain actors between nodes, so that an actor keeps its state when its home changes. Runs in
+// the coordinator.
+//
+// `bring` runs before an actor starts: `#search` asks all nodes and fetches the newest snapshot, and `#fallBack`
+// decides whether the actor may start without one. `changed` tracks which nodes are away, and empties a draining node
+// (`#carryAll`). A holder is a node that may have snapshots on its own disk.
+
 import type { Clock } from '@muster/base';
 import { ClusterError, messageOf, pause } from '@muster/base';
 import type { SnapshotAnswer, SnapshotCommand, SnapshotPiece } from '@muster/rexi';
@@ -22,7 +29,10 @@ interface Heard extends SnapshotAnswer {
 const reachable: ReadonlySet<string> = new Set(['up', 'suspect', 'draining', 'resting']);
 /** How long a drain waits for a node that may just have restarted, in ms. The draining node waits 5 s. */
 const returnMs = 4_000;
-/** How long a search waits for a node that another service has reached since this one has lost it, in ms: two dials at least. */
+/**
+ * How long a search waits for a node that this service has lost and another has reached since, in ms. Covers at least
+ * two dials.
+ */
 const redialMs = 10_000;
 /** Failed attempts after which a search gives up. */
 const maxFailures = 5;
@@ -69,14 +79,14 @@ export class SnapshotMoves {
     if (node.state === 'up') this.#excused.delete(node);
     if (reachable.has(node.state)) this.#forget(node.name, node.address);
     else this.#miss(node);
-    if (node.state === 'draining' && !this.#draining.has(node)) void this.#drained(node);
+    if (node.state === 'draining' && !this.#draining.has(node)) void this.#drain(node);
   }
 
   /** Resolves when the actor can start at its home. `wasRefused`: another service has taken it from there. @throws ClusterError `unavailable` */
   async bring(name: ActorName, home: () => ActorHost | undefined, wasRefused: boolean): Promise<void> {
     for (let failures = 0; ; await pause(50, this.#options)) {
       const node = home();
-      // The message will find out what has become of it.
+      // The message itself will report the node's failure.
       if (node === undefined || (node.state !== 'up' && node.state !== 'suspect') || !takesPart(node)) return;
       try {
         if (await this.#search(name, node, wasRefused)) return;
@@ -89,7 +99,9 @@ export class SnapshotMoves {
     }
   }
 
-  /** Whether nodes keep snapshots on disks of their own, so that those of a node that does not answer may be missing. */
+  /**
+   * Whether this node's snapshots may be missing: it does not answer, and the nodes keep snapshots on their own disks.
+   */
   async mayMiss(name: string): Promise<boolean> {
     const answering = this.#others();
     if (answering.some((node) => node.name === name || node.address === name)) return false;
@@ -97,7 +109,10 @@ export class SnapshotMoves {
     return heard.some(({ store }) => isOwnDisk(store));
   }
 
-  /** The actors of these nodes may begin anew, for all services. @throws ClusterError if a node cannot be told */
+  /**
+   * Gives up the snapshots of these nodes for all services, so that their actors may start empty.
+   * @throws ClusterError if a node cannot be told
+   */
   async giveUp(nodes: readonly string[]): Promise<void> {
     if (nodes.length === 0) return;
     const answers = await Promise.all(
@@ -110,7 +125,7 @@ export class SnapshotMoves {
     );
   }
 
-  /** False: the nodes must be asked again. */
+  /** Asks all nodes for an actor's snapshot, and brings the newest to `home`. False: the nodes must be asked again. */
   async #search(name: ActorName, home: ActorHost, wasRefused: boolean): Promise<boolean> {
     const { ask, nodes } = this.#options;
     const own = await this.#hear(home, name, { do: 'where' });
@@ -244,8 +259,8 @@ export class SnapshotMoves {
     this.#excused.add(node);
   }
 
-  /** If this fails, the snapshots stay, and count as lost while their node is away. */
-  async #drained(node: ActorHost): Promise<void> {
+  /** Moves all snapshots off a draining node. If this fails, they stay, and count as lost while the node is away. */
+  async #drain(node: ActorHost): Promise<void> {
     this.#draining.add(node);
     for (let attempt = 0; attempt < maxFailures && node.state === 'draining'; attempt += 1) {
       const isOver = await this.#carryAll(node).then(
@@ -286,7 +301,10 @@ export class SnapshotMoves {
     }
   }
 
-  /** Brings snapshots, of which these are the first pieces, to the first target that takes them. If none does, their node keeps them. */
+  /**
+   * Copies snapshots to the first target that accepts them. `first` has the first piece of each. If no target accepts,
+   * their node keeps them.
+   */
   async #carry(first: readonly SnapshotPiece[], from: ActorHost, targets: readonly ActorHost[]): Promise<void> {
     const { ask } = this.#options;
     const [to, ...others] = targets;
@@ -318,7 +336,10 @@ export class SnapshotMoves {
   }
 }
 
-/** The newest snapshot that counts. But a node that was lost keeps its own against one with which the actor has begun again meanwhile. */
+/**
+ * The newest valid snapshot. A node that was lost prefers its own to one that the actor wrote after it started empty
+ * elsewhere.
+ */
 function bestOf(own: Heard, all: readonly Heard[]): Heard | undefined {
   const isMakeshift = (other: Heard): boolean =>
     other !== own && other.state === 'own' && other.node.state !== 'draining' && holds(own) && own.state !== 'shared';

@@ -1,3 +1,5 @@
+// Bounds the number of actors in a node's memory: counts them, refuses new ones at the limit, and evicts idle ones.
+
 import { ClusterError } from '@muster/rexi';
 import type { Executor } from '@muster/worker/extension';
 import { BoundedMap } from './bounded-map.ts';
@@ -12,9 +14,9 @@ const maxIdle = { passing: 1_000, regular: 10_000 };
  * the live ones.
  */
 const maxPassingUnderChurn = 100;
-/** Actors of a node that would lose their state if they ended. */
+/** The maximum number of a node's actors that would lose their state if they ended. */
 const maxUnstored = 10_000;
-/** All actors of a node. Only those that cannot end, such as linked ones, get near it. */
+/** The maximum number of all actors of a node. Only those that cannot end, such as linked ones, get near it. */
 const maxActors = 100_000;
 
 /**
@@ -31,6 +33,7 @@ export class ActorEvictor {
   #all = 0;
   #unstored = 0;
 
+  /** Whether another actor fits. `isStored`: it keeps its state when it ends. */
   has(isStored: boolean): boolean {
     return this.#all < maxActors && (isStored || this.#unstored < maxUnstored);
   }

@@ -1,3 +1,5 @@
+// The interface between a node's actors and its agent: the options of `Actors`.
+
 import type { Clock, ClusterError } from '@muster/rexi';
 import type { Executors, JobView, SessionView } from '@muster/worker/extension';
 import type { ActorPhase } from './life/actor-core.ts';
@@ -10,7 +12,7 @@ export interface ActorsOptions {
   readonly executors: Executors;
   /** Stores snapshots. */
   readonly snapshots: Snapshots;
-  /** Whether the store of the logs has them. Default: no. */
+  /** Whether the snapshots are in the log store. Default: no. */
   readonly snapshotsInLogs?: boolean;
   /** Stores the state of durable actors. */
   readonly logs: ActorLogs;

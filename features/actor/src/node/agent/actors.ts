@@ -21,7 +21,11 @@ import type { ActorDown } from '../define/commands.ts';
 import { nameOf, readExit } from '../define/commands.ts';
 import { hasSnapshots, keepsState, wakes } from '../define/actor-rules.ts';
 
-// The agent's side of actors. Their code runs in ../executor/, and ../define/actor.ts defines them. ../extension.ts joins them to a node.
+// The agent's side of actors: `Actors` starts a node's actors on demand, and dispatches messages and commands to them.
+// A message goes through `enter`, then `#withLog` (is the actor's log or snapshot here?), to its `LiveActor`.
+// `#command` handles requests about an actor. `renew`, `handOver` and `close` end actors for a reload, drain or stop.
+//
+// Actors' code runs in ../executor/, and ../define/actor.ts defines them. ../extension.ts joins them to a node.
 //
 //   life/        has the mailbox, the activations and the links of one actor
 //   snapshots/   stores the state of actors that are not durable
@@ -48,7 +52,7 @@ export class Actors implements HandOver {
   readonly #abandoned: WeakSet<LiveActor> = new WeakSet();
   readonly #pins: WeakMap<LiveActor, Pin> = new WeakMap();
   readonly #live: Map<string, LiveActor> = new Map();
-  readonly #of: Map<JobView, LiveActor> = new Map();
+  readonly #actorOfJob: Map<JobView, LiveActor> = new Map();
   /** Messages to durable actors that wait until the node knows whether it has the log, with the names of those actors. */
   readonly #entering: Map<JobView, string> = new Map();
   readonly #logCommands: LogCommands;
@@ -57,12 +61,12 @@ export class Actors implements HandOver {
   readonly #evictor: ActorEvictor = new ActorEvictor();
   #closing = false;
   /** Called when a coordinator has begun to take the logs of the draining node. */
-  #wanted: (() => void) | undefined;
+  #onLogsWanted: (() => void) | undefined;
 
   constructor(options: ActorsOptions) {
     this.#options = options;
     const end = async (actor: string): Promise<void> => {
-      this.#wanted?.();
+      this.#onLogsWanted?.();
       return this.#live.get(actor)?.end('moved');
     };
     const kinds = (): ReadonlySet<string> => {
@@ -124,7 +128,7 @@ export class Actors implements HandOver {
         throw new ClusterError('maintenance', `The actor ${role.kind}/${key} has just left this node.`, {
           detail: 'moved',
         });
-      this.#of.set(job, actor);
+      this.#actorOfJob.set(job, actor);
       return actor.enter(job, listener, true);
     }
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
@@ -133,10 +137,10 @@ export class Actors implements HandOver {
 
   #enter(job: JobView, told: MessageListener, role: ActorRole, key: string): void {
     const actor = this.#actor(role, key, job);
-    // It would work on one snapshot today, and on the other after a restart.
+    // Pinned and unpinned calls have separate snapshots, so a restart could switch the actor to the other one.
     if (this.#options.snapshots.separatesPins && hasSnapshots(role.rules) && pinOf(job) !== this.#pins.get(actor))
       throw mixedPins(actor.name);
-    this.#of.set(job, actor);
+    this.#actorOfJob.set(job, actor);
     actor.enter(job, told);
   }
 
@@ -177,14 +181,14 @@ export class Actors implements HandOver {
     throw new ClusterError('maintenance', `The log of actor ${name} is not on this node.`, { detail: 'elsewhere' });
   }
 
-  /** Gives a message its turn if it may have begun in another copy of the service. */
+  /** A hook for `CopyActors`: lets a message proceed that may have begun in another copy of the service. */
   follow(_job: JobView): void {}
 
   /** The message has ended or was cancelled. */
   leave(job: JobView): void {
     this.#entering.delete(job);
-    this.#of.get(job)?.leave(job);
-    this.#of.delete(job);
+    this.#actorOfJob.get(job)?.leave(job);
+    this.#actorOfJob.delete(job);
   }
 
   /** The actors that a coordinator should wake. @throws ClusterError `unavailable` */
@@ -261,7 +265,7 @@ export class Actors implements HandOver {
       if (actor.keeps || this.#roleOf(actor.info.kind) === undefined) void this.#renew(actor);
   }
 
-  /** The node ends in `ms`. */
+  /** Tells all actors that the node ends in `ms`. */
   drain(ms: number): void {
     for (const actor of this.#live.values()) actor.hurry(ms);
   }
@@ -284,8 +288,8 @@ export class Actors implements HandOver {
   /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */
   async handOver({ deadline, late, quiet }: Draining): Promise<void> {
     // Logs move a few at a time, so all actors must get ready at once. If nobody takes the logs, messages have the whole time.
-    this.#wanted = (): void => {
-      this.#wanted = undefined;
+    this.#onLogsWanted = (): void => {
+      this.#onLogsWanted = undefined;
       for (const actor of this.#live.values()) void actor.end('moved');
       const evict = (): void => this.#live.forEach((actor) => actor.evict());
       if (late.aborted) evict();
@@ -341,7 +345,7 @@ export class Actors implements HandOver {
     // It may still be trying to store its last snapshot.
     if (ends && actor?.isDown === true) return void actor.end('moved').then(() => told({ reason: 'none' }));
     if (actor === undefined || actor.isDown) return told({ reason: 'none' });
-    this.#of.set(job, actor);
+    this.#actorOfJob.set(job, actor);
     actor.watch(job, told);
     if (ends) void actor.end('moved');
   }
@@ -361,7 +365,7 @@ export class Actors implements HandOver {
     const run = (): void => {
       const actor = this.#actor(role, key, job);
       if (!actor.isLinkable) return told({ reason: 'none' });
-      this.#of.set(job, actor);
+      this.#actorOfJob.set(job, actor);
       actor.link(job, readExit(job.task.args), told);
     };
     this.#withLog(job, role, key, { run, refuse: (error) => this.#options.fail(job, error) });

@@ -1,3 +1,5 @@
+// Parses the address in a message to an actor: the actor's key, and the flags that affect its delivery.
+
 import { badOptions } from '@muster/base';
 import { valueLimits, ValueCodec } from '@muster/rexi';
 
@@ -6,7 +8,10 @@ export interface ActorAddress {
   readonly key: string;
   /** Whether the message has an idempotency key. */
   readonly isKeyed?: true;
-  /** Whether a running message may wait for it. Then it begins although the actor is to end, and starts none. */
+  /**
+   * Whether a running message may wait for it. Such a message runs even if the actor is stopping, and never starts an
+   * actor.
+   */
   readonly joins?: true;
   /** The actor whose running handler has sent it, as `kind/key`. */
   readonly from?: string;

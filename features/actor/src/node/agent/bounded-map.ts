@@ -1,3 +1,5 @@
+// A map with string keys that drops its oldest entry when it is full, for a node's caches about actors.
+
 /** The maximum number of entries. */
 const maxNames = 10_000;
 

@@ -1,3 +1,6 @@
+// Sets up a node's actors at its start: chooses the stores for logs and snapshots from the node's options, and refuses
+// setups in which one actor could run twice.
+
 import type { PostgresOptions } from '@muster/backends/postgres';
 import { badOptions, wallClock } from '@muster/base';
 import { secretBytes } from '@muster/rexi';
@@ -92,7 +95,10 @@ async function expectOneOwner(node: Options, logs: ActorLogs, { clock, executors
   await Promise.all([expectRelay(database, clock), isPlaced && expectNoNodes(logs.unchecked(), clock)]);
 }
 
-/** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */
+/**
+ * Chooses the store for snapshots. A node can serve without a store for snapshots. Only actors need it, and each of
+ * them tries to connect again.
+ */
 async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<Snapshots> {
   const { id, snapshots } = node;
   if (typeof snapshots !== 'object') {
@@ -100,7 +106,8 @@ async function openSnapshots(node: Options, logs: ActorLogs, log: Log): Promise<
     if (!keepsSnapshotsInLogs(node)) return files;
     const onReplaced = (file: string): void => log.write('warn', replaced, { file });
     const inLogs = new LogSnapshots(() => logs.store(), files, { node: id, onReplaced });
-    // Until they are there, they would be lost with this node. If that fails, the next use of each brings it.
+    // Copies the snapshot files to the log store, or they would be lost with this node. If that fails, each is copied
+    // at its next use.
     inLogs.ids().catch(() => undefined);
     return inLogs;
   }

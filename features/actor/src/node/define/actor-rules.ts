@@ -1,3 +1,6 @@
+// The operating options of an actor kind (`ActorManner`), and their validation into the `ActorRules` that agent and
+// executor use.
+
 import { anything, badOptions, checkOptions } from '@muster/base';
 import {
   checks,
@@ -83,7 +86,7 @@ export interface ActorManner {
   readonly version?: number;
 }
 
-/** Marks the options of built-in kinds. Other packages write it out, so that it is no export. */
+/** Marks the options of built-in kinds. Other packages repeat this symbol, so it need not be exported. */
 const ownMark = Symbol.for('muster.actor.own');
 const claimMark = Symbol.for('muster.actor.claim');
 
@@ -98,7 +101,7 @@ const optionPaths: Readonly<Partial<Record<keyof ActorRules, string>>> = {
   wallMs: 'limits.wall',
 };
 
-/** `checks` has the rules for their values, which also hold for what an executor sends. */
+/** The names of all options, by their prefix. `checks` validates their values, also those that an executor sends. */
 const known = {
   '': [
     ...['durable', 'isolation', 'limits', 'mailbox', 'restart', 'throws'],

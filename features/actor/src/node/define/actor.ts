@@ -1,3 +1,6 @@
+// The public function `actor()`, with which a jobs module declares a kind of actor, and the types of its options and
+// contexts.
+
 import type { Timer } from '@muster/rexi';
 import type { JobContext, StandardSchema } from '@muster/worker/extension';
 import type { ActorManner } from './actor-rules.ts';
@@ -63,7 +66,10 @@ export interface ActorContext {
   warn?(what: 'failed' | 'trouble', fields: { readonly queue: string }): void;
 }
 
-/** The context of `init` and `restore`. Tests write `ActorContext` by hand, so that cannot grow. */
+/**
+ * The context of `init` and `restore`. It is separate because tests write `ActorContext` by hand, so that type must not
+ * get new members.
+ */
 export interface InitContext extends ActorContext {
   /**
    * Sets a reminder, like `remind` in a handler. In `init`, it only counts when the actor has stored nothing yet. So a later start neither
@@ -106,9 +112,9 @@ export interface Recorder<Event> {
   /** Cancels the reminder of this name, if there is one. */
   cancelReminder(name: string): void;
   /**
-   * Deletes this durable actor with its reminders. Its data has left the log's store before the reply is sent. Nothing can be recorded
-   * afterwards, and the next message begins with `init`. What it has sent is still delivered. Concurrent messages that record, or go
-   * on for longer than `stopMs`, fail with `executor_lost`.
+   * Deletes this durable actor with its reminders. Its data has left the log's store before the reply is sent. Nothing
+   * can be recorded afterwards, and the next message begins with `init`. Messages that it has sent are still delivered.
+   * Concurrent messages that record, or go on for longer than `stopMs`, fail with `executor_lost`.
    */
   delete(): void;
 }

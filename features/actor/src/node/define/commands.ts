@@ -1,3 +1,5 @@
+// The names and arguments of the built-in `kind.$…` jobs of an actor kind, which agent and executor share.
+
 import type { ActorOrder, JobEntry } from '@muster/worker/extension';
 import { actorOrders, logOrders } from '@muster/worker/extension';
 import { subscribeHandler, ValueCodec, valueLimits } from '@muster/rexi';
@@ -85,7 +87,7 @@ export function nameOf({ kind, key }: Pick<ActorExit, 'kind' | 'key'>): string {
   return `${kind}/${key}`;
 }
 
-/** Kinds contain no slash. */
+/** The exit of a linked actor whose node is lost. `name` is `kind/key`; kinds contain no slash. */
 export function unreachable(name: string, cause: string): ActorExit {
   const at = name.indexOf('/');
   return { kind: name.slice(0, at), key: name.slice(at + 1), reason: 'unreachable', cause };

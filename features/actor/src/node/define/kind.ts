@@ -1,3 +1,6 @@
+// Validates the options of `actor()` when a jobs module is loaded, and turns them into a `Kind`: its rules, handlers
+// and schemas.
+
 import { badOptions } from '@muster/base';
 import { subscribeHandler } from '@muster/rexi';
 import { ofProcesses, type JobLimits } from '@muster/worker/extension';
@@ -66,7 +69,7 @@ export function storesState({ durable, apply }: ActorOptions<unknown, unknown, u
   return durable === true && apply === undefined;
 }
 
-/** Limits of a process need an actor that has its own. */
+/** The default isolation of a durable kind without `apply`: `shared`, unless its limits concern the process. */
 function withSimpleDefaults(runOptions: ActorManner): ActorManner {
   const { limits = {} } = runOptions;
   const isAlone = ofProcesses.some((limit) => (limits as JobLimits)[limit] !== undefined);
@@ -74,7 +77,9 @@ function withSimpleDefaults(runOptions: ActorManner): ActorManner {
   return { ...runOptions, isolation };
 }
 
-/** A longer name of a kind leaves no room for that of its subscriptions in the name of a job. */
+/**
+ * The longest kind name that allows subscriptions. With a longer one, the job name `kind.$subscribe` would be too long.
+ */
 const maxPublisherBytes = 127 - subscribeHandler.length;
 
 /** The executor passes the rows in place of the state. */

@@ -1,3 +1,6 @@
+// Keeps the output of a durable actor in order inside its executor, so that no reply or request overtakes the events
+// before it.
+
 import type { FromExecutor } from '@muster/worker/extension';
 import { described, failure } from '@muster/worker/extension';
 import type { HostedActor } from './hosted-actor.ts';
@@ -15,7 +18,7 @@ interface Pause {
 export class ActorOutput {
   readonly #actor: HostedActor;
   readonly #waiting: (FromExecutor | Pause)[] = [];
-  /** How many of them are done. To remove each would be slow for many. */
+  /** How many entries of `#waiting` are done. They are removed in bulk, which is faster. */
   #released = 0;
   /** Sends events that were kept back. */
   #catchUp: (() => void) | undefined;

@@ -26,7 +26,7 @@ import { atMost, reportPacking, sendSnapshot, SnapshotProbe } from './last-snaps
 import { Publications } from './publications.ts';
 import { SharedDeadlines } from './shared-deadlines.ts';
 
-// An actor inside its executor. It is one long task, and each of its messages is another one.
+// Runs an actor's own code inside its executor. The actor is one long task, and each of its messages is another task.
 //
 //   begin    makes the state, with `init`, from a snapshot, or through `Replay`
 //   admit    lets a message in
@@ -73,8 +73,8 @@ export class ActorTask extends RunningTask implements HostedActor {
   readonly #bound: Map<string, LoadedJob> = new Map();
   #snapshotProbe: SnapshotProbe | undefined;
   #state: unknown;
-  #made = false;
-  /** Its timers are code, which no snapshot holds. Such an actor does not move. */
+  #hasState = false;
+  /** Whether the actor has set timers. A snapshot cannot hold them, so such an actor does not move. */
   #usesTimers = false;
   /** Whether it has offered to move to another process, and was not told to stay. */
   #isOffered = false;
@@ -94,7 +94,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   #writing: Promise<void> = Promise.resolve();
   /** Only for actors whose state is in a log. */
   readonly #durable: DurableState | undefined;
-  /** Only if that is of a user's kind. */
+  /** Only for durable actors that are not built in. */
   readonly #dirtyChecks: DirtyCheckScheduler | undefined;
   #publications: Publications | undefined;
   #hasAddedNaN = false;
@@ -154,7 +154,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   /** Whether it accepts messages. */
   get isUp(): boolean {
-    return this.#made && this.state === 'open';
+    return this.#hasState && this.state === 'open';
   }
 
   get #shownState(): unknown {
@@ -200,7 +200,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   /** The handler may change the state in its next line, so subscribers get the message when it awaits or returns. */
   publish(by: HostedTask, message: unknown): void {
-    if (!this.#made) throw new ClusterError('bad_options', `The actor "${this.job.name}" cannot publish in init.`);
+    if (!this.#hasState) throw new ClusterError('bad_options', `The actor "${this.job.name}" cannot publish in init.`);
     if (this.state === 'ended') throw new ClusterError('closed', 'The actor has ended and cannot publish.');
     const packed = withConversion(true, () => this.host.plainCodec.pack(message, 'message'));
     if (packed.length > maxPublishedBytes) {
@@ -248,7 +248,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     );
   }
 
-  /** One of its messages has heard that it must end soon. */
+  /** Called when one of the actor's messages is told that it must end soon. */
   endSubscriptions(): void {
     this.#published.close();
   }
@@ -310,13 +310,13 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   /** `ctx.remind` outside of messages. Only the end of the log shows whether those of `init` count. */
   #remind(request: Uint8Array): void {
-    if (this.#made) return this.#change(this, 'remind', request);
+    if (this.#hasState) return this.#change(this, 'remind', request);
     this.#expectReminders();
     this.#firstReminders.push(request);
   }
 
   #durableTo(what: string): DurableState {
-    if (this.#durable !== undefined && this.#made) return this.#durable;
+    if (this.#durable !== undefined && this.#hasState) return this.#durable;
     const why = this.#durable ? 'its state is not ready yet' : 'it is not durable';
     throw new ClusterError('bad_options', `The actor "${this.job.name}" cannot ${what}: ${why}.`);
   }
@@ -337,7 +337,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     });
   }
 
-  /** Its requests and its store fail with these codes only because it was cancelled. */
+  /** Logs the error of a handler whose caller has left, unless it comes only from the cancellation. */
   unheard({ job }: HostedTask, error: unknown): void {
     const { code, name } = Object(error) as { readonly code?: unknown; readonly name?: unknown };
     if (code === 'cancelled' || code === 'closed' || name === 'AbortError') return;
@@ -395,7 +395,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   /** Whether it ends in order. Work that this has aborted may throw, which must not cost the last snapshot. */
   get isEnding(): boolean {
-    return this.state === 'aborting' && this.#made && this.#why !== 'crashed';
+    return this.state === 'aborting' && this.#hasState && this.#why !== 'crashed';
   }
 
   override blame(error: unknown): void {
@@ -405,13 +405,13 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   protected unwind(): void {
     if (this.state !== 'aborting') return;
-    if (this.#made) return void this.#terminate();
+    if (this.#hasState) return void this.#terminate();
     // It has no state to lose. Other actors may share this process, so the agent does not wait for this one.
     this.#initTimeout = this.host.clock.after(this.#stopMs, () => this.#spoil('its init goes on'));
     this.skip();
   }
 
-  /** Its time to end is over. */
+  /** Gives up on an actor that has not ended within `stopMs`. */
   #abandon(): void {
     if (this.state === 'ended') return;
     const error = `it takes longer than stopMs (${this.#stopMs} ms)`;
@@ -441,7 +441,7 @@ export class ActorTask extends RunningTask implements HostedActor {
 
   readonly #initiated = (state: unknown): void => {
     this.#state = state;
-    this.#made = true;
+    this.#hasState = true;
     if ((this.args as ActorArgs).snapshot !== undefined) this.#restored = new RestoredFields(state);
     if (this.state === 'open') {
       const { snapshot } = this.#options;
@@ -514,8 +514,8 @@ export class ActorTask extends RunningTask implements HostedActor {
     const { snapshotMs = 0 } = this.job.actor?.rules ?? {};
     if (snapshotMs === 0) return;
     this.#after(isOverdue ? 0 : snapshotMs, async () => {
-      if (this.#durable !== undefined) return this.#keep(this.#durable);
-      // It has no limit here, but may hold up neighbours that are to end.
+      if (this.#durable !== undefined) return this.#snapshotToLog(this.#durable);
+      // The snapshot has no time limit here, but may delay other actors of the process that are stopping.
       const limit = { ms: this.#stopMs, divides: true, late: () => undefined };
       const isSent = await SharedDeadlines.of(this.host).watch(this, limit, () => this.#snapshot());
       if (isSent && this.host.isSpoiled) this.offerMove();
@@ -524,7 +524,7 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   /** The snapshot is taken between two messages, and written while others run. */
-  async #keep(durable: DurableState): Promise<void> {
+  async #snapshotToLog(durable: DurableState): Promise<void> {
     const say = (error: unknown): void => this.#log('the snapshot failed', { error: described(error).message });
     const write = await durable.snapshot().catch(say);
     this.#writing = Promise.resolve(write?.()).catch(say);
@@ -532,9 +532,9 @@ export class ActorTask extends RunningTask implements HostedActor {
   }
 
   /** Without this, an actor that is always idle before `snapshotMs` would never shorten its log. */
-  async #keepAtEnd(durable: DurableState): Promise<void> {
+  async #lastSnapshotToLog(durable: DurableState): Promise<void> {
     reportPacking(this, true);
-    const kept = this.#writing.then(() => this.#keep(durable)).then(() => this.#writing);
+    const kept = this.#writing.then(() => this.#snapshotToLog(durable)).then(() => this.#writing);
     await within(kept, { ms: maxLastSnapshotMs, clock: this.host.clock });
     reportPacking(this, false);
   }
@@ -576,7 +576,7 @@ export class ActorTask extends RunningTask implements HostedActor {
       await time.watch(this, { ...limit, divides: true }, () => this.#snapshot());
     }
     this.#owesSnapshot = false;
-    if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
+    if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#lastSnapshotToLog(this.#durable);
     this.#durable?.stopWriting();
     // The snapshots of other actors that are ending come first.
     if (takesOne && terminate !== undefined) await time.turn(this);
@@ -602,7 +602,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     return atMost(this, { ms: this.#stopMs / 2, divides: false }, entered);
   }
 
-  /** A snapshot or a timer belongs to no message that could fail. */
+  /** Logs a missing field once. A snapshot or a timer belongs to no message that could fail instead. */
   #warnOfNaN(lacked: string | undefined): void {
     if (lacked === undefined || this.#hasAddedNaN) return;
     this.#hasAddedNaN = true;

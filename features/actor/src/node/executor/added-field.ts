@@ -1,3 +1,6 @@
+// Detects a common mistake after a deployment: `init` has got a new field, a stored state lacks it, and arithmetic
+// turns it into NaN. Such a value is refused or removed before it is saved.
+
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { LoadedJob } from '@muster/worker/extension';
@@ -113,7 +116,7 @@ function dataOf(record: object): [string, unknown][] {
   return Object.keys(record).map((name) => [name, valueOf(record, name)]);
 }
 
-/** It calls no getter, which may throw or have effects. */
+/** Reads a field without calling a getter, which may throw or have effects. */
 function valueOf(record: object, name: string): unknown {
   return Object.getOwnPropertyDescriptor(record, name)?.value;
 }

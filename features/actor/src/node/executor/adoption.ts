@@ -1,3 +1,6 @@
+// Merges the first state that a durable actor's log has saved into the state that `init` has just returned, for
+// `SavedFirstState`. `made` is always the value from `init`, and `saved` the value from the log.
+
 import { classKey, classOf, giveClass } from './class-data.ts';
 import { entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
@@ -49,7 +52,7 @@ export class Adoption {
     const model = isRoot ? place : this.#modelOf(place, saved, path);
     Reflect.deleteProperty(saved, classKey);
     const isInOnePlace = place !== undefined && model === place;
-    const result = isInOnePlace ? this.#merge(place, saved, path) : this.#alone(model, saved, path);
+    const result = isInOnePlace ? this.#merge(place, saved, path) : this.#useSaved(model, saved, path);
     this.#results.set(saved, result);
     return result;
   }
@@ -61,8 +64,10 @@ export class Adoption {
     return this.#options.modelOf(name, path) ?? made;
   }
 
-  /** It may lead to objects that have got another place. */
-  #alone(model: object | undefined, saved: object, path: string): object {
+  /**
+   * Uses the saved object, since `init` has made none to merge it into. Its children may have been merged elsewhere.
+   */
+  #useSaved(model: object | undefined, saved: object, path: string): object {
     refill(saved, [...this.#adopted(new Map(), saved, path)]);
     if (model !== undefined) giveClass(saved, model);
     return saved;

@@ -1,3 +1,6 @@
+// Runs a durable actor's `apply` for new events, and detects two mistakes that would lose them: returning a new state
+// instead of changing it, and changing it after an `await`.
+
 import { within } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
@@ -50,7 +53,7 @@ export class ApplyCheck {
   readonly #options: ApplyCheckOptions;
   readonly #text: ApplyText;
   readonly #warnings: Set<string> = new Set();
-  /** Results that were looked at. A large part of the state may be returned for each event. */
+  /** Results that were checked already. A large part of the state may be returned for each event. */
   readonly #harmless: WeakSet<object> = new WeakSet();
   /** Values that fingerprints may still cost. */
   #credit = maxValues;
@@ -62,7 +65,7 @@ export class ApplyCheck {
     this.#text = readApply(String(options.apply));
   }
 
-  /** Called once per list of events. */
+  /** Adds to the budget for fingerprints. Called once per list of events. */
   pay(): void {
     this.#credit = Math.min(maxValues, this.#credit + valuesPerRecord);
   }
@@ -88,8 +91,8 @@ export class ApplyCheck {
       return undefined;
     }
     if (before === undefined || before.has(result))
-      return this.#briefly(result.then((value) => this.#judge({ state, event, result: value, hasChanged })));
-    return this.#toItsEnd(result, before, event, isLeftAlone);
+      return this.#awaitOneTick(result.then((value) => this.#judge({ state, event, result: value, hasChanged })));
+    return this.#awaitCompletion(result, before, event, isLeftAlone);
   }
 
   #fingerprint(state: unknown): StateFingerprint | undefined {
@@ -99,12 +102,12 @@ export class ApplyCheck {
       this.#credit -= fingerprint.isWhole ? fingerprint.size : Infinity;
       return fingerprint;
     } catch {
-      this.#credit = -Infinity; // A proxy does not want to be read.
+      this.#credit = -Infinity; // A proxy in the state has thrown.
       return undefined;
     }
   }
 
-  /** Refuses what is surely the next state, and warns of what may be. */
+  /** Throws if the result is certainly a next state, and warns if it may be one. */
   #judge({ state, event, result, before, hasChanged = false }: Outcome): void {
     if (result === undefined || Object.is(result, state)) return;
     const text = this.#text;
@@ -124,8 +127,8 @@ export class ApplyCheck {
     this.#warnings.add(text);
   }
 
-  /** It has done its work, so only an error of this tick counts. A later one is uncaught. */
-  #briefly(result: Promise<unknown>): Promise<void> {
+  /** Waits one tick for an async `apply` that has changed the state already. A later error is uncaught. */
+  #awaitOneTick(result: Promise<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {
       let state: 'pending' | 'settled' | 'passed' = 'pending';
       void result.then(
@@ -145,7 +148,7 @@ export class ApplyCheck {
     });
   }
 
-  async #toItsEnd(
+  async #awaitCompletion(
     result: Promise<unknown>,
     before: StateFingerprint,
     event: unknown,

@@ -1,3 +1,6 @@
+// Guesses from the source text of an actor's `apply` whether it changes the state in place or returns a new one, for
+// `ApplyCheck`.
+
 /** Hints from the source text of an `apply` function. It is not parsed, so strings and comments count as code. */
 export interface ApplyText {
   /** It may return a value. */
@@ -6,7 +9,7 @@ export interface ApplyText {
   readonly isPure: boolean;
   /** It assigns, or calls a method that changes a collection. */
   readonly writes: boolean;
-  /** It does that to the state by name: `state.count += 1`, `state.items.push(…)`. */
+  /** It writes to the state parameter by name: `state.count += 1`, `state.items.push(…)`. */
   readonly writesState: boolean;
   /** It has `{ ...state }`, `state.filter(…)` or the like. */
   readonly copiesState: boolean;
@@ -21,7 +24,10 @@ const declaration = /\b(?:const|let|var)\s*(?:[\w$]+|\{[^={}]*\}|\[[^=[\]]*\])\s
 const assignment = /(?<![=!<>])=(?![=>])|<<=|>>=|\+\+|--|\bdelete\b/;
 const change = /\.(?:push|pop|shift|unshift|splice|sort|reverse|fill|set|add|clear)\(/;
 const parts = /\.splice\(|\bObject\.assign\((?!\s*\{)/;
-/** A function that is passed by name may change what it gets. */
+/**
+ * Calls that only read. A callback must be an inline arrow, since a function that is passed by name may change its
+ * argument.
+ */
 const reading = [
   /(?<![\w$.])(?:if|switch|for|while|return|of|in|case|typeof|structuredClone|Number|String|BigInt)\s*\(/,
   /\bnew (?:Map|Set|Date|Error)\(|\bMath\.\w+\(|\bObject\.(?:keys|values|entries|fromEntries)\(|\bObject\.assign\((?=\s*\{)/,

@@ -1,3 +1,5 @@
+// Copies a durable actor's state in memory, so that the changes of a failed message can be undone without a restart.
+
 import { bytesOf, childrenOf, entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
 

@@ -5,14 +5,14 @@
 import { emptyLike, entriesOf, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
 
-/** No program has such a key. */
+/** The key under which a record holds its class name. User code does not use such a key. */
 export const classKey = '\0class';
 
 export function classOf(instance: object): string {
   return String((instance.constructor as { name?: unknown } | undefined)?.name);
 }
 
-/** Some libraries put `constructor` into each instance. */
+/** The public fields of an instance, without the `constructor` that some libraries put there. */
 export function fieldsOf(instance: object): [string, unknown][] {
   return Object.entries(instance).filter(([name]) => name !== 'constructor');
 }
@@ -34,7 +34,7 @@ export function withoutClasses(value: unknown, copies: Map<object, object> = new
   return copy;
 }
 
-/** Makes a saved record an instance like `model`, with the members of that which are not saved. */
+/** Makes a saved record an instance like `model`, with the model's members that are not saved. */
 export function giveClass(saved: object, model: object): void {
   Object.setPrototypeOf(saved, Object.getPrototypeOf(model) as object);
   for (const key of Reflect.ownKeys(model)) {

@@ -1,3 +1,5 @@
+// Turns the actors and queues that a jobs module exports into the jobs of an executor: one job for each handler.
+
 import { badOptions } from '@muster/base';
 import type { Definitions, JobLimits, LoadedJob } from '@muster/worker/extension';
 import { checkName, entry, hasMark, isRun, needsOwnProcess } from '@muster/worker/extension';
@@ -37,10 +39,10 @@ function withLimits(kind: string, { options: said }: Actor, message: MessageJob)
 
 /** A registered symbol, since queues are of a package that nodes do not load. */
 const queueMark: unique symbol = Symbol.for('muster.queue');
-/** Gives the queues from which one takes over, with their names. */
+/** The key of a queue's method that returns the queues in its `renamedFrom`, with their names. */
 const formerMark: unique symbol = Symbol.for('muster.queue.former');
 
-/** A queue learns its name and the jobs that it may run. */
+/** Whether an export is a queue. Its `queueMark` method tells it its name and the jobs that it may run. */
 function isQueue(value: unknown): value is {
   [queueMark](name: string, jobs: readonly string[]): void;
   [formerMark]?(name: string): [string, unknown][] | undefined;

@@ -1,3 +1,6 @@
+// Decides, around each handler of a durable actor, when its state is checked for changes, and whether they are saved or
+// undone.
+
 import type { HostedTask, LoadedJob } from '@muster/worker/extension';
 import { notSerializable, RunningTask } from '@muster/worker/extension';
 import { isSubscription, remindOf } from '../define/commands.ts';
@@ -26,7 +29,10 @@ export class DirtyCheckScheduler {
   readonly #options: DirtyCheckOptions;
   /** Why the changes of this running message cannot be saved. It fails when its handler has ended. */
   #refusal: { readonly of: RunningTask; readonly error: unknown } | undefined;
-  /** By the contexts of the running handlers that are repeated or kept if they fail: the deletion that each has asked for. */
+  /**
+   * The deletion that each running handler has requested, by its context. Only for handlers that are retried or kept if
+   * they fail.
+   */
   readonly #deletions: WeakMap<object, (() => void) | undefined> = new WeakMap();
 
   constructor(options: DirtyCheckOptions) {
@@ -39,7 +45,7 @@ export class DirtyCheckScheduler {
     };
   }
 
-  /** However the handler ends, its changes are settled before that is reported. */
+  /** Wraps a handler. However it ends, its changes are settled before that is reported. */
   around(run: LoadedJob['run'], { stream, name, actor }: LoadedJob): LoadedJob['run'] {
     const { durable } = this.#options;
     const isReminder = name === remindOf(actor?.kind ?? '');

@@ -1,3 +1,7 @@
+// The state of a durable actor inside its executor. `DurableState` replays the log (`make`), applies new events
+// (`record`) or saves changes of the state (`capture`), undoes failed messages, and writes snapshots. `unpackState`
+// decodes and migrates stored data.
+
 import { isDeepStrictEqual } from 'node:util';
 import { orUndefined, shown } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
@@ -126,7 +130,9 @@ export class DurableState {
   readonly #warn: (text: string) => void;
   /** Only for a user's kind with events that began from a snapshot. */
   #restored: RestoredFields | undefined;
-  /** The state before the first event of a message that may be undone. Without a checkpoint, that takes a restart. */
+  /**
+   * The state before the first event of a message that may be undone. Without a checkpoint, undoing needs a restart.
+   */
   #beforeEvents: { readonly of: HostedTask; readonly checkpoint: Checkpoint | undefined } | undefined;
   /** False: the state was too large for a checkpoint, or had hidden parts. */
   #canBeCopied = true;
@@ -182,7 +188,7 @@ export class DurableState {
     return this.#state;
   }
 
-  /** Queues, workflows and catalogs keep the rules by themselves, and do not pay for checks. */
+  /** Queues, workflows and catalogs are trusted, and skip the checks. */
   get #isOwn(): boolean {
     return this.#actor.job.actor?.rules.isOwn === true;
   }
@@ -211,7 +217,7 @@ export class DurableState {
     this.#firstState = { stored: asFirstState(this.#packWhole(unsaved.value)), waitsForEvent: unsaved.waitsForEvent };
   }
 
-  /** Saves what `init` has made, if it might make something else next time. */
+  /** Saves the result of `init`, if it might differ next time. */
   saveFirst(): void {
     if (this.#firstState?.waitsForEvent === false) this.#saveFirstState();
     else if (this.stored?.bytes.length === 0) this.capture(this.#actor);
@@ -370,7 +376,7 @@ export class DurableState {
   /** @throws ClusterError `closed`, `bad_options`, `not_serializable` */
   send(by: HostedTask, pack: () => Uint8Array): void {
     this.#expectOpen(by, 'send messages');
-    // Later, it would part this message from the events that belong to it.
+    // Save it now: later, it would separate this message from its events.
     this.#saveFirstState();
     try {
       if (this.#options.sends !== true)

@@ -1,3 +1,6 @@
+// Runs the `init` of a durable actor, and finds out whether its result is deterministic. If it is not, the first state
+// must be saved in the log.
+
 import { orUndefined, pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import type { ActorOptions, InitContext } from '../define/actor.ts';
@@ -19,8 +22,8 @@ export interface FirstStateOptions {
 }
 
 /**
- * Runs `init`, and finds out whether it would give the same state after a restart. Only then may that state stay out of the log, so that
- * a name that was only read leaves nothing behind.
+ * Runs `init`, and finds out whether it would give the same state after a restart. Only then may that state stay out of
+ * the log, so that an actor that was only read leaves no log.
  */
 export class FirstState {
   hasTimers = false;

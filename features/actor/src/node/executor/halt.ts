@@ -3,17 +3,18 @@ import type { Clock } from '@muster/rexi';
 import { collectAll, FunctionTask, outside } from '@muster/worker/extension';
 import type { RunOptions } from '@muster/worker/extension';
 
-// A handler that is out of time cannot be killed without the other actors of its process. So it is cut off instead: its actor ends, its own
-// timers are dropped, and its requests fail. A socket or a library may still wake it. So its actor restarts only after one of these:
+// Stops a handler that is out of time in a process with other actors, which a kill would end too. The handler is cut
+// off instead: its actor ends, its own timers are dropped, and its requests fail. A socket or a library may still wake
+// it. So its actor restarts only after one of these:
 //
 //   its promise has settled
 //   its promise was collected, which proves that nothing can resume it
-//   its process has ended; the other actors move out if they can, and the agent kills the process behind the last one
+//   its process has ended; the other actors move out if they can, and the agent kills the process after the last one
 
 /** The pauses between two checks of the handler, in ms. Each check runs a full garbage collection. */
 const pollMs = { first: 100, max: 10_000 };
 
-/** Cuts off the handler `occupant`, and returns the task that replies when that can have no further effect. */
+/** Cuts off the handler `occupant`, and returns the task that replies when the handler can have no further effect. */
 export function haltTask(order: RunOptions, occupant: object | undefined): FunctionTask {
   const { host, job } = order;
   const handler = occupant instanceof FunctionTask ? occupant.cutOff() : undefined;

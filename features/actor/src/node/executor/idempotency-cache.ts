@@ -1,3 +1,6 @@
+// Remembers the replies of a durable actor by idempotency key, so that a repeated message gets the same reply without
+// running again.
+
 /** How long an actor remembers an idempotency key, in ms: a day. */
 export const maxKeyAgeMs = 86_400_000;
 /** Number of keys that it remembers. */

@@ -1,3 +1,11 @@
+// Saves the effects of a message to a durable actor atomically, inside the executor: its events, sent messages and
+// reminders, with its idempotency key and reply.
+//
+// `record`, `send` and `remind` buffer the effects in `#unsent`. `#save` sends them as one log entry, when the handler
+// ends or before any output. `discard` drops them for an undo. `replay` rebuilds the known keys from the log, and
+// `records` copies them into a snapshot. A message of `ctx.send` is known by its serial (sender and number) instead of
+// a key.
+
 import { ClusterError } from '@muster/rexi';
 import { keyedRecord, pieceBytes } from '../agent/journal/journal-entry.ts';
 import type { ActorOutput } from './actor-output.ts';
@@ -11,7 +19,10 @@ import type { StoredState } from './stored-state.ts';
 /** The sender of a durable message, and the message's number. */
 export type Serial = readonly [from: string, number: number];
 
-/** The content of an entry of the kind `keyed` or `step`: what one message has done, or older replies and serials for a snapshot. */
+/**
+ * The content of an entry of the kind `keyed` or `step`: the effects of one message, or older replies and serials for a
+ * snapshot.
+ */
 type KeyedEntry = {
   readonly serials?: readonly Serial[];
   /** The messages that have saved something, and whose handlers have not returned. */
@@ -23,7 +34,7 @@ interface Unsent {
   readonly by: HostedTask;
   readonly lists: Uint8Array[];
   readonly outgoing: Uint8Array[];
-  /** Changes of reminders, which must neither overtake the events nor part them from the messages. */
+  /** Changes of reminders, which must neither overtake the events nor separate them from the messages. */
   readonly reminders: { readonly payload: Uint8Array; readonly since: number }[];
   bytes: number;
   published?: number;
@@ -146,7 +157,7 @@ export class KeyedMessages {
     for (const serial of entry.unfinished ?? []) (this.#unfinished ??= new Map()).set(...serial);
   }
 
-  /** The message comes again if it fails, so what it does is kept back. */
+  /** Marks a message that is retried if it fails, so that its effects are buffered. */
   comesAgain(by: HostedTask): void {
     (this.#repeatable ??= new WeakMap()).set(by, false);
   }
@@ -155,12 +166,12 @@ export class KeyedMessages {
     return this.#repeatable?.has(by) === true;
   }
 
-  /** Whether it is such a message, and has saved nothing. */
+  /** Whether the message is retried if it fails, and has saved nothing. */
   mayUndo(by: HostedTask): boolean {
     return this.#repeatable?.get(by) === false;
   }
 
-  /** Forgets what was kept back, as if its message had never done that. */
+  /** Drops the buffered effects, as if their message had never had them. */
   discard(): void {
     const running = this.#unsent && this.#running.get(this.#unsent.by);
     if (running !== undefined) running.hasRecorded = running.hasSaved;
@@ -294,7 +305,7 @@ export class KeyedMessages {
     for (const repeat of running.repetitions) this.#actor.host.clock.soon(repeat);
   }
 
-  /** The actor ends, and nobody has seen what was kept back. So those messages can be repeated. */
+  /** Drops all buffered effects when the actor ends. Nobody has seen them, so their messages can be repeated. */
   drop(): void {
     this.discard();
     this.#running.clear();

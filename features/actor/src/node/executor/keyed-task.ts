@@ -1,3 +1,6 @@
+// Runs a message with an idempotency key in the executor: calls the handler the first time, and repeats the stored
+// reply afterwards.
+
 import type { ClusterError } from '@muster/rexi';
 import { withConversion } from '@muster/rexi';
 import type { DurableState } from './durable-state.ts';

@@ -1,3 +1,6 @@
+// Takes and sends the snapshots of a plain actor in its executor. `SnapshotProbe` tries one before an idle actor is
+// stopped, so that an actor whose snapshot fails stays in memory.
+
 import { ClusterError } from '@muster/rexi';
 import { withVersion } from '../agent/journal/state-version.ts';
 import { described, maxObjectBytes } from '@muster/worker/extension';
@@ -10,15 +13,19 @@ import { packWithRefs, passingRefRemedy } from './storing-codec.ts';
 
 const empty = new Uint8Array(0);
 
-/** To pack a large state may take longer than the actor has to end. The agent waits for that. */
+/**
+ * Tells the agent that packing begins or ends. The agent waits for it, since a large state may take longer than
+ * `stopMs`.
+ */
 export function reportPacking(actor: HostedTask, begins: boolean): void {
   tell(actor, 'packing', begins ? Uint8Array.of(1) : empty);
   actor.host.flush();
 }
 
 /**
- * Sends a snapshot to be stored. Without a value, it is removed. NaN in a field that the `restored` one lacked is left out, and its path
- * returned. @throws ClusterError `not_serializable`
+ * Sends a snapshot to be stored. Without a value, it is removed. NaN in a field that the `restored` snapshot lacked is
+ * left out, and its path returned.
+ * @throws ClusterError `not_serializable`
  */
 export function sendSnapshot(actor: HostedTask, value: unknown, restored: Uint8Array = empty): string | undefined {
   const bytes = packed(actor, value);
@@ -106,7 +113,7 @@ export class SnapshotProbe {
     return isStored && this.#actor.host.clock.now() - storing.began > this.#stopMs / 2;
   }
 
-  /** Empty: the snapshot succeeds. */
+  /** Tries a snapshot, and returns why it has failed. Empty: it has succeeded. */
   async #failure(): Promise<string> {
     const [actor, mutex, half] = [this.#actor, this.#mutex, this.#stopMs / 2];
     await SharedDeadlines.of(actor.host).turn(actor);
@@ -122,7 +129,7 @@ export class SnapshotProbe {
     return this.#storing.cause;
   }
 
-  /** Packing does not count as its time. */
+  /** Takes and packs a snapshot, and returns why that has failed. Packing does not count towards `ms`. */
   async #try(ms: number, limit: string, pack: (actor: HostedTask, value: unknown) => unknown): Promise<string> {
     const actor = this.#actor;
     const { host } = actor;

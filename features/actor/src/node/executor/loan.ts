@@ -1,3 +1,7 @@
+// Detects and undoes direct changes to the parts of a durable actor's state that handlers have read, for `StateGuard`.
+// A loan is the set of those objects, each with a shallow copy. `add` copies a part; `settle` compares and restores it,
+// but allows changes of listeners and caches.
+
 import { isHarmless, isLazyField, isVacant } from './transient-values.ts';
 import type { Sort } from './state-objects.ts';
 import { bytesOf, refill, sortOf } from './state-objects.ts';
@@ -5,7 +9,7 @@ import { isObject } from './state-fingerprint.ts';
 
 /** Larger binaries are not checked, since each message would copy them. */
 const maxBytes = 64 * 1024;
-/** Stands for what a getter would return. To call it could change something, or give a new object each time. */
+/** A placeholder for a getter's value. Calling the getter could change something, or give a new object each time. */
 const computed = Symbol('computed');
 const cacheName = /cache|memoi/i;
 
@@ -71,14 +75,17 @@ export class Loan {
     return size;
   }
 
-  /** Adds a large object that is about to change, without its parts. `written`: what it gets. */
+  /** Adds a large object that is about to change, without its parts. `written`: the values that are written to it. */
   addAlone(object: object, written: readonly unknown[]): void {
     for (const value of written)
       if (isObject(value) && !this.#contents.has(value)) (this.#foreign ??= new Set()).add(value);
     if (!this.#contents.has(object)) this.#contents.set(object, wholeContentOf(object));
   }
 
-  /** Undoes what has changed, but for listeners and caches. `fault`: a change that was not taken back. Undefined: all is as it was. */
+  /**
+   * Undoes all changes, except those of listeners and caches. `fault`: a change that the handler has not reverted
+   * itself. Undefined: nothing has changed.
+   */
   settle(): { readonly fault: Change | undefined } | undefined {
     const changed: object[] = [];
     this.#contents.forEach((before, object) => {
@@ -183,7 +190,10 @@ function pairsOf(map: Map<unknown, unknown>): Content {
   return content;
 }
 
-/** It runs for each object that a handler has read, so it copies none of the usual ones. */
+/**
+ * Compares an object with its copy. It runs for each object that a handler has read, so it avoids allocating for common
+ * types.
+ */
 function isUnchanged(object: object, before: Content): boolean {
   const sort = sortOf(object);
   if (sort === 'bytes') return before.length === 0 || bytesOf(object).equals(before[0] as Buffer);

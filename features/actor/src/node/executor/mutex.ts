@@ -1,5 +1,5 @@
 /**
- * Lets tasks run one after the other.
+ * Lets the messages and timers of one actor run one after the other in its executor.
  *
  * Not on p-queue: the rate of messages to plain actors would fall by 12 %: `npm run bench -- actors --only lmdb/100`.
  * p-queue also cannot tell which task runs and which ones wait.

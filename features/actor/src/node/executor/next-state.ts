@@ -1,3 +1,6 @@
+// Heuristics for `ApplyCheck` that tell whether an actor's `apply` has returned a new state, like a reducer, instead of
+// changing the state in place.
+
 import { isDeepStrictEqual } from 'node:util';
 import type { ApplyText } from './apply-text.ts';
 import type { StateFingerprint } from './state-fingerprint.ts';
@@ -14,7 +17,7 @@ export interface IdleApply {
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * * Whether `apply` has mistakenly returned the next state, like a reducer, instead of changing it in place. A correct
+ * Whether `apply` has mistakenly returned the next state, like a reducer, instead of changing it in place. A correct
  * `apply` may have nothing to change either, and may return anything: a part, a default, a summary, a copy, or the
  * event. So the result must be new, be made from the state, and differ from it.
  */
@@ -32,7 +35,7 @@ export function isNextState(call: IdleApply): boolean {
   return isNextRecord(state as Fields, result as Fields, call);
 }
 
-/** For an `apply` that cannot change anything. Whatever it returns in place of the state is lost. */
+/** Whether the result of an `apply` that cannot change anything looks like a new state, which would be lost. */
 export function replacesState(state: unknown, result: unknown, text: ApplyText): boolean {
   if (result === undefined || result === null || isDeepStrictEqual(result, state)) return false;
   if (state === undefined || state === null)

@@ -1,3 +1,5 @@
+// Buffers the messages of `ctx.publish` in an actor's executor, and streams them to its subscribers.
+
 import type { Clock, Timer } from '@muster/base';
 import type { SubscriptionPosition, SubscriptionRow } from '@muster/rexi';
 
@@ -31,7 +33,7 @@ export class Publications {
     this.count = this.#released = before.seen;
   }
 
-  /** Returns whether it is the first one that waits for `release`. */
+  /** Adds a message. Returns whether it is the first one that waits for `release`. */
   add(message: Uint8Array): boolean {
     this.#kept.set((this.count += 1), message);
     this.#bytes += message.length;

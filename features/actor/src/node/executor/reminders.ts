@@ -1,3 +1,6 @@
+// Validates the arguments of `ctx.remind`, `ctx.cancelReminder` and `ctx.send` in the executor, and packs them for the
+// agent.
+
 import { isDate } from 'node:util/types';
 import { anything, checkOptions, isObject, shown, type Carrier } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
@@ -5,7 +8,7 @@ import type { Packer } from './storing-codec.ts';
 import { packChange, readChange } from '../agent/reminders/pending-work.ts';
 
 const [maxNameBytes, maxMessageBytes] = [512, 64 * 1024];
-/** The distance from the epoch that a Date can have. */
+/** The largest distance from the epoch that a Date can have, in ms. */
 const maxMs = 8.64e15;
 
 /** Validates and packs a call of `ctx.remind` for the agent. @throws ClusterError `bad_options`, `not_serializable` */
@@ -39,7 +42,10 @@ function timeOf(when: unknown): object {
   return isDate(when) ? { at: time } : { ms: time };
 }
 
-/** The agent counts a delay from when it gets the reminder, which may have been kept back for `keptMs`. */
+/**
+ * Shortens a reminder's delay. The agent counts it from when it gets the reminder, which may have been kept back for
+ * `keptMs`.
+ */
 export function sooner(payload: Uint8Array, keptMs: number): Uint8Array {
   const request = readChange(payload) as { readonly ms?: number };
   return request.ms === undefined ? payload : packChange({ ...request, ms: request.ms - keptMs });

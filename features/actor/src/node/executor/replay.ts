@@ -1,3 +1,5 @@
+// Rebuilds the state of a durable actor from the entries of its log, in the executor.
+
 import { ClusterError } from '@muster/rexi';
 import type { EntryKind, JournalEntry } from '../agent/journal/journal-entry.ts';
 import { entryKinds, readEntry } from '../agent/journal/journal-entry.ts';
@@ -31,7 +33,7 @@ export class Replay {
   #state: unknown;
   #isMade = false;
   #isBegun = false;
-  /** Number of entries behind the newest complete snapshot. */
+  /** Number of entries after the newest complete snapshot. */
   sinceSnapshot = 0;
   /** Whether the actor has stored nothing, or nothing since its deletion. */
   isNew = true;

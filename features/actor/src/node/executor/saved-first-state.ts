@@ -21,11 +21,11 @@ export class SavedFirstState {
   #state: unknown;
   /** The serializable part of the state, before any event. */
   #packed: Uint8Array | undefined;
-  /** The other parts by their paths. */
+  /** The parts of the state that cannot be packed, by their paths. */
   readonly #rest: Map<string, unknown> = new Map();
   /** An instance of each class in the state, by its name. */
   readonly #models: Map<string, object> = new Map();
-  /** False: it may have opened something, which a second `init` would do again. */
+  /** Whether `init` may be called again. False: it may have opened something, which a second call would do again. */
   #mayRepeat = false;
   /** Whether timers, getters or functions may hold parts of the state. */
   #hasCode = false;
@@ -109,7 +109,7 @@ export class SavedFirstState {
     const isWhole = !this.#hasEvents && this.#saved.length === 0;
     const value = isWhole ? this.#dataOf(this.#state) : this.#added(made, this.#state, this.#saved);
     if (value === undefined) return undefined;
-    // A name that was only read leaves no log, but events must keep the zeros that they were counted from.
+    // An actor that was only read leaves no log, but its first event must save the zeros that it counts from.
     if (first.isBlank(value)) return isWhole && first.isAsync ? { value, waitsForEvent: true } : undefined;
     const pack = (state: unknown): Uint8Array => this.#pack(this.#dataOf(state));
     const varies = first.varies(made, this.#packed, this.#mayRepeat ? pack : undefined);
@@ -149,7 +149,10 @@ export class SavedFirstState {
     return { ...Object.fromEntries(fields), ...(classKey in made && { [classKey]: made[classKey] }) };
   }
 
-  /** The value without the fields that cannot be packed, which `rest` gets. Below the root, an instance with such a field is a tool, and no data. */
+  /**
+   * The value without the fields that cannot be packed, which `rest` gets. Below the root, an instance with such a
+   * field is a helper object, not data.
+   */
   #dataOf(root: unknown, rest: Map<string, unknown> = new Map(), isWhole = true): unknown {
     const packs = (value: unknown): boolean => orUndefined(() => this.#pack(value)) !== undefined;
     if (packs(root)) return root;
@@ -183,7 +186,10 @@ function mayBeOpen(value: unknown): boolean {
   return typeof value === 'function' || (isObject(value) && ['live', 'opaque'].includes(sortOf(value)));
 }
 
-/** Whether a part that cannot be saved is data rather than a tool: a value with private fields, or a collection with rows or plain values. */
+/**
+ * Whether a part that cannot be saved is data rather than a helper object: a value with private fields, or a collection
+ * with rows or plain values.
+ */
 function looksLoaded(part: unknown): boolean {
   if (!isObject(part)) return false;
   if (sortOf(part) === 'opaque') return 'toJSON' in part;
@@ -198,7 +204,7 @@ function objectsOf(root: unknown): Set<object> {
   return objects;
 }
 
-/** All data in it. Symbols may be new at each call, and do not count. */
+/** All data values under `root`. Symbols may be new at each call, and are left out. */
 function valuesOf(root: unknown): unknown[] {
   const values = [...objectsOf(root)].flatMap((object) => [...childrenOf(object)]);
   return values.filter((value) =>

@@ -1,3 +1,6 @@
+// Enforces the time limits of snapshots and stops inside an executor that several actors share. A step is one such call
+// of user code.
+
 import type { Clock } from '@muster/rexi';
 import type { Host, HostedTask } from '@muster/worker/extension';
 
@@ -22,7 +25,7 @@ interface Step extends StepLimit {
   usedMs: number;
 }
 
-const times: WeakMap<Host, SharedDeadlines> = new WeakMap();
+const byHost: WeakMap<Host, SharedDeadlines> = new WeakMap();
 
 /**
  * Enforces the deadlines of snapshots and stops for actors that share a process. The agent cannot tell an actor that
@@ -37,9 +40,9 @@ export class SharedDeadlines {
   #isTicking = false;
 
   static of(host: Host): SharedDeadlines {
-    const time = times.get(host) ?? new SharedDeadlines(host.clock);
-    times.set(host, time);
-    return time;
+    const deadlines = byHost.get(host) ?? new SharedDeadlines(host.clock);
+    byHost.set(host, deadlines);
+    return deadlines;
   }
 
   private constructor(clock: Clock) {
@@ -52,7 +55,7 @@ export class SharedDeadlines {
     this.#announce(actor);
   }
 
-  /** Runs a step. One of an actor with its own process is not watched, since its agent keeps the time. */
+  /** Runs a step under its limit. If the actor has its own process, the agent enforces the limit instead. */
   async watch<T>(actor: HostedTask, limit: StepLimit, work: () => T): Promise<Awaited<T>> {
     if (!isShared(actor)) return await work();
     const step: Step = { ...limit, actor, countedUntil: this.#clock.now(), usedMs: 0 };
@@ -101,7 +104,10 @@ export class SharedDeadlines {
     for (const step of late) step.late();
   }
 
-  /** All open steps may block the process one after the other, each for its `stopMs`. */
+  /**
+   * Tells the agent how long the process may be silent. All open steps may block the process one after the other, each
+   * for its `stopMs`.
+   */
   #announce(actor: HostedTask): void {
     if (!isShared(actor)) return;
     const ms = (actor.job.actor?.rules.stopMs ?? 0) * Math.max(1, this.#steps.size) + maxCountedMs;

@@ -1,6 +1,9 @@
+// Detects whether a call has changed an actor's state, by recording the contents of its objects before. For
+// `ApplyCheck`.
+
 import { types } from 'node:util';
 
-/** Stands for what a getter would return. To call it could change something. */
+/** A placeholder for a getter's value. Calling the getter could change something. */
 const computed = Symbol('computed');
 
 /** Records the contents of a state's objects, to detect later whether any has changed. It copies no object. */

@@ -4,9 +4,10 @@ import { Loan } from './loan.ts';
 import { emptyLike, entriesOf, pathTo, refill, sortOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
 
-// In a kind with `apply`, only events change the state. A small part of it, and so a small state, is lent to handlers as it is, and compared
-// with a copy afterwards. A large container gets a view, which lends the parts that are read, and copies the container before it changes.
-// So the check costs by what a handler touches, however large the state is.
+// Detects and undoes changes that handlers make to the state without an event, in a kind with `apply`. A small part of
+// the state, or a small state, is passed to handlers as it is ("lent"), and compared with a copy afterwards. A large
+// container gets a view, which lends the parts that are read, and copies the container before it changes. So the cost
+// depends on how much a handler touches, not on the size of the state.
 //
 // The view of a record, list or instance is a proxy. A Map or Set is its own view, since built-in code knows no proxy for one.
 
@@ -102,7 +103,7 @@ export class StateGuard {
     return outcome.fault && this.#errorFor(outcome.fault);
   }
 
-  /** Copies again what handlers may still hold. */
+  /** Takes new copies of the parts that handlers may still hold. */
   #renew(): void {
     const isPaid = this.#credit >= this.#loan.size;
     if (isPaid) this.#credit -= this.#loan.size;

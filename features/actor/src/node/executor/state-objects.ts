@@ -4,8 +4,8 @@ import { isObjectRef } from '@muster/store';
 import { isObject } from './state-fingerprint.ts';
 
 /**
- * `instance`: of a class whose data is in public fields. `opaque`: of any other class. `live`: listeners, timers and connections, which are
- * not meant to last.
+ * The type of an object. `instance`: of a class whose data is in public fields. `opaque`: of any other class. `live`:
+ * listeners, timers and connections, which are not meant to last.
  */
 export type Sort = 'record' | 'list' | 'map' | 'set' | 'date' | 'bytes' | 'ref' | 'instance' | 'opaque' | 'live';
 
@@ -49,7 +49,10 @@ function classesOf(prototype: object): unknown[] {
 
 const none: readonly never[] = [];
 
-/** The values directly in an object, in an order that packing keeps. It passes by the methods that guard a large Map or Set. */
+/**
+ * The values directly in an object, in an order that packing keeps. It bypasses the methods that guard a large Map or
+ * Set.
+ */
 export function childrenOf(object: object, sort: Sort = sortOf(object)): Iterable<unknown> {
   if (sort === 'record' || sort === 'instance') return Object.values(object);
   if (sort === 'list') return object as unknown[];

@@ -1,3 +1,6 @@
+// Tracks the state of a durable actor without `apply` in its executor: packs it after each handler, gives the
+// difference for the log, and undoes unsaved changes.
+
 import { orUndefined } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
@@ -11,7 +14,10 @@ import { survey } from './shared-objects.ts';
 import { packWithRefs, passingRef } from './storing-codec.ts';
 
 const nothing: Buffer = Buffer.alloc(0);
-/** With `snapshot`, a state may have far more than is stored. A checkpoint covers so many values, and this many for each stored byte. */
+/**
+ * With `snapshot`, a state may have far more than is stored. A checkpoint covers `minValues` values, plus
+ * `valuesPerByte` for each stored byte.
+ */
 const minValues = 1_000;
 const valuesPerByte = 4;
 
@@ -80,7 +86,7 @@ export class StoredState {
     return packed;
   }
 
-  /** The result of `init` counts as a change, since it may differ next time. */
+  /** Makes the result of `init` count as a change, since it may differ next time. */
   keepFirst(): void {
     this.#keepsFirst = true;
   }

@@ -1,3 +1,6 @@
+// Packs the data that an actor stores, and finds references to objects that would not survive a restart ("passing"
+// references).
+
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { isObjectRef, looksLikeObjectKey } from '@muster/store';

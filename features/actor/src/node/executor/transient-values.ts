@@ -5,7 +5,10 @@
 import { childrenOf, sortOf } from './state-objects.ts';
 import { isObject } from './state-fingerprint.ts';
 
-/** Listeners, timers and connections may come and go. `values`: under the key before and afterwards, or only one if the key came or went. */
+/**
+ * Whether a change only adds, replaces or removes listeners, timers or connections. `values`: the old and the new value
+ * under the key, or only one if the key was added or removed.
+ */
 export function isHarmless(key: unknown, values: readonly unknown[]): boolean {
   if (isLive(key)) return true;
   if (values.some(isLive)) return values.every((value) => isVacant(value) || isLive(value));

@@ -34,7 +34,7 @@ export async function entriesOf(read: ReadPart): Promise<Uint8Array[]> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       const entries: Uint8Array[] = [];
-      // The end that the first part was measured against may be older than the snapshot with which it begins.
+      // Read on after the first part: its `isLast` may refer to an end that is older than the part's snapshot.
       for (let after = 0, isOver = false; !isOver;) {
         const { values, last, isLast } = await read(after);
         for (const value of values) entries.push(value);
@@ -60,7 +60,7 @@ export class StoredActors {
     this.#logs = new LogHandover(store, '');
   }
 
-  /** Where the logs were moved to. Undefined: they count where they are. */
+  /** The store to which the logs were moved. Undefined: they were not moved. */
   movedTo(): Promise<string | undefined> {
     return sealOf(this.#store);
   }
@@ -70,7 +70,10 @@ export class StoredActors {
     return expectFinished(this.#store);
   }
 
-  /** Nodes refuse the store from now on, until the work for this backup has succeeded. @throws ClusterError `unavailable`; LogError */
+  /**
+   * Runs the import of a backup. Nodes refuse the store until it has succeeded.
+   * @throws ClusterError `unavailable`; LogError
+   */
   importing(digest: string, work: () => Promise<void>): Promise<void> {
     return fill(this.#store, `import ${digest}`, work);
   }
@@ -108,7 +111,10 @@ export class StoredActors {
     return entriesOf((after) => this.#logs.part(actor, after));
   }
 
-  /** Writes the log of an actor that has no state here. It counts once it is whole. @throws ClusterError `unavailable`; LogError */
+  /**
+   * Writes the log of an actor that has no state here. The log is valid once it is complete.
+   * @throws ClusterError `unavailable`; LogError
+   */
   async write(actor: string, entries: readonly Uint8Array[]): Promise<void> {
     if (isSnapshot(actor)) return writeSnapshot(this.#store, actor, entries);
     const parts: Uint8Array[][] = [];

@@ -1,3 +1,6 @@
+// Copies all logs of durable actors from one log store to another: offline for `muster actors move` (`moveLogs`), or
+// when a node has changed to a shared store (`bringLogs`).
+
 // oxlint-disable-next-line no-restricted-imports -- a hash, not randomness
 import { createHash } from 'node:crypto';
 import { badOptions, ClusterError } from '@muster/base';
@@ -21,7 +24,7 @@ interface Place {
 interface Found {
   readonly from: Place;
   readonly actor: string;
-  /** It had begun to leave its node, so a log of the actor that has not is at least as new. */
+  /** The log had begun to move to another node, so any copy without this mark is at least as new. */
   readonly isGiven: boolean;
 }
 
@@ -29,8 +32,8 @@ interface Found {
 const maxAtOnce = 64;
 
 /**
- * Copies the logs of all durable actors, and makes nodes refuse the sources and take the target for them. It may be repeated.
- * Resolves with the number of actors. No node may run on any of the stores.
+ * Copies the logs of all durable actors, and marks the stores, so that nodes refuse the sources and accept the target
+ * in their place. It may be repeated. Resolves with the number of actors. No node may run on any of the stores.
  * @throws ClusterError `bad_options`, `unavailable`; LogError
  */
 export async function moveLogs(sources: readonly Place[], target: Place): Promise<number> {
@@ -97,7 +100,7 @@ export async function bringLogs(node: string, id: string, store: LogStore, to: P
   return roster.entries;
 }
 
-/** Two descriptions may mean the same store, which would then refuse its own logs. */
+/** Throws if a source is the target under another description. The store would then refuse its own logs. */
 async function expectOthers(sources: readonly Place[], { store, label }: Place): Promise<void> {
   const probe = '/moving';
   await Promise.all(sources.map((source) => source.store.remove(probe)));
@@ -108,7 +111,7 @@ async function expectOthers(sources: readonly Place[], { store, label }: Place):
   if (same !== undefined) throw badOptions(`${same.label} and ${label} are the same store.`);
 }
 
-/** One log for each actor. */
+/** Chooses one log for each actor among the sources. Throws if two valid logs of an actor differ. */
 async function find(sources: readonly Place[], target: Place): Promise<Found[]> {
   const all = [...sources, target];
   const found = new Map<string, Found>();
@@ -152,7 +155,7 @@ async function copyMarks(from: Place, to: Place): Promise<void> {
   }
 }
 
-/** A log that the target has stays as it is. */
+/** Copies one log, unless the target has it already. */
 async function copy(
   actor: string,
   from: Place,
@@ -166,7 +169,7 @@ async function copy(
   }
 }
 
-/** Undefined: there is no such log. */
+/** The SHA-256 of a log's entries. Undefined: there is no such log. */
 async function digestOf(place: Place, actor: string): Promise<string | undefined> {
   const logs = logsOf(place);
   if ((await logs.holding(actor)) === 'none') return undefined;
@@ -179,7 +182,7 @@ async function digestOf(place: Place, actor: string): Promise<string | undefined
   }
 }
 
-/** After an error, it begins no more work, and waits for the rest. */
+/** Runs `work` for the items in groups. After an error, waits for the current group and throws. */
 async function each<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
   for (let at = 0; at < items.length; at += maxAtOnce) {
     const outcomes = await Promise.allSettled(items.slice(at, at + maxAtOnce).map(work));

@@ -1,3 +1,6 @@
+// A check at the start of a service that has switched to a database: its earlier local state must have been moved
+// there.
+
 import { ClusterError, systemClock, within } from '@muster/base';
 import { holdsState } from '@muster/base/files';
 import type { LogStoreConfig } from '@muster/log';

@@ -1,3 +1,6 @@
+// The actor directory: the live nodes of all copies of a service, read from a shared log, and the rule that assigns
+// each actor to one of them. Has the format of that log's entries, and does no I/O.
+
 import { rendezvous } from '@muster/rexi';
 import { digestOf } from '../snapshots/snapshots.ts';
 
@@ -26,12 +29,15 @@ export interface Member {
   readonly handlers: readonly string[];
   /** The `version` of each kind that has one. Absent: the node is of 0.5, and gets no messages. */
   readonly versions?: Readonly<Record<string, number>>;
-  /** The marks of the actors that still run there, although they have another home, or none. `many`: too many to list. */
+  /**
+   * The digests (`markOf`) of the actors that still run on the node, although they have another home, or none. `many`:
+   * too many to list.
+   */
   readonly keeps: readonly string[] | 'many';
   readonly waits: readonly Wait[];
   /** Other nodes may remove it if it has not renewed for this many milliseconds. */
   readonly ms: number;
-  /** When it has written this, in ms since the epoch. */
+  /** When the node wrote this entry, in ms since the epoch. */
   readonly at: number;
   /** Processes that share this text can see each other. Absent: that is unknown. */
   readonly machine?: string | undefined;
@@ -76,7 +82,10 @@ export function markOf(actor: string): string {
  */
 export class ActorDirectory {
   readonly members: Map<string, ListedMember> = new Map();
-  /** The position of the last entry that may have moved actors between any two nodes, and not only to or from the one that it names. */
+  /**
+   * The position of the last entry that may have moved actors between any two nodes, and not only to or from the node
+   * of that entry.
+   */
   reshuffledAt = 0;
   /** Whether a node is passed over because it lacks a handler. */
   #isNarrowed = false;
@@ -135,7 +144,10 @@ export class ActorDirectory {
     return [...listed].toSorted();
   }
 
-  /** Whether all others that may run actors of the kind have listed what they keep, after the entry at `since` and the last reshuffle. */
+  /**
+   * Whether all other nodes that may run actors of the kind have written their `keeps` after the entry at `since` and
+   * the last reshuffle.
+   */
   hasHeardAll(self: string, kind: string, since: number): boolean {
     const first = Math.max(since, this.reshuffledAt + 1);
     for (const { address, kinds, keeps, position } of this.members.values())
@@ -156,7 +168,10 @@ export class ActorDirectory {
     return [...this.members.values()].filter(({ kinds }) => kinds.includes(kind));
   }
 
-  /** In a deployment, the nodes that have every handler of the kind can serve all callers. If there are none, all take part. */
+  /**
+   * The nodes that have every handler of the kind, and so can serve all callers during a deployment. If there are none,
+   * all nodes with the kind.
+   */
   #fittest(kind: string): ListedMember[] {
     const all = this.#having(kind);
     const handlersOf = ({ handlers }: ListedMember): string[] => handlers.filter((name) => name.startsWith(`${kind}.`));

@@ -1,3 +1,6 @@
+// Decides which actors a node may run when its service has several copies, and where messages to the others go. Stops
+// the actors that belong elsewhere after a change of the directory, or when the node's lease expires.
+
 import type { Timer } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { ActorRules } from '@muster/worker/extension';
@@ -134,12 +137,15 @@ export class ActorOwnership {
     return owner.versions === undefined ? { waitsFor: 'upgrade' } : { at: owner.address };
   }
 
-  /** A message that was pinned to this node enters the actor. */
+  /** Records that a message pinned to this node starts the actor. */
   pin(name: string): void {
     if (!this.#options.residents.live.has(name)) this.#pinned.add(name);
   }
 
-  /** A node that was removed from the directory must not overwrite the snapshot of the actor's next activation. */
+  /**
+   * Wraps a snapshot so that writes need the lease. A node that was removed from the directory must not overwrite the
+   * snapshot of the actor's next activation.
+   */
   guarded(name: string, snapshot: Snapshot): Snapshot {
     if (!this.#isShared(name)) return snapshot;
     const { membership } = this;
@@ -200,8 +206,8 @@ export class ActorOwnership {
   }
 
   /**
-   * A joining node waits for the next entry, so a node that is alone need not list any. A closing node has only
-   * misplaced actors.
+   * The digests of the actors that this node owns by first use. A joining node waits for the next entry, so a node that
+   * is alone need not list any. A closing node has only misplaced actors.
    */
   #firstUsed(): string[] {
     if (this.isAlone || this.#isClosing) return [];
@@ -242,14 +248,14 @@ export class ActorOwnership {
       if (this.#isClosing || !isHome) this.#misplaced.set(name, this.#isClosing || this.#misplaced.get(name) === true);
       else this.#misplaced.delete(name);
     }
-    this.#shed();
+    this.#stopMisplaced();
   }
 
   /**
    * Stops misplaced actors. One stays while a move would cost it its state, a link, or a stream other than a
    * subscription.
    */
-  #shed(): void {
+  #stopMisplaced(): void {
     const { residents, clock } = this.#options;
     this.#pollTimer?.cancel();
     if (this.#misplaced.size === 0) return;
@@ -266,7 +272,7 @@ export class ActorOwnership {
       }
     }
     if (this.#misplaced.size < before) this.#announce();
-    this.#pollTimer = clock.after(leaving > 0 ? leavingMs : 10 * leavingMs, () => this.#shed());
+    this.#pollTimer = clock.after(leaving > 0 ? leavingMs : 10 * leavingMs, () => this.#stopMisplaced());
   }
 
   /**

@@ -22,7 +22,8 @@ import { sharingOf } from './sharing.ts';
 import type { CallEvent, Refused } from './inbound-call.ts';
 import { InboundCall } from './inbound-call.ts';
 
-// Copies of a service embed their nodes, and share only a log store. One copy owns each queue, and each actor.
+// `CopyActors` extends a node's `Actors`, so that several copies of a service can share their actors and queues.
+// The copies embed their nodes, and share only a log store. One copy owns each queue, and each actor.
 //
 //   QueueLease       elects the owner of a queue, in a `LeaseLog` of that store
 //   Membership       renews each node's lease in another log, which gives the `ActorDirectory`
@@ -171,11 +172,14 @@ export class CopyActors extends Actors {
     const waiting = { job, told };
     this.#waiting.set(task.id, waiting);
     const route = (): void => void (this.#waiting.has(task.id) && this.#route(waiting, lease.foreignOwner));
-    lease.firstRead.then(() => this.#behindRunner(job, lease, route)).catch(told.refuse);
+    lease.firstRead.then(() => this.#afterRunnerPolls(job, lease, route)).catch(told.refuse);
   }
 
-  /** In a deployment, the owner learns of new jobs from the runners of the new copy. Until then it would refuse to add them. */
-  #behindRunner(job: JobView, { foreignOwner }: QueueLease, route: () => void): Promise<void> | void {
+  /**
+   * Delays messages to another copy's queue until a runner of this copy has polled. In a deployment, the owner learns
+   * of new jobs from the runners of the new copy. Until then it would refuse to add them.
+   */
+  #afterRunnerPolls(job: JobView, { foreignOwner }: QueueLease, route: () => void): Promise<void> | void {
     const queue = queueOf(job);
     let runner = this.#runners.get(queue);
     if (runner === undefined) {

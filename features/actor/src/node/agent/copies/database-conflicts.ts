@@ -12,7 +12,7 @@ import { ActorDirectory, directoryLog } from './actor-directory.ts';
 /** The newest entry of this log is the time of the last heartbeat of any node that is not a copy. */
 const nodesLog = '/nodes';
 
-/** Milliseconds between two such entries. */
+/** Milliseconds between two heartbeats. */
 export const heartbeatMs = 2_000;
 /** An upper bound on the clock skew between machines. */
 export const skewMs = 60_000;
@@ -38,7 +38,7 @@ export function showNodes(store: LogStore, seen: number | undefined): Promise<nu
   });
 }
 
-/** @throws ClusterError `bad_options` */
+/** For a copy that starts. @throws ClusterError `bad_options` if ordinary nodes use the database */
 export async function expectNoNodes(open: Promise<LogStore>, clock: Clock): Promise<void> {
   const newest = await unlessAway(
     open.then((store) => withLog(store, nodesLog, newestOf)),
@@ -51,7 +51,7 @@ export async function expectNoNodes(open: Promise<LogStore>, clock: Clock): Prom
     throw conflictError('Nodes run actors on this database. Stop them first, or use connect() to reach them.');
 }
 
-/** @throws ClusterError `bad_options` */
+/** For a node that starts. @throws ClusterError `bad_options` if a copy of a service uses the database */
 export async function expectNoCopies(open: Promise<LogStore>, clock: Clock): Promise<void> {
   const read = async (): Promise<ActorDirectory> => withLog(await open, directoryLog, directoryOf);
   const listed = [...((await unlessAway(read(), clock))?.members.values() ?? [])];

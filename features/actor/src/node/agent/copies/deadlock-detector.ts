@@ -1,3 +1,5 @@
+// Detects and breaks call cycles between actors that span several copies of a service.
+
 import { ClusterError } from '@muster/rexi';
 import type { JobView } from '@muster/worker/extension';
 import type { ListedMember, ActorDirectory, Wait } from './actor-directory.ts';

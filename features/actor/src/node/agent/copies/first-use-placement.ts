@@ -1,3 +1,5 @@
+// Assigns workflow owners and pipeline catalogs to the copy of a service that first uses them.
+
 import type { Clock } from '@muster/base';
 import { pause } from '@muster/base';
 import type { Residents } from '../actors.ts';

@@ -1,3 +1,5 @@
+// Runs an actor call that came from another copy of the service, and relays its executor's events back to the caller.
+
 import type { Clock, ClusterError, Timer } from '@muster/rexi';
 import type { Executor, ExecutorEvents, JobEntry, JobView, SessionView, Task, Totals } from '@muster/worker/extension';
 import { jobOver } from '@muster/worker/extension';
@@ -21,7 +23,10 @@ interface InboundCallOptions extends Pick<JobView, 'session' | 'entry' | 'task'>
 
 /** How long a handler may ignore that it was aborted, in ms, unless its kind allows more. */
 const abortGraceMs = 5_000;
-/** The caller's node fails the requests of a handler that is out of time. They need this many ms to get here. */
+/**
+ * The caller's node fails the requests of a handler that is out of time. Those failures get this many ms to arrive
+ * here.
+ */
 const lastAnswersMs = 1_000;
 /** The abort reasons after which a handler gets its `finishMs`. */
 const callerReasons: ReadonlySet<string> = new Set(['cancelled', 'deadline', 'timeout']);
@@ -39,9 +44,9 @@ export class InboundCall implements JobView, MessageListener {
   hasReturned = false;
   readonly #options: InboundCallOptions;
   /** Requests of the handler that the caller's node has not answered. */
-  readonly #asked: Map<number, string> = new Map();
+  readonly #openRequests: Map<number, string> = new Map();
   #executor: Executor | undefined;
-  #isHeard = true;
+  #callerListens = true;
   #isOver = false;
   /** Its executor has confirmed the abort, so its event loop runs. */
   #isAborting = false;
@@ -91,13 +96,13 @@ export class InboundCall implements JobView, MessageListener {
   }
 
   #stopListening(): void {
-    this.#isHeard = false;
+    this.#callerListens = false;
     this.#dropRequests();
   }
 
   /**
-   * The handler occupies the actor until it has ended, so that the next one does not run beside it. `hasLeft`: the only
-   * reason is that its caller has left.
+   * Aborts the handler, and sets a time limit for it to end. It occupies the actor until then, so that the next handler
+   * does not run beside it. `hasLeft`: the only reason is that its caller has left.
    */
   #abort(reason: string, hasLeft: boolean): void {
     const { clock } = this.#options;
@@ -135,25 +140,25 @@ export class InboundCall implements JobView, MessageListener {
 
   answer(request: number, ok: boolean, payload: Uint8Array): void {
     // With a budget, the executor would make keys of its own node for objects that go to the caller's.
-    if (ok && this.#asked.get(request) === 'put') payload.fill(0, 0, 6);
-    if (this.#asked.delete(request)) this.#executor?.answer(request, ok, payload);
+    if (ok && this.#openRequests.get(request) === 'put') payload.fill(0, 0, 6);
+    if (this.#openRequests.delete(request)) this.#executor?.answer(request, ok, payload);
   }
 
   #tell(event: CallEvent, ...args: unknown[]): void {
-    if (this.#isHeard) this.#options.tell(event, ...args);
+    if (this.#callerListens) this.#options.tell(event, ...args);
   }
 
   #end(event: CallEvent, ...args: unknown[]): void {
     if (this.#isOver) return;
     this.#tell(event, ...args);
-    [this.#isOver, this.#isHeard] = [true, false];
+    [this.#isOver, this.#callerListens] = [true, false];
     this.#killTimer?.cancel();
     this.#dropRequests();
     this.#options.over();
   }
 
   #dropRequests(): void {
-    for (const request of this.#asked.keys()) this.answer(request, false, jobOver);
+    for (const request of this.#openRequests.keys()) this.answer(request, false, jobOver);
   }
 
   #eventsOf(executor: Executor, failed: Turn['failed'] | undefined): ExecutorEvents {
@@ -179,10 +184,10 @@ export class InboundCall implements JobView, MessageListener {
         if (this.#killTimer !== undefined) this.#end('stopped');
       },
       notice: (task, notice) =>
-        this.#isHeard && isFollowed ? this.#tell('notice', notice) : executor.noted(task, true),
+        this.#callerListens && isFollowed ? this.#tell('notice', notice) : executor.noted(task, true),
       request: (_task, request, operation, payload) => {
-        if (!this.#isHeard || !isFollowed) return executor.answer(request, false, jobOver);
-        this.#asked.set(request, operation);
+        if (!this.#callerListens || !isFollowed) return executor.answer(request, false, jobOver);
+        this.#openRequests.set(request, operation);
         this.#tell('request', request, operation, payload);
       },
     };

@@ -1,3 +1,5 @@
+// A shared log in which nodes renew their leases. `Membership` and `QueueLease` are built on it.
+
 import type { Clock } from '@muster/base';
 import { pause } from '@muster/base';
 import type { Log, LogEntry } from '@muster/log';
@@ -9,7 +11,7 @@ interface LeaseLogOptions<Entry> {
   readonly clock: Clock;
   /** Gets each entry once and in order, also those of this node. */
   readonly saw: (entry: Entry, position: number) => void;
-  /** Entries were trimmed before this node has read them. It reads the others from the oldest on. */
+  /** Called if entries were trimmed before this node read them. It then reads the log again from the oldest entry. */
   readonly missed?: () => void;
   /** Called in each step, after the log was read if necessary. */
   readonly tend: () => Promise<void>;
@@ -88,7 +90,7 @@ export class LeaseLog<Entry> {
   /** Reads the new entries. Call it within a step. */
   async catchUp(): Promise<void> {
     try {
-      for await (const entry of (this.#log as Log).read(this.#behind)) this.#read(entry);
+      for await (const entry of (this.#log as Log).read(this.#unreadRange)) this.#read(entry);
     } catch (error) {
       if (!(error instanceof LogError) || (error.code !== 'trimmed' && error.code !== 'conflict')) throw error;
       this.end = 0;
@@ -128,15 +130,15 @@ export class LeaseLog<Entry> {
     await done.finally(() => this.#log?.close()).catch(() => undefined);
   }
 
-  get #behind(): { after?: number } {
+  get #unreadRange(): { after?: number } {
     return this.end === 0 ? {} : { after: this.end };
   }
 
-  /** After a failure, the next step reads the log and gets the error. */
+  /** Reads new entries as they arrive. After a failure, the next step reads the log and gets the error. */
   async #follow(): Promise<void> {
     this.#isFollowed = true;
     try {
-      const options = { ...this.#behind, signal: this.#ending.signal, keepAlive: false };
+      const options = { ...this.#unreadRange, signal: this.#ending.signal, keepAlive: false };
       for await (const entry of (this.#log as Log).follow(options)) this.#read(entry);
     } catch {
       this.#isFollowed = false;

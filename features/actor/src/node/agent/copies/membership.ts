@@ -1,3 +1,6 @@
+// Keeps one node in the actor directory that the copies of a service share: joins, renews the node's lease, removes
+// dead nodes, and reports when the lease has expired.
+
 import type { Clock, Timer } from '@muster/base';
 import type { Log } from '@muster/log';
 import { LeaseLog, isLate, renewalsPerLease } from './lease-log.ts';
@@ -47,7 +50,7 @@ export class Membership {
   term = 0;
   /** Whether this node has ever been in the directory. */
   hasJoined = false;
-  /** Whether it has joined, and knows of no other copy. */
+  /** Whether this node has joined, and knows of no other copy. */
   isAlone = false;
   readonly #options: MembershipOptions;
   readonly #log: LeaseLog<DirectoryEntry>;
@@ -129,9 +132,9 @@ export class Membership {
   }
 
   /**
-   * Only one of several concurrent renewals succeeds, and with a distant database the same node can keep losing until
-   * its lease expires. So the nodes with older renewals go first. Each gets only the time for one entry, since it may
-   * be dead.
+   * Whether this node should renew now. Only one of several concurrent renewals succeeds, and with a distant database
+   * the same node can keep losing until its lease expires. So the nodes with older renewals go first. Each gets only
+   * the time for one entry, since it may be dead.
    */
   get #isDue(): boolean {
     const { clock, leaseMs, waits } = this.#options;
@@ -143,7 +146,10 @@ export class Membership {
     return clock.now() - this.#sawAt >= earlier * tripsPerEntry * this.#log.tripMs;
   }
 
-  /** A service that restarts after a crash should not wait for its own earlier incarnation. */
+  /**
+   * Whether a node may be removed from the directory. A service that restarts after a crash should not wait for its own
+   * earlier incarnation.
+   */
   #isDead({ address, machine, pid, at, ms }: ListedMember): boolean {
     const { self, wallClock, hasEnded } = this.#options;
     const age = wallClock() - at;

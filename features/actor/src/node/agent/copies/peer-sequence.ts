@@ -1,5 +1,5 @@
-// The relay can lose messages without an error, as in a switchover behind a pooler. So each pair of nodes numbers its
-// relay messages.
+// Detects lost messages between the copies of a service. The relay can lose messages without an error, as in a
+// switchover behind a pooler. So each pair of nodes numbers its relay messages.
 //
 // Numbers count within an epoch. A node that finds a gap, or whose relay fails, fails all open calls between the two
 // and begins the next epoch. The peer does the same when it sees that epoch, unless it is there already. Messages of

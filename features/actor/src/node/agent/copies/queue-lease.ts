@@ -1,3 +1,5 @@
+// Elects the one copy of a service that runs a queue, with a lease in the shared log store.
+
 import type { Clock } from '@muster/base';
 import type { Log } from '@muster/log';
 import { LeaseLog, isLate, renewalsPerLease } from './lease-log.ts';

@@ -1,3 +1,6 @@
+// Sends the method calls between the two ends of an actor message (`RemoteExecutor`, `InboundCall`) to other copies of
+// a service. Packs them into relay messages, and unpacks them again.
+
 import type { Clock, Timer } from '@muster/base';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { PeerSequence } from './peer-sequence.ts';
@@ -26,7 +29,7 @@ interface RelayChannelOptions {
   readonly sequence: Pick<PeerSequence, 'send' | 'hasNumbers'>;
   /** Calls the function when the relay is about to send. */
   readonly beforeSending: (collect: () => void) => void;
-  /** The addresses of all others. */
+  /** The addresses of all other nodes. */
   readonly others: () => Iterable<string>;
   readonly heard: (from: string, call: RelayCall) => void;
   /**
@@ -62,7 +65,7 @@ class Peer {
 }
 
 const pieceBytes = 2 ** 20;
-/** The relay pauses as long after a failure. */
+/** Milliseconds until other nodes are told of a failure. The relay pauses for the same time. */
 const noticeMs = 500;
 
 /**
@@ -74,7 +77,7 @@ export class RelayChannel {
   readonly #options: RelayChannelOptions;
   readonly #peers: Map<string, Peer> = new Map();
   /** The nodes that have not been told of a failure yet. */
-  readonly #owed: Set<string> = new Set();
+  readonly #toNotify: Set<string> = new Set();
   #notice: Timer | undefined;
 
   constructor(options: RelayChannelOptions) {
@@ -114,7 +117,7 @@ export class RelayChannel {
     const pieces = peer.pieces.splice(0);
     if (head.is === 'break') return this.#options.broke(from, 'it has lost its connection to the database');
     const body = pieces.length === 1 ? last : Buffer.concat(pieces);
-    // Its beginning was lost, and the sender hears of that.
+    // The first pieces were lost. The sender is told of that separately.
     if (body.length !== head.bytes) return;
     let at = head.listBytes ?? 0;
     const list = at > 0 ? inflateRawSync(body.subarray(0, at)).toString() : undefined;
@@ -145,16 +148,16 @@ export class RelayChannel {
   failed(why: string, isUnsent: boolean = false): void {
     const { others, clock, broke } = this.#options;
     this.#peers.clear();
-    for (const address of others()) this.#owed.add(address);
+    for (const address of others()) this.#toNotify.add(address);
     this.#notice?.cancel();
-    this.#notice = clock.after(noticeMs, () => this.#owed.forEach((to) => this.#tellFailure(to)));
+    this.#notice = clock.after(noticeMs, () => this.#toNotify.forEach((to) => this.#tellFailure(to)));
     broke(undefined, why, isUnsent);
   }
 
   /** Ends all messages at both ends. The others hear of it at once, before they send new ones. */
   reset(why: string): void {
     this.failed(why);
-    for (const to of this.#owed) this.#tellFailure(to);
+    for (const to of this.#toNotify) this.#tellFailure(to);
   }
 
   #peerAt(address: string): Peer {
@@ -180,6 +183,6 @@ export class RelayChannel {
 
   #tellFailure(to: string): void {
     const { address: from, sequence } = this.#options;
-    if (this.#owed.delete(to)) sequence.send({ to, head: { is: 'break', from, id: 0 } });
+    if (this.#toNotify.delete(to)) sequence.send({ to, head: { is: 'break', from, id: 0 } });
   }
 }

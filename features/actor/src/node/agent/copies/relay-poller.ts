@@ -1,8 +1,10 @@
+// Decides how often the relay, which carries messages between the copies of a service, polls its PostgreSQL table.
+
 import { BoundedMap } from '../bounded-map.ts';
 
 /** Milliseconds between two polls: a share of the time since the last message, within these bounds. */
 const polls = { share: 1 / 3, min: 2, max: 50, alone: 250 };
-/** The runners of other copies write more often than this. */
+/** Milliseconds without a message after which no other copy is assumed to run. Their runners write more often. */
 const aloneAfterMs = 10_000;
 /**
  * Milliseconds between two polls while all senders notify. These polls find the first message of a copy that does not.

@@ -1,3 +1,6 @@
+// Carries messages between the copies of a service through a PostgreSQL table. Has the format of the messages (`Head`),
+// a check of the database rights at the start (`expectRelay`), and the loop that sends and polls (`Relay`).
+
 import { BackendError } from '@muster/backends';
 import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
 import { bytesOf, lacksRight, PostgresConnection, reading, sqlOf } from '@muster/backends/postgres';
@@ -7,7 +10,7 @@ import { RelayPoller } from './relay-poller.ts';
 
 export const relayVersion = 1;
 
-/** See peer-sequence.ts. */
+/** The sequence numbers by which lost messages are detected; see peer-sequence.ts. */
 export interface Numbers {
   readonly epoch: number;
   /** The messages that the sender has sent to this recipient in the epoch, and has read from it. */
@@ -85,12 +88,15 @@ const empty = new Uint8Array(0);
 /** How long a start waits for the database, in ms. */
 const startTimeoutMs = 2_000;
 
-/** The log store warns of the same server. */
+/** Connects without reporting outages, since the log store reports those of the same server. */
 function connect(database: PostgresOptions, clock: Clock): Promise<PostgresConnection> {
   return PostgresConnection.open(database, { kind: 'relay of the queues', table, clock, report: () => undefined });
 }
 
-/** A database that is away does not stop a start. @throws ClusterError `bad_options` if its user lacks the rights for the table */
+/**
+ * Checks that the relay may use its table. An unreachable database does not stop a start.
+ * @throws ClusterError `bad_options` if its user lacks the rights for the table
+ */
 export async function expectRelay(database: PostgresOptions, clock: Clock): Promise<void> {
   const probe = async (): Promise<void> => {
     const connection = await connect(database, clock);

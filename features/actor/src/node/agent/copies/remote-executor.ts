@@ -1,3 +1,5 @@
+// Stands in for the executor of an actor that runs in another copy of the service, on the caller's node.
+
 import type { Clock } from '@muster/base';
 import type { Executor, ExecutorEvents, Task, Totals } from '@muster/worker/extension';
 

@@ -1,3 +1,9 @@
+// Routes actor messages between the copies of a service.
+//
+// Outgoing: `enter` queues a message per actor, and `#route` delivers it here, sends it to the owner, or lets it wait.
+// `heard` passes the owner's events to a `RemoteExecutor`. Incoming: `#accept` wraps another copy's message in an
+// `InboundCall`, which is routed like a local one. `broke` retries or fails the calls that the relay may have lost.
+
 import type { Timer } from '@muster/base';
 import { messageOf, pause } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
@@ -131,8 +137,8 @@ export class Router {
   }
 
   /**
-   * The caller leaves. Another node may have silently begun its message, and needs this node for the handler's
-   * requests.
+   * Called when the caller stops waiting. Another node may have silently begun its message, and needs this node for the
+   * handler's requests.
    */
   follow(job: JobView): void {
     const call = this.#calls.get(job.task.id);
@@ -192,9 +198,9 @@ export class Router {
       if (call.at === undefined || call.at !== (address ?? call.at)) continue;
       const text = `The copy of the service that runs actor ${call.name} cannot be reached: ${why}.`;
       const isUnread = call.executor === undefined && (call.receipt?.sequenceNumber ?? Infinity) > read;
-      if (isUnread || (isUnsent && this.#options.ownership.isAlone)) this.#again(call);
+      if (isUnread || (isUnsent && this.#options.ownership.isAlone)) this.#retryLater(call);
       else if (isUnsent) this.#fail(call, { code: 'unavailable', text: `${text} Nothing was sent.`, detail: 'copy' });
-      else if (call.executor === undefined && (call.repeats -= 1) >= 0) this.#again(call);
+      else if (call.executor === undefined && (call.repeats -= 1) >= 0) this.#retryLater(call);
       else
         this.#fail(call, { code: 'executor_lost', text: `${text} The message may have taken effect.`, detail: 'copy' });
     }
@@ -273,7 +279,7 @@ export class Router {
     else this.#options.fail(call.job, error);
   }
 
-  #again(call: RoutedCall): void {
+  #retryLater(call: RoutedCall): void {
     call.at = undefined;
     this.#hold(call.name);
   }
@@ -321,7 +327,7 @@ export class Router {
     }
   }
 
-  /** A message waits while the relay fails, since one that was given to it is in doubt. */
+  /** A message waits while the relay fails, since the outcome of a message that is sent then would be unknown. */
   #destinationOf(call: RoutedCall): Destination {
     const { ownership, clock } = this.#options;
     const destination = ownership.destinationOf(call, call.joins);
@@ -378,7 +384,7 @@ export class Router {
   #refused(call: RoutedCall, refusal: Refused): void {
     const hasMoved = refusal.code === 'maintenance' && /^(moved|closing|home .+|)$/.test(refusal.detail ?? '');
     const missesRun = call.joins && call.job.entry.actor?.order === undefined;
-    if (hasMoved && call.executor === undefined && !missesRun) this.#again(call);
+    if (hasMoved && call.executor === undefined && !missesRun) this.#retryLater(call);
     else this.#fail(call, refusal);
   }
 
@@ -401,12 +407,13 @@ export class Router {
 
   #left(address: string): void {
     if (this.#known.has(address)) this.#known.set(address, true);
-    for (const call of this.#calls.values()) if (call.at === address && call.executor === undefined) this.#again(call);
+    for (const call of this.#calls.values())
+      if (call.at === address && call.executor === undefined) this.#retryLater(call);
     this.broke(address, 'it has closed');
   }
 
-  /** The actor may be on its way to a copy that has the handler. */
-  #lacks({ job, shard }: Task): Refused {
+  /** The refusal for a handler that this node lacks. The actor may be moving to a copy that has it. */
+  #refusalOfUnknown({ job, shard }: Task): Refused {
     const { ownership, logs } = this.#options;
     const [kind = '', handler] = job.split('.');
     const actor = { kind, key: readAddress(shard, job).key, pin: isPinned(shard) ? logs.node : undefined };
@@ -422,7 +429,8 @@ export class Router {
     const tell = (say: string, ...args: unknown[]): void => void this.#send(from, id, say, args);
     // Only a copy of 0.5 does not say how far it has read the directory.
     if (seen === undefined) return tell('refused', tooOld);
-    if (entry?.actor === undefined || !ownership.shares(entry.actor.rules)) return tell('refused', this.#lacks(task));
+    if (entry?.actor === undefined || !ownership.shares(entry.actor.rules))
+      return tell('refused', this.#refusalOfUnknown(task));
     const guest = this.#guests.get(from) ?? {
       session: { incarnation: from, isGuest: true, supports: () => false, lostBy: undefined },
       inboundCalls: new Map<number, InboundCall>(),

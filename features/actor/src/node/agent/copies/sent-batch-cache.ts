@@ -1,8 +1,12 @@
+// Caches the latest row batches sent between two copies of a service, so that a publication to many subscribers crosses
+// the relay once.
+
 /**
- * The subscribers of an actor get a publication one after the other, but the publications of several actors interleave.
+ * The number of cached batches. One is not enough: the subscribers of an actor get a publication one after the other,
+ * but the publications of several actors interleave.
  */
 const slots = 8;
-/** A publication has at most 1 MiB. */
+/** The size of the largest cached batch. A publication has at most 1 MiB. */
 const maxBytes = 2 ** 21;
 
 /**
@@ -26,7 +30,7 @@ export class SentBatchCache {
     return slot;
   }
 
-  /** A reader may change what it gets. */
+  /** Returns a copy, since a reader may change the bytes. */
   copyOf(slot: number = -1): Buffer | undefined {
     const kept = this.#kept[slot];
     return kept && Buffer.from(kept);

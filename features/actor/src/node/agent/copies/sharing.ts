@@ -1,3 +1,5 @@
+// Turns a service's options into the settings with which its nodes share actors with other copies (`ActorOwnership`).
+
 import { livenessOf, machineMark } from '@muster/base/os';
 import type { Constants } from '@muster/rexi';
 import { constants as tableOf } from '@muster/rexi';

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell says which processes run the copy */
-// Only PostgreSQL carries messages between the copies of a service. On any other shared store, each copy would run its
-// own actor of the same name. So a heartbeat in the store keeps a second copy from starting.
+// Keeps a second copy of a service from starting on a shared log store other than PostgreSQL, with a heartbeat in the
+// store. Only PostgreSQL carries messages between copies, so each copy would run its own actor of the same name.
 import type { Clock } from '@muster/base';
 import { ClusterError, pause, wallClock } from '@muster/base';
 import { livenessOf, machineMark } from '@muster/base/os';
@@ -53,7 +53,7 @@ export async function showSoleCopy(
   while (!waits.signal.aborted) {
     await open()
       .then((store) => withLog(store, heartbeatLog, renew))
-      .catch(() => undefined); // The store reports its own outages, and another node's sign serves as well.
+      .catch(() => undefined); // The store reports its own outages, and another node's heartbeat serves too.
     await pause(heartbeatMs, waits);
   }
 }

@@ -16,13 +16,16 @@ export class ActivationLimiter {
     this.#slots = new Semaphore(count);
   }
 
-  /** @throws what `work` throws, the reason of the signal, or the error of an earlier one that has found the store away */
+  /**
+   * @throws what `work` throws, the reason of the signal, or the error of an earlier call that found the store
+   * unreachable
+   */
   async pass<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const known = this.#outage;
     if (!this.#slots.tryTake()) await this.#slots.take(signal);
     const before = this.passed;
     try {
-      // Otherwise they would wait for the store's timeout one after the other.
+      // Otherwise the queued actors would wait for the store's timeout one after the other.
       if (this.#outage !== known && this.#outage !== undefined) throw this.#outage;
       const result = await work();
       this.passed += 1;

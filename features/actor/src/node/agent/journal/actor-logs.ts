@@ -1,3 +1,7 @@
+// A node's access to the log store of its durable actors. Opens the store, verifies that it is the one that the node
+// has used before (`#identify`), and says whether an actor's log is here. Refuses a changed, restored or incomplete
+// store until an operator accepts it (`accept`).
+
 import type { Entropy } from '@muster/base';
 import { ClusterError, systemEntropy } from '@muster/base';
 import type { Log, LogStore, LogStoreConfig } from '@muster/log';
@@ -26,11 +30,11 @@ export interface ActorLogsOptions {
 
 const startsPerConnection = 2;
 
-/** A store that was found to be the right one. */
+/** A store whose identity has been verified. */
 interface Checked {
   readonly store: LogStore;
   readonly given: LogHandover;
-  /** Undefined: its logs end with the node by design, so nobody misses them. */
+  /** The store's identity. Undefined: its logs end with the node by design, so nobody misses them. */
   readonly id: string | undefined;
 }
 
@@ -44,14 +48,14 @@ export class ActorLogs {
   readonly node: string;
   /** By actor. Anything that creates, moves or removes a log, or checks that it exists, holds the lock. */
   readonly locks: KeyedMutex = new KeyedMutex();
-  /** With a store of the node's own, it is complete once that is open. */
+  /** The node's copy of the roster. If the node has its own store, the roster is complete once that store is open. */
   readonly roster: StoredRoster;
   /** Whether other nodes can use the same logs. */
   readonly isShared: boolean;
   /** Whether the logs outlive the node, and it remembers where they are. */
   readonly lasts: boolean;
   readonly vanished: VanishedLogs;
-  /** Only PostgreSQL has one, since it takes one request at a time on each connection. */
+  /** Set only for PostgreSQL, which takes one request at a time on each connection. */
   readonly activationLimiter: ActivationLimiter | undefined;
   readonly #closing = new AbortController();
   readonly #config: LogStoreConfig | LogStore;
@@ -60,7 +64,7 @@ export class ActorLogs {
   /** Actors that may begin in a shared store although other nodes hold logs of their kind. */
   readonly #begun: BoundedMap<true> = new BoundedMap();
   /** Actors that were refused because a shared store has only a part of their logs. */
-  readonly #halves: Set<string> = new Set();
+  readonly #incompleteLogs: Set<string> = new Set();
   #store: Promise<LogStore> | undefined;
   #checked: Promise<Checked> | undefined;
   #bringing: Promise<unknown> | undefined;
@@ -89,7 +93,7 @@ export class ActorLogs {
     return this.#store === undefined && this.#memory?.isUnused() === true;
   }
 
-  /** Whether its logs no longer count. */
+  /** Whether the node's logs were given up, and must not be used. */
   get isGivenUp(): boolean {
     return this.roster.own?.state === 'given-up';
   }
@@ -101,7 +105,7 @@ export class ActorLogs {
       this.isShared && this.given().then((given) => given.isHalf(actor)),
     ]);
     if (isHalf) {
-      this.#halves.add(actor);
+      this.#incompleteLogs.add(actor);
       throw half(this.node, actor);
     }
     if (this.lasts && this.vanished.has(actor)) await this.vanished.check(store, actor);
@@ -169,7 +173,7 @@ export class ActorLogs {
     await (await this.receiving(actor)).begin(actor);
   }
 
-  /** The store is about to get a log. */
+  /** Prepares the store for a new log: remembers the store, and adds the actor's kind to the roster. */
   async receiving(actor: string): Promise<LogHandover> {
     const { id, given } = await this.#checkAgain();
     await this.#remember(id);
@@ -203,12 +207,16 @@ export class ActorLogs {
         await this.roster.merge([{ ...entry, state: 'given-up' }]);
   }
 
-  /** The store has no logs that count. So the node may start with any other. */
+  /**
+   * Forgets the store's identity, so that the node may start with any store. Call it when the store has no valid logs.
+   */
   forget(): Promise<void> {
     return this.#remember(undefined);
   }
 
-  /** An operator says that the store is right as it is. Returns what was missing: an earlier store, or single logs. */
+  /**
+   * Accepts the store as it is, on an operator's command. Returns what was missing: an earlier store, or single logs.
+   */
   async accept(): Promise<'store' | 'logs' | undefined> {
     const [store, used] = [await this.#open(), await this.#memory?.read()];
     if (this.roster.isRestored) {
@@ -216,9 +224,9 @@ export class ActorLogs {
       this.#checked = undefined;
       return this.#check().then(() => 'store');
     }
-    const wasUnfinished = (await finish(store)) || this.#halves.size > 0;
-    for (const actor of this.#halves) await new LogHandover(store, this.node).dropHalf(actor);
-    this.#halves.clear();
+    const wasUnfinished = (await finish(store)) || this.#incompleteLogs.size > 0;
+    for (const actor of this.#incompleteLogs) await new LogHandover(store, this.node).dropHalf(actor);
+    this.#incompleteLogs.clear();
     if ((await sealOf(store)) !== undefined) await unseal(store);
     else if (used === undefined || (await hasLogsOf(store, used)))
       return this.vanished.clear(false) || wasUnfinished ? 'logs' : undefined;
@@ -232,7 +240,7 @@ export class ActorLogs {
     return (await this.#check()).store;
   }
 
-  /** For reading only, since it may be the wrong one. */
+  /** The store without the check of its identity. Use it only for reading, since it may be the wrong one. */
   unchecked(): Promise<LogStore> {
     return this.#open();
   }
@@ -264,7 +272,7 @@ export class ActorLogs {
     throw error;
   }
 
-  /** A server can lose its data at any time. */
+  /** Verifies a shared store again, since a server can lose its data at any time. */
   async #checkAgain(): Promise<Checked> {
     const checking = this.#check();
     const checked = await checking;
@@ -303,7 +311,10 @@ export class ActorLogs {
     return identify(store, Buffer.from(this.#entropy.bytes(12)).toString('hex'));
   }
 
-  /** Resolves with the roster of the earlier store. @throws ClusterError `unavailable` if that is not on this node */
+  /**
+   * Copies the logs of the node's earlier store, and resolves with that store's roster.
+   * @throws ClusterError `unavailable` if that is not on this node
+   */
   async #bring(used: string, store: LogStore): Promise<Roster> {
     const roster = await this.#withEarlier(async (earlier) => {
       const label = `the store "${store.name}" (${await this.#identityOf(store)})`;

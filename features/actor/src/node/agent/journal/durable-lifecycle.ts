@@ -1,3 +1,6 @@
+// The work of a node on its durable actors that needs no executor: opens their logs for activations, finds the actors
+// that are due, and handles `delete`, `wake`, `read` and `list` for actors that are not running.
+
 import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole, ActorRules } from '@muster/worker/extension';
@@ -55,13 +58,16 @@ interface TemporaryOpen extends OpenLog {
 type Role = Pick<ActorRole, 'kind' | 'rules'>;
 
 const codec = new ValueCodec();
-/** Milliseconds for which a node says that logs have left it: longer than a list takes from one node to the next, as a rule. */
+/**
+ * Milliseconds for which a node reports that logs have left it. Usually longer than a listing takes from one node to
+ * the next.
+ */
 const recentMs = 600_000;
 /** Milliseconds without a poll after which no service counts as connected. */
 const servicesMs = 2_000;
 /**
- * Milliseconds for which such a log stays open for the next receipt. Otherwise a sender's log would be read once for
- * each of its receivers.
+ * Milliseconds for which a `TemporaryOpen` log stays open for the next receipt. Otherwise a sender's log would be read
+ * once for each of its receivers.
  */
 const receiptMs = 10_000;
 
@@ -88,7 +94,7 @@ export class DurableLifecycle {
     this.#lists = new KeyLists(options.clock);
   }
 
-  /** The caller begins the journal. @throws ClusterError, LogError */
+  /** Opens an actor's log. The caller must call `journal.begin`. @throws ClusterError, LogError */
   async open({ kind, rules }: Role, key: string, lost: (loss: JournalLoss) => void): Promise<OpenLog> {
     const { logs, now } = this.#options;
     const index = wakes(rules) ? await this.#index(kind) : undefined;
@@ -139,8 +145,11 @@ export class DurableLifecycle {
     });
   }
 
-  /** The node's runner leaves a kind to services while they ask for it, since requests of `onReminder` may need their shards and options. */
-  #isFor(kind: string, standsBy: boolean): boolean {
+  /**
+   * Whether this poll may get actors of the kind. The node's runner leaves a kind to services while they ask for it,
+   * since requests of `onReminder` may need their shards and options.
+   */
+  #isForThisPoll(kind: string, standsBy: boolean): boolean {
     const now = this.#options.clock.now();
     if (!standsBy || !this.#askedAt.has(kind)) this.#askedAt.set(kind, now);
     return !standsBy || now - (this.#askedAt.get(kind) ?? now) >= servicesMs;
@@ -152,7 +161,7 @@ export class DurableLifecycle {
     max: number,
     { standsBy = false, waitMs = 0 }: DueRequest = {},
   ): Promise<DueActors> {
-    const kinds = all.filter((kind) => this.#isFor(kind, standsBy));
+    const kinds = all.filter((kind) => this.#isForThisPoll(kind, standsBy));
     const { now } = this.#options;
     const until = now() + waitMs;
     const first = await this.#dueNow(kinds, max, waitMs > 0);
@@ -161,7 +170,7 @@ export class DurableLifecycle {
     return { due: kinds.flatMap((kind) => this.#senders(kind, Math.ceil(max / kinds.length))), nextIn: 0 };
   }
 
-  /** Their marks need not be read: they are here, and have said so. */
+  /** The actors that have just sent messages. They have reported that directly, so the index is not read. */
   #senders(kind: string, max: number): DueActors['due'] {
     const { now, isLive } = this.#options;
     return this.#dueNotifier.takeSenders(kind, max).map((key) => {
@@ -270,8 +279,8 @@ export class DurableLifecycle {
   }
 
   /**
-   * In a store of this node alone, the marks of a log that has left are dropped, because no activation here would do
-   * it.
+   * Whether a due actor's log is on this node. In the node's own store, drops the marks of a log that has left, since
+   * no activation here would.
    */
   async #isHere(kind: string, key: string, index: DueIndex): Promise<boolean> {
     const { logs, isLive } = this.#options;

@@ -1,3 +1,5 @@
+// Removes the logs that hold no state from a node's own store. `blankEndOf` tells whether a log is blank.
+
 import type { Log } from '@muster/log';
 import type { Clock, Timer } from '@muster/rexi';
 import type { ActorLogs } from './actor-logs.ts';
@@ -13,7 +15,9 @@ export interface EmptyLogSweeperOptions {
 /** Milliseconds between two rounds. A log stays for one of them, since a message is on its way to a log that was just begun. */
 const roundMs = 15_000;
 
-/** Where a log ends in which nothing is recorded, or nothing since its actor was deleted. Undefined: it has a state. */
+/**
+ * The end position of a blank log: one with no state, or none since its actor was deleted. Undefined: it has a state.
+ */
 export async function blankEndOf(log: Log): Promise<number | undefined> {
   const newest = await (log.fence?.()?.newest() ?? newestOf(log));
   if (newest === undefined || newest.value[0] === entryKinds.deleted) return newest?.position ?? 0;
@@ -93,7 +97,7 @@ export class EmptyLogSweeper {
     return (names ?? []).filter((name) => name.indexOf('/') > 0);
   }
 
-  /** If the store fails, the log stays for the next process. */
+  /** Removes the actor's log if it is blank. If the store fails, the log stays for the next process. */
   async #check(actor: string): Promise<void> {
     const { logs, isLive } = this.#options;
     const remove = async (): Promise<void> => {
@@ -102,7 +106,8 @@ export class EmptyLogSweeper {
       const store = await logs.store();
       await withLog(store, actor, async (log) => {
         const end = await blankEndOf(log);
-        // It keeps an older copy on another node from bringing a deleted actor back.
+        // A log that has replaced copies must stay: it keeps an older copy on another node from bringing a deleted
+        // actor back.
         if (end === undefined || (await (await logs.given()).replacedBy(actor)).length > 0) return;
         if (isLive(actor)) this.suspect(actor);
         // Nodes of one machine may share a directory.

@@ -15,11 +15,14 @@ export const entryKinds = {
   snapshotEnd: 5,
   /** An activation of the actor starts: JSON with the node's ID and the version of this format. */
   life: 6,
-  /** The log came from another node, where what was before had been trimmed. */
+  /** The log came from another node, which had trimmed the earlier entries. */
   trimmed: 7,
   /** Like `events`, for a message with an idempotency key: its lists of events with its reply. See keyed-messages.ts. */
   keyed: 16,
-  /** Like `keyed`, with what earlier builds would lose: versions of events, or the numbers of received messages. It may have no reply. */
+  /**
+   * Like `keyed`, with data that earlier builds would lose: versions of events, or the numbers of received messages. It
+   * may have no reply.
+   */
   step: 17,
   /** The actor was deleted: nothing before this entry counts. */
   deleted: 20,
@@ -73,19 +76,21 @@ export function lifeEntry(node: string): Uint8Array {
   return packEntry(entryKinds.life, Buffer.from(JSON.stringify({ node, version: journalVersion })));
 }
 
-/** It names the node, because the entry of the activation is trimmed with all else before the snapshot. */
+/**
+ * The first entry of a snapshot. It names the node, because the activation's own entry is trimmed after the snapshot.
+ */
 export function snapshotBeginEntry(node: string): Uint8Array {
   return packEntry(entryKinds.snapshotBegin, Buffer.from(node));
 }
 
-/** The node that has written an entry, if that says so. */
+/** The node that has written an entry, if the entry names it. */
 export function writerOf(value: Uint8Array): string | undefined {
   const text = (): string => Buffer.from(value.subarray(1)).toString();
   if (value[0] === entryKinds.life) return (JSON.parse(text()) as { node: string }).node;
   return value[0] === entryKinds.snapshotBegin && value.length > 1 ? text() : undefined;
 }
 
-/** No packed value begins with this byte. */
+/** The prefix of keyed records. No packed value begins with this byte. */
 const keyedMark = 0xc1;
 
 /** Marks what an executor records as the content of a `keyed` entry, or twice for a `step`. */

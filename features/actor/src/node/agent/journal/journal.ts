@@ -22,7 +22,7 @@ import {
 import type { TakeOptions } from './take-log.ts';
 import { eraseLog, takeLog } from './take-log.ts';
 
-// The log of a durable actor during one activation:
+// Reads and writes the log of a durable actor during one activation, and holds output back until the log is durable:
 //
 //   ActorLogs.of            opens the log `kind/key` in the store that node/tree.ts has chosen
 //   DurableLifecycle.open   makes a `Journal` of it
@@ -55,9 +55,9 @@ export interface JournalOptions extends TakeOptions {
 const maxWaiting = 64 * 1024 * 1024;
 /** Number of pieces per append. */
 const piecesPerAppend = 3;
-/** As many bytes, if each has the largest size. */
+/** Outbox messages per append. At their largest size, they take as many bytes as `piecesPerAppend` pieces. */
 const messagesPerAppend = 12;
-/** How often a log is read for its owner. */
+/** The maximum number of attempts to read the owner from a log. */
 const maxReads = 4;
 const empty = new Uint8Array(0);
 const snapshotKinds: ReadonlySet<number> = new Set([
@@ -77,7 +77,7 @@ export class Journal {
   isBlank = true;
   /** Whether it was deleted, and has recorded no events since. Its log may have stayed for its messages. */
   wasDeleted = false;
-  /** Appends wait for it. */
+  /** Pending work that appends must wait for; see `writeAfter`. */
   #gate: Promise<unknown> | undefined;
   readonly #options: JournalOptions;
   /** The position of the newest entry, which may not be durable yet. */
@@ -138,7 +138,7 @@ export class Journal {
     if (this.#opening !== undefined && this.#held.at(-1)?.after !== Infinity) this.whenOwned(() => undefined);
   }
 
-  /** Deletes the actor, behind all that was recorded. Output waits until its data has left the store. */
+  /** Deletes the actor, after all recorded events. Output waits until its data has left the store. */
   erase(): void {
     this.pendingWork.clear();
     const keptFrom = this.pendingWork.hasSent ? this.#keepOnlyOutbox() : undefined;
@@ -163,7 +163,7 @@ export class Journal {
     return last;
   }
 
-  /** `beside` is saved with them, or not at all. */
+  /** Writes changes of the outbox. `beside` is saved with them, or not at all. */
   changeOutbox(changes: readonly OutboxChange[], ...beside: readonly PendingWorkChange[]): void {
     if (changes.length > 0) this.#append([...this.#stage(changes), ...beside.map((each) => this.#applied(each))]);
   }

@@ -1,3 +1,5 @@
+// Lists the keys of a kind's durable actors in a node's log store, in pages, for the command `list`.
+
 import { badOptions } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { Clock, Timer } from '@muster/rexi';
@@ -69,7 +71,7 @@ async function keysOf(store: LogStore, kind: string): Promise<string[]> {
   return (await store.list(`${kind}/`)).map((name) => name.slice(kind.length + 1)).sort();
 }
 
-/** A log may be trimmed or removed while it is read. */
+/** `blankEndOf` with one retry, since a log may be trimmed or removed while it is read. */
 function endIfBlank(store: LogStore, name: string): Promise<number | undefined> {
   return withLog(store, name, (log) => blankEndOf(log).catch(() => blankEndOf(log)));
 }

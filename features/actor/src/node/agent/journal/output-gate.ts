@@ -1,3 +1,6 @@
+// Holds back the replies, rows and requests of one message to a durable actor until the actor's events are durable.
+// Sits between the executor and the node's job.
+
 import type { Executor, ExecutorEvents, Failure, Fault, Notice, Totals } from '@muster/worker/extension';
 import { jobOver, packRefusal } from '@muster/worker/extension';
 import { readChange } from '../reminders/pending-work.ts';
@@ -48,7 +51,10 @@ export class OutputGate implements ExecutorEvents {
   /** Sent messages, which are saved with the next events. */
   #sent: Outgoing[] | undefined;
   #hasAsked = false;
-  /** Its requests that wait for the log. Nobody may forget the message before them, since its handler need not await them. */
+  /**
+   * The number of its requests that wait for the log. The message must not be forgotten before them, since its handler
+   * need not await them.
+   */
   #heldRequests = 0;
   /** Whether any of its events is durable, or it has acted outside the actor. Then it must not be repeated. */
   hasEffects = false;
@@ -66,7 +72,7 @@ export class OutputGate implements ExecutorEvents {
   }
 
   rows(task: number, count: number, batch: Uint8Array): void {
-    this.#askLog();
+    this.#checkOwnership();
     const kept = this.#options.journal.isSaved ? batch : Buffer.from(batch);
     this.#hold((events) => events.rows(task, count, kept));
   }
@@ -175,7 +181,9 @@ export class OutputGate implements ExecutorEvents {
     this.#options.events.exited(cause, fault);
   }
 
-  /** If the log is slower than the callers, they wait in the mailbox. */
+  /**
+   * Lets the next message start. If the log is behind, the message waits in the mailbox until the log has caught up.
+   */
   #handlerEnded(): void {
     const { journal, events, handlerEnded } = this.#options;
     if (!journal.isSaved && this.#heldRequests === 0) events.returned?.();
@@ -183,15 +191,18 @@ export class OutputGate implements ExecutorEvents {
     else handlerEnded();
   }
 
-  /** Output waits for the answer. It costs nothing while a write is under way. */
-  #askLog(): void {
+  /**
+   * Checks once per message that no other copy has taken the log. Output waits for that. It is free while a write is
+   * under way.
+   */
+  #checkOwnership(): void {
     const { journal, isContested = false } = this.#options;
     if (isContested && !this.#hasAsked) journal.whenOwned(() => undefined);
     this.#hasAsked = true;
   }
 
   #hold(say: (events: ExecutorEvents) => void): void {
-    this.#askLog();
+    this.#checkOwnership();
     const { journal, events } = this.#options;
     if (journal.isSaved) return say(events);
     journal.whenSaved(() => this.#isGone || this.#say(say));

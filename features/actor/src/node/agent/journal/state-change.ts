@@ -7,9 +7,11 @@ import { readVersion, withVersion } from './state-version.ts';
 /** No kind can have this version, so code that expects events refuses a change. */
 const changeVersion = 2 ** 32 - 1;
 const headBytes = 12;
-/** So many equal bytes show where the earlier ones continue. */
+/** The number of equal bytes that counts as a match with the earlier state. */
 const needleBytes = 32;
-/** Each search may read all earlier bytes. What remains after the last one is written in full. */
+/**
+ * Limits the searches, since each may read the whole earlier state. Bytes after the last search are written in full.
+ */
 const maxSearches = 64;
 
 export function isChange(recorded: Uint8Array): boolean {

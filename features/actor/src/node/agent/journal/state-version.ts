@@ -1,4 +1,10 @@
-/** No packed value begins with this byte, so builds without versions refuse what has it. The version follows as a `u32`. */
+// The envelope of a durable actor's stored states, snapshots and event lists: a version prefix, and marks for shared
+// objects and for the first state.
+
+/**
+ * The first byte of a version prefix; the version follows as a `u32`. No packed value begins with it, so builds without
+ * versions refuse such data.
+ */
 const mark = 0xc1;
 
 /** Prefixes a packed snapshot or list of events with the version of its kind. Version 1 has no prefix. */
@@ -14,11 +20,14 @@ export function readVersion(stored: Uint8Array): { readonly version: number; rea
   return { version: Buffer.from(stored.subarray(1, 5)).readUInt32BE(), packed: stored.subarray(5) };
 }
 
-/** No kind can have these versions, so code that does not know what they stand for refuses it. */
+/** Reserved versions that serve as marks. No kind can have them, so older code refuses the marked data. */
 const linkedVersion = 2 ** 32 - 2;
 const firstStateVersion = 2 ** 32 - 3;
 
-/** Adds the links of a state in which several paths lead to one object: their JSON, and its length as a `u32`. Others stay as they are. */
+/**
+ * Adds the links of a state in which several paths lead to one object: their JSON, and its length as a `u32`. A state
+ * without links is unchanged.
+ */
 export function withLinks(stored: Uint8Array, links: readonly number[]): Uint8Array {
   if (links.length === 0) return stored;
   const json = Buffer.from(JSON.stringify(links));
@@ -27,7 +36,7 @@ export function withLinks(stored: Uint8Array, links: readonly number[]): Uint8Ar
   return withVersion(Buffer.concat([stored, json, length]), linkedVersion);
 }
 
-/** Marks what `init` has made, which takes the place of the first list of events. */
+/** Marks the state that `init` returned, which takes the place of the first list of events. */
 export function asFirstState(stored: Uint8Array): Uint8Array {
   return withVersion(stored, firstStateVersion);
 }

@@ -12,7 +12,7 @@ const markOf = (id: string): string => `${identityLog}/${id}`;
 /** A store has this log if its logs were moved to another one. The newest entry says where. */
 const sealLog = '/moved';
 
-/** Undefined: no node has given it one yet. */
+/** The identity of the store. Undefined: no node has given it one yet. */
 export async function identityOf(store: LogStore): Promise<string | undefined> {
   const entry = await withLog(store, identityLog, newestOf);
   return entry && Buffer.from(entry.value).toString();
@@ -29,13 +29,16 @@ export async function hasLogsOf(store: LogStore, id: string): Promise<boolean> {
   return (await withLog(store, markOf(id), (log) => log.end())) > 0;
 }
 
-/** Where the logs of the store have gone. Undefined: they count where they are. */
+/** Where the logs of the store have gone. Undefined: they were not moved. */
 export async function sealOf(store: LogStore): Promise<string | undefined> {
   const entry = await withLog(store, sealLog, newestOf);
   return entry && Buffer.from(entry.value).toString();
 }
 
-/** No node uses the store from now on. Returns the identities of the stores whose logs it has. */
+/**
+ * Marks the store as moved to `target`, so that no node uses it. Returns the identities of the stores whose logs it
+ * has.
+ */
 export async function seal(store: LogStore, target: string): Promise<string[]> {
   await withLog(store, sealLog, (log) => log.append([Buffer.from(target)]));
   const id = await unmark(store);
@@ -43,7 +46,7 @@ export async function seal(store: LogStore, target: string): Promise<string[]> {
   return [...others.map((name) => name.slice(markOf('').length)), ...(id === undefined ? [] : [id])];
 }
 
-/** Nodes may use the store again. Another store has its logs too, so it must not pass for the one that it was. */
+/** Lets nodes use a moved store again. Removes its identity, since another store has its logs too. */
 export async function unseal(store: LogStore): Promise<void> {
   for (const name of [identityLog, sealLog]) await store.remove(name);
 }
@@ -62,7 +65,7 @@ export async function unmark(store: LogStore): Promise<string | undefined> {
   return id;
 }
 
-/** Returns the text that the log has afterwards. */
+/** Writes the text unless the log has an entry. Returns the text that the log has afterwards. */
 export function writeOnce(store: LogStore, name: string, text: string): Promise<string> {
   return withLog(store, name, async (log) => {
     try {

@@ -8,7 +8,7 @@ export interface TakeOptions {
   readonly log: Log;
   /** The node's ID. */
   readonly node: string;
-  /** Whether the log of a deleted actor keeps its last entry, because somebody else removes it. Default: no. */
+  /** Whether the log of a deleted actor keeps its last entry, because `EmptyLogSweeper` removes it. Default: no. */
   readonly keepsLog?: boolean;
 }
 
@@ -25,7 +25,7 @@ export interface TakenLog {
   readonly remover: LogFence | undefined;
 }
 
-/** How often another writer may be faster. */
+/** The maximum number of attempts while other writers keep winning. */
 const maxAttempts = 1_000;
 
 /** @throws LogError */
@@ -59,7 +59,8 @@ async function tryToTake({ log, node, keepsLog = false }: TakeOptions): Promise<
 }
 
 /**
- * Deletes the actor if its log ends at `after`. The entry decides that; if the rest fails, the next activation does it.
+ * Deletes the actor if its log ends at `after`. The `deleted` entry commits the deletion; if the removal then fails,
+ * the next activation finishes it.
  * @throws LogError
  */
 export async function eraseLog(log: Log, after: number, remover: LogFence | undefined): Promise<void> {

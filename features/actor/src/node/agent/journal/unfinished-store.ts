@@ -11,10 +11,13 @@ import { newestOf, withLog } from './whole-log.ts';
 /** Its only entry names the command. No kind of actors has such a name. */
 const unfinishedLog = '/unfinished';
 
-/** With the digest of the backup. */
+/** The command that fills the store. An import is named with the digest of its backup. */
 type Command = 'move' | `import ${string}`;
 
-/** Only the same command may go on after an interruption. @throws ClusterError `unavailable`; LogError */
+/**
+ * Runs `work` while the store is marked as unfinished. After an interruption, only the same command may continue.
+ * @throws ClusterError `unavailable`; LogError
+ */
 export async function fill(store: LogStore, command: Command, work: () => Promise<void>): Promise<void> {
   const first = await writeOnce(store, unfinishedLog, command);
   if (first !== command) throw unfinished(store, first);

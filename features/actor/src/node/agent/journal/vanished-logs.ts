@@ -1,3 +1,6 @@
+// Notices when a store has lost the log of a running actor, and refuses to start that actor empty until an operator
+// accepts the loss.
+
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import { writeOnce } from './store-identity.ts';
@@ -9,12 +12,12 @@ const deletesOf = (actor: string): string => `/deletes/${actor.slice(0, actor.in
 const exists = async (store: LogStore, name: string): Promise<boolean> =>
   (await withLog(store, name, (log) => log.end())) > 0;
 
-/** Call it before the log of the actor is removed. */
+/** Records that actors of this kind get deleted. Call it before the actor's log is removed. */
 export async function allowDeletions(store: LogStore, actor: string): Promise<void> {
   if (!(await exists(store, deletesOf(actor)))) await writeOnce(store, deletesOf(actor), '1');
 }
 
-/** As many as can live on a node. */
+/** The maximum number of tracked actors: as many as can live on a node. */
 const maxActors = 10_000;
 
 /**

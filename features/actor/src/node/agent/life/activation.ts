@@ -1,3 +1,9 @@
+// One lifetime of an actor in an executor, as the agent sees it.
+//
+// `Activation.start` finds an executor (`findHome`) and runs `init` there as a task. `#events` serves that task's
+// requests: snapshots, log operations, offers to move. `stop`, `crash` and `halt` end it, and `#forceEnd` kills the
+// process if that takes too long, unless `HangDetector` shows that it is still packing snapshots.
+
 import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { Crash, forceEnd, InvalidMessage, jobOver, lineCodec, packRefusal } from '@muster/worker/extension';
@@ -83,12 +89,12 @@ export class Activation implements OwnRunning {
   /** Whether its subscriptions were told to end. */
   isDraining = false;
   readonly #options: ActivationOptions;
-  readonly #time: HangDetector;
+  readonly #hangDetector: HangDetector;
   /** The jobs of the module with which it has started. */
   readonly #jobs: Executors['jobs'];
   /** Ends the wait for its start. Undefined once it is ready. */
   #up: (() => void) | undefined;
-  #over!: (error?: ClusterError) => void;
+  #finish!: (error?: ClusterError) => void;
   #isOver = false;
   /** The request with which it has offered to move. */
   #offer = 0;
@@ -99,7 +105,7 @@ export class Activation implements OwnRunning {
   #packsSince: number | undefined;
   /** When it was asked to end. */
   #askedAt: number | undefined;
-  /** Whether it gets no more time for its neighbours. */
+  /** Whether its stop gets no extra time for other actors that block its process. */
   #isHurried = false;
   #why: ActorEnd = 'closing';
   #crash: ClusterError | undefined;
@@ -116,7 +122,7 @@ export class Activation implements OwnRunning {
     while (home.executor.ending);
     const activation = new Activation(options, home);
     if (signal.aborted) {
-      activation.#over();
+      activation.#finish();
       throw signal.reason;
     }
     signal.addEventListener('abort', () => activation[forceEnd]());
@@ -131,17 +137,17 @@ export class Activation implements OwnRunning {
     this.executor = executor;
     this.task = task;
     this.#jobs = executors.jobs;
-    this.#time = HangDetector.of(executor);
-    this.#time.residents.add(this);
+    this.#hangDetector = HangDetector.of(executor);
+    this.#hangDetector.residents.add(this);
     this.ended = new Promise((resolve, reject) => {
-      this.#over = (error) => {
+      this.#finish = (error) => {
         if (this.#isOver) return;
-        this.#isSpent = this.#time.halted.has(this);
-        if (!this.#isSpent) this.#time.residents.delete(this);
-        if (this.#time.hasOnlyHalted) void executor.kill('only halted handlers are left');
+        this.#isSpent = this.#hangDetector.halted.has(this);
+        if (!this.#isSpent) this.#hangDetector.residents.delete(this);
+        if (this.#hangDetector.hasOnlyHalted) void executor.kill('only halted handlers are left');
         if (this.#isSpent) return;
         this.#isOver = true;
-        this.#time.savers.delete(this);
+        this.#hangDetector.savers.delete(this);
         this.#wall?.cancel();
         this.#checkLimit?.cancel();
         if (this.#checkRequest !== undefined && !executor.ending) executor.answer(this.#checkRequest, false, jobOver);
@@ -158,14 +164,14 @@ export class Activation implements OwnRunning {
     this.ended.catch(() => undefined); // Its supervisor handles the error.
   }
 
-  /** Whether its own module has this handler of the node's current one, and it gives rows in both or in neither. */
+  /** Whether the jobs module with which it started has this handler too, as the same type (stream or call). */
   hasAlike({ name, stream }: JobEntry): boolean {
     return this.#jobs.get(name)?.stream === stream;
   }
 
   /** Whether its process has no other actor. */
   get isAlone(): boolean {
-    return this.#time.residents.size === 1;
+    return this.#hangDetector.residents.size === 1;
   }
 
   /** Whether it shares its process only because the node is full. */
@@ -175,7 +181,7 @@ export class Activation implements OwnRunning {
 
   /** Whether its last snapshot is still to come, if it takes any. */
   get owesSnapshot(): boolean {
-    return this.#askedAt === undefined || this.#time.savers.has(this);
+    return this.#askedAt === undefined || this.#hangDetector.savers.has(this);
   }
 
   /** Sets the reason for a later stop. */
@@ -183,14 +189,14 @@ export class Activation implements OwnRunning {
     this.#why = why;
   }
 
-  /** Its end gets no more time for its neighbours. */
+  /** Denies its stop the extra time for other actors that block its process. */
   hurry(): void {
     this.#isHurried = true;
   }
 
   /** Asks it to end. Resolves when it has ended completely. */
   async stop(): Promise<void> {
-    this.#ask(this.#why);
+    this.#requestStop(this.#why);
     await this.ended.catch(() => undefined);
   }
 
@@ -202,7 +208,7 @@ export class Activation implements OwnRunning {
   crash(cause: string): void {
     if (this.#isOver || this.#crash !== undefined) return;
     this.#crash = new ClusterError('job_failed', cause);
-    this.#ask('crashed');
+    this.#requestStop('crashed');
     this.#options.clock.after(
       this.#options.rules.stopMs,
       () => this.#isSpent || this.#forceEnd('it did not end after its crash'),
@@ -215,10 +221,10 @@ export class Activation implements OwnRunning {
     const kill = (): void => void this.executor.kill(cause);
     if (this.#isOver || this.isAlone) return kill();
     const gone = (): void => {
-      this.#time.halted.delete(this);
-      if (this.#isSpent) this.#over();
+      this.#hangDetector.halted.delete(this);
+      if (this.#isSpent) this.#finish();
     };
-    this.#time.halted.add(this);
+    this.#hangDetector.halted.add(this);
     const task: Task = { id, job: haltOf(kind), ref: name, args: empty, shard: empty, actor: this.task };
     const failed = (): void => void this.executor.kill(cause).then(gone);
     this.executor.run(task, { ...this.#events(), taken: ignored, reply: gone, exited: gone, stopped: failed, failed });
@@ -229,7 +235,7 @@ export class Activation implements OwnRunning {
     this.executor.answer(this.#offer, true, empty);
   }
 
-  /** Whether it can `check`. */
+  /** Whether the actor supports `check`. */
   get checks(): boolean {
     return this.#checkRequest !== undefined;
   }
@@ -242,7 +248,7 @@ export class Activation implements OwnRunning {
     const ms = 2 * (rules.stopMs + maxPackingMs);
     const wait = (): void => {
       this.#checkLimit = clock.after(ms, () => {
-        if (this.#sparedMs(0, Infinity) > 0) wait();
+        if (this.#graceMs(0, Infinity) > 0) wait();
         else this.#hang('its snapshot blocks its process');
       });
     };
@@ -266,41 +272,41 @@ export class Activation implements OwnRunning {
 
   #packing(): void {
     this.#packsSince = this.#options.clock.now();
-    this.#time.packs(this.#packsSince);
+    this.#hangDetector.packs(this.#packsSince);
   }
 
   #watching(payload: Uint8Array): void {
-    this.#time.watchedUntil = this.#options.clock.now() + (Number(Buffer.from(payload).toString()) || 0);
+    this.#hangDetector.watchedUntil = this.#options.clock.now() + (Number(Buffer.from(payload).toString()) || 0);
   }
 
   /**
    * How much longer its process may pack a last snapshot, or be silent. Silence counts from `askedAt` at the earliest,
    * and until `latest`.
    */
-  #sparedMs(askedAt: number, latest: number): number {
-    const silent = this.#isHurried ? 0 : Math.min(this.#time.silentUntil(askedAt), latest);
-    return Math.max(this.#time.packsUntil, silent) - this.#options.clock.now();
+  #graceMs(askedAt: number, latest: number): number {
+    const silent = this.#isHurried ? 0 : Math.min(this.#hangDetector.silentUntil(askedAt), latest);
+    return Math.max(this.#hangDetector.packsUntil, silent) - this.#options.clock.now();
   }
 
-  /** Postpones `step` while `#sparedMs` grants more time. Returns whether it did. */
+  /** Postpones `step` while `#graceMs` grants more time. Returns whether it did. */
   #postpone(step: () => void): boolean {
     const { clock, rules } = this.#options;
     const asked = this.#askedAt;
-    const left = asked === undefined ? this.#sparedMs(0, 0) : this.#sparedMs(asked, asked + rules.stopMs + maxOwedMs);
+    const left = asked === undefined ? this.#graceMs(0, 0) : this.#graceMs(asked, asked + rules.stopMs + maxOwedMs);
     if (left > 0) clock.after(Math.min(left, Math.max(100, rules.stopMs)), step);
     return left > 0;
   }
 
   #store(snapshot: Uint8Array): void {
     this.#packed();
-    this.#time.savers.delete(this);
+    this.#hangDetector.savers.delete(this);
     this.#options.storeSnapshot(snapshot);
   }
 
   #packed(): void {
     const { clock, rules } = this.#options;
     const now = clock.now();
-    if (this.#packsSince !== undefined) this.#time.packed(now + Math.min(now - this.#packsSince, rules.stopMs));
+    if (this.#packsSince !== undefined) this.#hangDetector.packed(now + Math.min(now - this.#packsSince, rules.stopMs));
     this.#packsSince = undefined;
   }
 
@@ -351,12 +357,13 @@ export class Activation implements OwnRunning {
     this.#options.hung(this, cause);
   }
 
-  #ask(why: ActorEnd): void {
+  #requestStop(why: ActorEnd): void {
     if (this.#isOver || this.#askedAt !== undefined) return;
     const { clock, rules } = this.#options;
     this.#askedAt = clock.now();
     // Idle ends may never cease, and the kill of a cancelled message must not wait for ever.
-    if (rules.snapshotMs > 0 && !rules.durable && why !== 'idle' && why !== 'crashed') this.#time.savers.add(this);
+    if (rules.snapshotMs > 0 && !rules.durable && why !== 'idle' && why !== 'crashed')
+      this.#hangDetector.savers.add(this);
     this.executor.abort(this.task, why);
   }
 
@@ -374,7 +381,7 @@ export class Activation implements OwnRunning {
       this.executor.abort(this.task, overdue);
       clock.after(rules.stopMs, () => this.#kill(why));
     } else {
-      this.#ask(this.#why);
+      this.#requestStop(this.#why);
       clock.after(rules.stopMs, () => this.#forceEnd(why));
     }
   }
@@ -398,9 +405,9 @@ export class Activation implements OwnRunning {
         this.#up = undefined;
         this.#options.up(this);
       },
-      failed: (_task, failure) => this.#over(new Crash(failure)),
-      stopped: () => this.#over(),
-      exited: (cause) => this.#over(new ClusterError('executor_lost', `its executor died: ${cause}`)),
+      failed: (_task, failure) => this.#finish(new Crash(failure)),
+      stopped: () => this.#finish(),
+      exited: (cause) => this.#finish(new ClusterError('executor_lost', `its executor died: ${cause}`)),
       request: (_task, request, operation, payload) => {
         // The bytes belong to the socket's buffer.
         if (operation === 'snapshot') this.#store(Uint8Array.prototype.slice.call(payload));
@@ -468,7 +475,11 @@ function isOverloaded(error: unknown): boolean {
   return error instanceof ClusterError && error.code === 'overloaded';
 }
 
-/** On a full node, it waits for actors that are about to be idle, but leaves half of `startMs` for its start. @throws ClusterError */
+/**
+ * Gets an executor. On a full node, waits for actors that are about to be idle, but leaves half of `startMs` for its
+ * start.
+ * @throws ClusterError
+ */
 async function acquire(
   { executors, rules, evictor, kind, yields, clock }: ActivationOptions,
   owner: string,
@@ -501,7 +512,7 @@ async function acquire(
   }
 }
 
-/** User code shares the executor, so a line may be any value. */
+/** Turns an actor's log line into an event of the node. User code shares the executor, so a line may be any value. */
 function eventOf(line: Uint8Array): [event: string, facts: object] {
   try {
     const said = lineCodec.unpack(line) as { readonly message?: unknown; readonly fields?: Record<string, unknown> };

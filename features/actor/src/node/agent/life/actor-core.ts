@@ -1,3 +1,6 @@
+// The pure state machine of one actor on its node: decides when messages run or are refused, and when the actor starts,
+// moves and stops. `LiveActor` performs its effects.
+
 import type { ErrorCode } from '@muster/rexi';
 import type { ActorEnd } from '../../define/actor.ts';
 import type { Envelope } from './mailbox.ts';
@@ -51,7 +54,7 @@ export class ActorCore<M extends Envelope> {
   #exclusive: M | undefined;
   /** The running concurrent messages. */
   readonly #concurrent: Set<M> = new Set();
-  /** How many of them are listeners. */
+  /** How many of the concurrent messages are listeners. */
   #listeners = 0;
   #phase: ActorPhase = 'starting';
   /** Why it should end as soon as no message is running. */
@@ -114,8 +117,8 @@ export class ActorCore<M extends Envelope> {
   }
 
   /**
-   * Whether messages wait for its next activation, which running ones hold up. After a deletion, those have a limit of
-   * their own.
+   * Whether messages wait for its next activation, which running ones hold up. After a deletion, running messages have
+   * a limit of their own.
    */
   get isAwaited(): boolean {
     return this.#ending !== undefined && this.#ending !== 'deleted' && this.waiting > 0 && this.running > 0;
@@ -146,7 +149,10 @@ export class ActorCore<M extends Envelope> {
     return [{ do: 'start' }];
   }
 
-  /** `joins`: the running message may wait for this concurrent one, so an end that waits for the former must not hold it back. */
+  /**
+   * `joins`: the running message may wait for this concurrent one, so a stop that waits for the running message must
+   * not hold this one back.
+   */
   arrive(message: M, joins: boolean = false): ActorEffect<M>[] {
     if (this.#failed !== undefined) return [refuse(message, this.#failed.refusal)];
     if (joins && this.#mayJoin(message)) return [this.#run(message)];
@@ -193,7 +199,10 @@ export class ActorCore<M extends Envelope> {
     return this.#next(now);
   }
 
-  /** `cause`: why its snapshot has failed. Then it stays, and the next caller is told, once. */
+  /**
+   * The result of the effect `check`. `cause`: why the snapshot has failed. Then the actor stays, and the next caller
+   * is told, once.
+   */
   checked(cause: string | undefined, now: number): ActorEffect<M>[] {
     if (this.#phase !== 'ready' || this.#check !== 'running') return [];
     this.#check = 'needed';
@@ -248,7 +257,10 @@ export class ActorCore<M extends Envelope> {
     return this.#next(now);
   }
 
-  /** If its state could not be secured, or it was linked meanwhile, it stays and goes on. */
+  /**
+   * The result of the effect `prepare`. If its state could not be secured, or it was linked meanwhile, it stays and
+   * goes on.
+   */
   prepared(isSafe: boolean, now: number): ActorEffect<M>[] {
     if (this.#move !== 'preparing') return [];
     this.#move = isSafe && !this.#held ? 'ready' : 'none';
@@ -336,10 +348,10 @@ export class ActorCore<M extends Envelope> {
   #mayJoin({ concurrent }: Envelope): boolean {
     const isBesideOne = this.#phase === 'ready' && this.#exclusive !== undefined && concurrent;
     const goesOn = this.#ending !== undefined && this.#ending !== 'deleted';
-    return isBesideOne && goesOn && this.#hasPlace;
+    return isBesideOne && goesOn && this.#hasFreeSlot;
   }
 
-  get #hasPlace(): boolean {
+  get #hasFreeSlot(): boolean {
     return this.#concurrent.size - this.#listeners < this.#rules.size;
   }
 
@@ -348,7 +360,7 @@ export class ActorCore<M extends Envelope> {
     if (this.#move === 'preparing' || this.#move === 'ready' || this.#check === 'running') return false;
     // No message starts in an actor that should end.
     if (this.#phase !== 'ready' || (this.#ending !== undefined && this.#ending !== 'idle')) return false;
-    return concurrent ? isListener || this.#hasPlace : this.#exclusive === undefined;
+    return concurrent ? isListener || this.#hasFreeSlot : this.#exclusive === undefined;
   }
 }
 

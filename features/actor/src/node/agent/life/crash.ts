@@ -1,3 +1,5 @@
+// Finds the error of an actor's own code behind its supervisor's failure, so that callers get it as the cause.
+
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { Crash } from '@muster/worker/extension';
 

@@ -1,19 +1,25 @@
+// Tracks, per executor, how long its process may stay silent while actors stop, so that the agent does not kill one
+// that is only packing snapshots.
+
 import type { Executor } from '@muster/worker/extension';
 
 /** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
 export const maxPackingMs = 60_000;
 
-/** How much longer a process with several actors may be silent while one is to end, in ms. Anyone may block it, and its kill would cost all their state. */
+/**
+ * How much longer a process with several actors may be silent while one is to end, in ms. Any of its actors may block
+ * it, and a kill would lose the state of all.
+ */
 const maxBlockedMs = 60_000;
 
-const times: WeakMap<Executor, HangDetector> = new WeakMap();
+const detectors: WeakMap<Executor, HangDetector> = new WeakMap();
 
 /**
  * Lets the agent tell an executor that hangs from one that is busy taking its actors' snapshots. All times are on the
  * agent's clock.
  */
 export class HangDetector {
-  /** Its actors. */
+  /** The actors in the executor. */
   readonly residents: Set<object> = new Set();
   /** The actors that end for a reload, a move or the end of the node, and have not sent their last snapshot yet. */
   readonly savers: Set<object> = new Set();
@@ -25,16 +31,16 @@ export class HangDetector {
    */
   watchedUntil = 0;
   #packsUntil = 0;
-  /** The same without a packing that is under way. */
+  /** Like `#packsUntil`, but ignores a packing that is under way. */
   #graceUntil = 0;
 
   static of(executor: Executor): HangDetector {
-    const time = times.get(executor) ?? new HangDetector();
-    times.set(executor, time);
-    return time;
+    const detector = detectors.get(executor) ?? new HangDetector();
+    detectors.set(executor, detector);
+    return detector;
   }
 
-  /** Whether a kill would end such handlers, and cost no other actor its state. */
+  /** Whether a kill would end halted handlers, and cost no other actor its state. */
   get hasOnlyHalted(): boolean {
     return this.halted.size > 0 && this.halted.size === this.residents.size;
   }
@@ -48,7 +54,7 @@ export class HangDetector {
     this.#packsUntil = now + maxPackingMs;
   }
 
-  /** `terminate` and the other actors need their own time now. */
+  /** Called when a packing has ended. `terminate` and the other actors get time until `graceUntil`. */
   packed(graceUntil: number): void {
     this.#packsUntil = this.#graceUntil = Math.max(this.#graceUntil, graceUntil);
   }

@@ -24,7 +24,7 @@ import type { Watcher } from './watchers.ts';
 import { Watchers } from './watchers.ts';
 import { isSubscription, remindOf } from '../../define/commands.ts';
 
-// An actor from its first message to its end:
+// Runs one actor on its node, from its first message to its end, across crashes and restarts:
 //
 //   enter       gives a message to `ActorCore`, which has the mailbox and decides what happens next
 //   #perform    carries out the core's decisions
@@ -61,7 +61,7 @@ export class LiveActor {
   /** Requests that wait for the end of the current activation. */
   readonly #watchers: Watchers = new Watchers();
   readonly #persistence: Persistence;
-  #madeOverstay: StopDeadline | undefined;
+  #lazyStopDeadline: StopDeadline | undefined;
   /** Ends of linked actors that it has not been informed about yet. */
   readonly #pendingExits: ActorExit[] = [];
   /** The rules of the jobs module with which the current activation started. */
@@ -105,7 +105,7 @@ export class LiveActor {
   /** Made on first use, since an idle actor should be small. */
   get #stopDeadline(): StopDeadline {
     const { clock, fail } = this.#options;
-    return (this.#madeOverstay ??= new StopDeadline({
+    return (this.#lazyStopDeadline ??= new StopDeadline({
       clock,
       fail,
       name: this.name,
@@ -203,7 +203,7 @@ export class LiveActor {
     this.#watchers.add(job, { told: listener });
   }
 
-  /** Does the same, and ends this actor if the other one has ended or may have. */
+  /** Like `watch`, and also ends this actor if the other one has ended or may have. */
   link(job: JobView, other: ActorExit, listener: (down: ActorDown) => void): void {
     this.#watchers.add(job, { told: listener, linkedTo: nameOf(other), isEarly: this.#core.isPast });
     this.#hold();
@@ -240,7 +240,7 @@ export class LiveActor {
     });
   }
 
-  /** Its messages have no more time, if it is durable. */
+  /** Ends the running messages of a durable actor at once, so that its log can leave the node. */
   evict(): void {
     if (this.#rules.durable) this.#stopDeadline.endAll((why) => void this.#activation?.executor.kill(why));
   }
@@ -283,9 +283,9 @@ export class LiveActor {
   }
 
   /**
-   * * Ends like the other actor: with a crash after a crash, otherwise when no message is running, with its state
-   * saved. An early link does not concern the activation that ends. With `trapExit`, it is told instead, as soon as it
-   * is ready.
+   * Handles the end of a linked actor. This actor ends in the same way: with a crash after a crash, otherwise when no
+   * message is running, with its state saved. An early link does not concern the activation that ends. With `trapExit`,
+   * it is told instead, as soon as it is ready.
    */
   #exit(other: ActorExit, { isEarly = false }: Pick<Watcher, 'isEarly'> = {}): void {
     const activation = this.#activation;
@@ -307,7 +307,8 @@ export class LiveActor {
   }
 
   /**
-   * They end last, so that they get all that the other messages publish. Their readers go on with the next activation.
+   * Subscriptions end last, so that they get all that the other messages publish. Their readers go on with the next
+   * activation.
    */
   #endSubscriptions(): void {
     const activation = this.#activation;
@@ -331,13 +332,13 @@ export class LiveActor {
     const give = (): void => this.#perform(this.#core.end('idle', this.#now));
     const withdraw = executors.offer?.(executor, give);
     this.#withdraw = () => (withdraw?.(), evictor.withdraw(this.name));
-    // The end of any other would cost a snapshot, or its timers.
+    // Only these are cheap to evict: any other actor would need a snapshot, or lose its timers.
     const isPassing = this.#rules.durable && !this.#isRegular && this.#activation?.usesTimers === false;
     if (this.#rules.isOwn !== true && this.#rules.idleMs > 0)
       evictor.offer(this.name, isPassing ? 'passing' : 'regular', give);
   }
 
-  /** Links and streams may last for ever. */
+  /** Whether the actor will free its executor after its current messages. Links and streams may last for ever. */
   #yields(running: readonly JobView[] = this.#running()): boolean {
     if (!this.keeps || this.#rules.isOwn === true || this.#watchers.areLinks || this.#core.isUnsaved) return false;
     return !running.some(({ entry }) => entry.stream);
@@ -364,13 +365,16 @@ export class LiveActor {
     }
   }
 
-  /** Its timer would keep it in memory, and with it a node that has closed. */
+  /** Cancels the timer, which would keep the actor in memory, and with it a node that has closed. */
   #forget(): void {
     this.#alarm.cancel();
     this.#options.forget();
   }
 
-  /** It has ended, and its state is only here. A message or a link that comes meanwhile starts it from that. */
+  /**
+   * Retries the last snapshot of an actor that has ended. A message or link that comes meanwhile starts it from the
+   * snapshot in memory.
+   */
   async #storeAgain(): Promise<void> {
     this.#isStoring = true;
     await this.#persistence.snapshots.retry(snapshotRetryMs);
@@ -502,7 +506,7 @@ export class LiveActor {
     if (job.entry.name === remindOf(kind)) note('reminder-failed', { actor: this.name, cause });
   }
 
-  /** Its state may be damaged. */
+  /** Crashes the activation, because its state may be damaged. */
   #crash(activation: Activation, cause: string): void {
     if (activation !== this.#activation) return;
     this.#crashed(cause);
@@ -534,7 +538,7 @@ export class LiveActor {
   #ended(end: SupervisorEnd, othersHaveStarted: boolean): void {
     this.#supervisor = undefined;
     this.#activation = undefined;
-    this.#madeOverstay?.over();
+    this.#lazyStopDeadline?.over();
     const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
     this.#fatal = error && crashBehind(error, end.why === 'start-failed');
     const shortage =
@@ -549,7 +553,7 @@ export class LiveActor {
     this.#perform(this.#core.over(cause, this.#now, shortage !== undefined));
   }
 
-  /** Links that remain start it again. */
+  /** Tells the watchers that the activation has ended. Links that remain start the actor again. */
   #tellEnd(reason: ActorDown['reason']): void {
     const stays = !this.#isLeaving && this.#why !== 'moved';
     if (!stays) this.#pendingExits.length = 0;

@@ -1,3 +1,5 @@
+// The types through which an actor's mailbox tells a message that it may start, or that it is refused.
+
 import type { ClusterError } from '@muster/rexi';
 import type { Executor, ExecutorEvents, Failure, JobView } from '@muster/worker/extension';
 import type { OutputGate } from '../journal/output-gate.ts';
@@ -15,8 +17,8 @@ export interface Turn {
   /** Called when the handler has failed. */
   readonly failed: (failure: Failure) => void;
   /**
-   * Crashes the actor alone, for a handler that waits and does not end. Only for one that a full node has put beside others, whose state a
-   * kill of the process would lose.
+   * Crashes the actor alone, for a handler that waits and does not end. Set only if a full node has put the actor into
+   * a process with others, whose state a kill would lose.
    */
   readonly giveUp?: (() => void) | undefined;
   /** Whether the actor is suspended, because its copy lacks the lease. */

@@ -1,3 +1,6 @@
+// Connects one actor to its stored state. Opens its log or snapshot for each activation, passes each message of a
+// durable actor through an `OutputGate`, and handles reminders, deletion and the loss of the log.
+
 import { messageOf } from '@muster/base';
 import type { Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
@@ -42,7 +45,7 @@ export class Persistence {
   #rules: ActorRules;
   /** The log of the current activation, for a durable actor. */
   #journal: Journal | undefined;
-  #life: OpenLog | undefined;
+  #openLog: OpenLog | undefined;
   readonly #remindJob: string;
   /** Why the current activation has lost its log. */
   #loss: JournalLoss | undefined;
@@ -86,7 +89,7 @@ export class Persistence {
       const life: OpenLog = await lifecycle.open({ kind, rules: this.#rules }, key, (loss) =>
         this.#lostLog(life.journal, loss),
       );
-      [this.#life, this.#journal] = [life, life.journal];
+      [this.#openLog, this.#journal] = [life, life.journal];
       await life.journal.begin();
     };
     try {
@@ -115,10 +118,10 @@ export class Persistence {
     if (operation === 'replay') return this.#waitFor(journal.page().then((page) => this.#storageGuard.replayed(page)));
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
-    const refusal = operation === 'remind' ? this.#life?.schedule?.remind(payload) : undefined;
+    const refusal = operation === 'remind' ? this.#openLog?.schedule?.remind(payload) : undefined;
     if (refusal !== undefined) throw refusal;
     if (operation !== 'remind') journal.record(payload, () => undefined);
-    if (journal.pendingWork.usedUntil === undefined) this.#life?.schedule?.use();
+    if (journal.pendingWork.usedUntil === undefined) this.#openLog?.schedule?.use();
     return payload;
   }
 
@@ -127,9 +130,9 @@ export class Persistence {
     // This activation does not write when it is used, so a later one with an expiry must not count from an earlier use.
     if (this.#rules.expireMs === undefined && this.#journal?.pendingWork.usedUntil !== undefined)
       this.#journal.change({ usedUntil: null });
-    this.#life?.schedule?.begin();
+    this.#openLog?.schedule?.begin();
     const waiting = this.#journal?.pendingWork.outbox.size ?? 0;
-    if (waiting > 0 && this.#life?.schedule === undefined)
+    if (waiting > 0 && this.#openLog?.schedule === undefined)
       this.#options.note('message-waits', {
         actor: this.#options.name,
         waiting,
@@ -139,12 +142,13 @@ export class Persistence {
 
   /** Gives the message its turn, unless the log alone answers it. The output of a durable actor waits for the log. */
   deliver(message: Message, turn: Turn, handlerEnded: () => void): void {
-    const life = this.#life;
+    const life = this.#openLog;
     const journal = this.#journal;
     if (life !== undefined && message.job.entry.actor?.order === 'delete') return this.#delete(message, life);
     const isReminder = message.job.entry.name === this.#remindJob;
     const due = isReminder ? life?.schedule?.deliver() : undefined;
-    // Another service has delivered it. The answer waits, because the next message would start within this call.
+    // Another service has delivered the reminder. The answer waits, because the next message would start within this
+    // call.
     if (isReminder && due === undefined)
       return this.#options.clock.soon(() => this.#options.answer(message.job, { reason: 'none' }));
     life?.journal.confirmBlank();
@@ -210,13 +214,13 @@ export class Persistence {
     };
   }
 
-  /** The answer is `due` if a reminder is. An actor that has expired is deleted. */
+  /** Handles the command `wake`. Answers `due` if a reminder is due. An actor that has expired is deleted. */
   async wake(args: Uint8Array, isInUse: () => boolean): Promise<ActorDown> {
-    const life = this.#life;
+    const life = this.#openLog;
     if (life?.schedule === undefined) return { reason: 'none' };
     if (life.journal.isErased) return { reason: 'later' };
     if (isInUse()) life.schedule.use();
-    return life.schedule.wake(args, () => isInUse() || life !== this.#life || this.#erase(life));
+    return life.schedule.wake(args, () => isInUse() || life !== this.#openLog || this.#erase(life));
   }
 
   whenSaved(then: () => void): void {
@@ -234,7 +238,10 @@ export class Persistence {
     return Promise.all([this.snapshots.flush(), this.#journal?.close()]);
   }
 
-  /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail, and concurrent streams other than `by` at once. */
+  /**
+   * Deletes the actor. It stops when its messages have ended. Messages that run for longer than `stopMs` fail, and
+   * concurrent streams other than `by` at once.
+   */
   #erase(life: OpenLog, by?: JobView): void {
     const { lifecycle, clock, fail, name } = this.#options;
     if (life.journal.isErased) return;
@@ -264,8 +271,8 @@ export class Persistence {
   }
 
   /**
-   * * The actor can record nothing more. If another activation has taken over the log, this one ends, and its messages
-   * go there. Messages that have recorded events fail, because a repetition would record them twice.
+   * Called when the actor can record nothing more. If another activation has taken over the log, this one ends, and its
+   * messages go there. Messages that have recorded events fail, because a repetition would record them twice.
    */
   #lostLog(journal: Journal, loss: JournalLoss): void {
     const { name, note, fail, messages } = this.#options;

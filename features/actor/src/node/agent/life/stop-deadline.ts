@@ -1,3 +1,5 @@
+// Ends the running messages of an actor that delay its stop for too long, as in a move, a reload or a drain.
+
 import type { Timer } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { JobView } from '@muster/worker/extension';
@@ -59,7 +61,7 @@ export class StopDeadline {
     jobs.forEach(dismiss);
   }
 
-  /** The log would stay on a node that ends. `kill` ends the actor's process. */
+  /** Ends all messages, so that the log can leave a draining node. `kill` ends the actor's process. */
   endAll(kill: (why: string) => void): void {
     const { name, running } = this.#options;
     if (this.#isEvicted) return;
@@ -77,9 +79,9 @@ export class StopDeadline {
   }
 
   /**
-   * * A running message may wait for one that waits for the next activation, as a long poll does for a write. So if it
-   * is still there after `stuckMs`, it ends if it is concurrent. Otherwise concurrent calls start beside it, as they
-   * would if the actor stayed.
+   * Breaks deadlocks. A running message may wait for a message that waits for the next activation, as a long poll does
+   * for a write. So if it still runs after `stuckMs`, it ends if it is concurrent. Otherwise concurrent calls start
+   * beside it, as they would if the actor stayed.
    */
   #watch(): void {
     const { name, running, admit } = this.#options;
@@ -93,7 +95,10 @@ export class StopDeadline {
     });
   }
 
-  /** To kill the process of a concurrent one that goes on would cost the last snapshot. It ends with its actor. */
+  /**
+   * Fails these messages, and after `killMs` stops waiting for the concurrent ones. Killing their process would lose
+   * the last snapshot, so they end with the actor.
+   */
   #endSoon(jobs: readonly JobView[], text: string): void {
     this.#after(killMs, () => jobs.filter(isConcurrent).forEach(this.#options.dismiss));
     this.#end(jobs, text);
@@ -104,14 +109,17 @@ export class StopDeadline {
     this.#timers.add(timer);
   }
 
-  /** With the detail `drain`, no coordinator repeats them. One that has returned only waits for the log. */
+  /**
+   * Fails the messages with the detail `drain`, which no coordinator retries. Skips those that have returned and only
+   * wait for the log.
+   */
   #end(jobs: readonly JobView[], text: string): void {
     const error = new ClusterError('maintenance', text, { detail: 'drain' });
     for (const job of jobs) if (!job.hasReturned) this.#options.fail(job, error);
   }
 }
 
-/** A stream that is not concurrent occupies its actor, so it is written to end. */
+/** Whether a message is a concurrent stream. Any other stream occupies its actor, so it is written to end. */
 export function mayBeEndless(job: JobView): boolean {
   return job.entry.stream && isConcurrent(job);
 }

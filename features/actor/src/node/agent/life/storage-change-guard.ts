@@ -1,3 +1,5 @@
+// Keeps an actor from starting empty after its kind has switched between snapshots and a log.
+
 import { within } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { ActorsOptions } from '../actors-options.ts';
@@ -45,7 +47,7 @@ export class StorageChangeGuard {
   }
 
   /**
-   * An actor with snapshots has none yet.
+   * Called when an actor of a kind with snapshots has no snapshot.
    * @throws ClusterError `unavailable` if the logs have its state
    */
   async expectNoLog(): Promise<void> {
@@ -66,7 +68,7 @@ export class StorageChangeGuard {
     }
   }
 
-  /** Undefined: the store cannot say. */
+  /** Waits for a lookup while the store makes progress. Undefined: it has failed or timed out. */
   async #finds(search: Promise<boolean>, lookup: keyof Answers): Promise<boolean | undefined> {
     const { clock, note, name, logs, answers } = this.#options;
     // In a burst, the lookup waits behind those of other starts.

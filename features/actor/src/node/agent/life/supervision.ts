@@ -1,3 +1,6 @@
+// Adapts an actor's rules (restart policy, time limits) to the options of the worker's `Supervisor`, which restarts the
+// actor after a crash.
+
 import { isKillStaged, startsAfter } from '@muster/worker/extension';
 import type { Clock } from '@muster/rexi';
 import type { ActorRules, ChildSpec, OwnChildSpec, SupervisorOptions } from '@muster/worker/extension';

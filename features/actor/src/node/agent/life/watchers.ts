@@ -1,3 +1,5 @@
+// Keeps the monitors and links of an actor on its node, and tells them when the activation ends.
+
 import type { JobView, SessionView } from '@muster/worker/extension';
 import type { ActorDown } from '../../define/commands.ts';
 

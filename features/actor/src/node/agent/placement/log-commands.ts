@@ -9,8 +9,8 @@ import type { LogHandover, LogPart } from './log-handover.ts';
 import { RosterGate } from './roster-gate.ts';
 import { BoundedMap } from '../bounded-map.ts';
 
-// The node's side of finding and moving logs. The coordinator's `LogLocator` sends the commands, and
-// contract/actor-order.ts explains them.
+// Handles the commands with which coordinators find, create and move the logs of a node's durable actors.
+// The coordinator's `LogLocator` sends them, and contract/actor-order.ts explains them.
 //
 //   LogCommands.perform   carries out one command
 //   LogHandover           knows whether a log is here, is leaving or has left
@@ -99,7 +99,7 @@ export class LogCommands {
     this.rosterGate = new RosterGate(clock, () => logs.lasts && !logs.isUnused && kinds().size > 0);
   }
 
-  /** A store that cannot be used tells nothing of its logs: `unknown`. */
+  /** Carries out one command. Answers `unknown` if the store cannot be used. */
   async perform(order: LogOrder, kind: string, key: string, { task, session }: JobView): Promise<Answer> {
     try {
       const args = ((task.args.length === 0 ? undefined : codec.unpack(task.args)) ?? {}) as Args;
@@ -114,7 +114,10 @@ export class LogCommands {
     }
   }
 
-  /** The logs share their writes to the disk. One that fails is answered `unknown`, and moves alone later. */
+  /**
+   * Runs one step of a move for many logs, which share their disk writes. A log that fails is answered `unknown`, and
+   * moves alone later.
+   */
   async #batch(session: SessionView, { logs: all = [], ...common }: Args): Promise<Answer> {
     const { logs, clock } = this.#options;
     const given = await logs.given();
@@ -137,7 +140,7 @@ export class LogCommands {
     if (removed !== undefined) return given.forget(actor, removed).then(() => none);
     if (step !== 'gone') notice(step, actor);
     if (step === 'take') return this.#receive(step, actor.slice(0, actor.indexOf('/')), actor, args);
-    if (step === 'gone') return this.#part(step, actor, given, args, session);
+    if (step === 'gone') return this.#handOver(step, actor, given, args, session);
     if (step !== 'give' || logs.isShared || isBusy(actor)) return none;
     await end(actor);
     const whole = await given.giveWhole(actor, journey, maxBatchedBytes);
@@ -155,7 +158,7 @@ export class LogCommands {
 
   async #perform(order: LogOrder, kind: string, actor: string, args: Args, session: SessionView): Promise<Answer> {
     const { logs, end, clock, kinds } = this.#options;
-    // It opens no store for the sake of a kind that it never had.
+    // Do not open a store for a kind that the node never had.
     if ((logs.isUnused || logs.isShared) && !kinds().has(kind)) return { reason: 'none', ...this.#facts(args) };
     const given = await logs.given();
     if (logs.roster.isRestored && args.accept !== true)
@@ -181,7 +184,7 @@ export class LogCommands {
       if (args.ifIdle === true && this.#options.isBusy(actor)) return { reason: 'none' };
       if (logs.isGivenUp) throw givenUp(logs.node);
       return order === 'give' || order === 'gone'
-        ? this.#part(order, actor, given, args, session)
+        ? this.#handOver(order, actor, given, args, session)
         : this.#receive(order, kind, actor, args);
     });
   }
@@ -209,7 +212,7 @@ export class LogCommands {
     };
   }
 
-  async #part(
+  async #handOver(
     order: 'give' | 'gone',
     actor: string,
     given: LogHandover,
@@ -285,7 +288,7 @@ export class LogCommands {
     };
   }
 
-  /** The quiet time begins anew, so that the answer can leave. */
+  /** Notes that a coordinator has finished moving logs. Restarts `quietMs`, so that the answer can be sent. */
   #finish(session: SessionView): void {
     this.#finished.add(session);
     this.#askedAt = this.#options.clock.now();
@@ -304,7 +307,10 @@ export class LogCommands {
     return sessions().filter((session) => session.lostBy === undefined);
   }
 
-  /** Whether the others would begin no new actor while this node is away. They also miss one that the roster does not name. */
+  /**
+   * Whether this node's absence would keep other nodes from starting new actors. That includes a node that the roster
+   * does not name.
+   */
   #isMissed(): boolean {
     const { id, own, entries, isRestored } = this.#options.logs.roster;
     return id !== '' && entries.length > 0 && !isRestored && (own?.state ?? 'holds') === 'holds';
@@ -345,7 +351,7 @@ export class LogCommands {
       logs.lasts
         ? Boolean(logs.roster.own?.kinds.length) || (this.#isMissed() && this.#isAwaiting())
         : own.actors().length > 0;
-    // While it runs anyway, a node may come that takes its logs.
+    // While the node still runs jobs, another node may come up and take its logs.
     let hasJobs = quiet !== undefined;
     void quiet?.then(() => (hasJobs = false));
     this.#askedAt = clock.now();

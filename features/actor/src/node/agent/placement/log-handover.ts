@@ -1,3 +1,8 @@
+// Reads and writes the logs of durable actors that move between stores. Small marker logs beside each log (`/leaving`,
+// `/arriving`, `/replaces`, `/imported`) record how far a move has come, so that it survives a crash.
+//
+// The sender calls `depart`, `give` and `gone`. The receiver calls `take`. `holding` says whether a log is valid here.
+
 import { ClusterError } from '@muster/base';
 import type { Log, LogStore } from '@muster/log';
 import { LogError } from '@muster/log';
@@ -24,7 +29,7 @@ export interface LogPart {
   readonly tried?: readonly string[] | undefined;
 }
 
-/** Beside the log of an actor there may be one of these, whose last entry says which journey it is on. No kind has such a name. */
+/** The marker logs of a move. Their last entry names the journey. No kind has such a name. */
 const leaving = (actor: string): string => `/leaving/${actor}`;
 const arriving = (actor: string): string => `/arriving/${actor}`;
 /** Its last entry lists the departures of older copies that other nodes may still have. It outlasts a deletion of the actor. */
@@ -100,7 +105,10 @@ export class LogHandover {
     return this.actors().flatMap((name) => (name.startsWith(`${kind}/`) ? [name.slice(kind.length + 1)] : []));
   }
 
-  /** The log is to be used here: one that is half here, or half gone, counts as whole again only if it is. */
+  /**
+   * Makes the log valid here: takes back a log that has begun to leave, or else replaces a missing or partial log with
+   * a new one.
+   */
   async begin(actor: string): Promise<void> {
     const holding = await this.holding(actor);
     if (holding === 'given') await this.#store.remove(leaving(actor));
@@ -124,13 +132,13 @@ export class LogHandover {
     return first === nameless ? '' : first;
   }
 
-  /** The departures of copies on other nodes that a log has replaced which has arrived here. */
+  /** The departures of the copies on other nodes that this log has replaced. */
   async replacedBy(actor: string): Promise<string[]> {
     const text = await this.#newest(replacing(actor));
     return text === undefined || (await this.isHalf(actor)) ? [] : (JSON.parse(text) as string[]);
   }
 
-  /** These copies have been removed. */
+  /** Forgets these replaced copies, which have been removed. */
   async forget(actor: string, departures: readonly string[]): Promise<void> {
     const all = await this.replacedBy(actor);
     const rest = all.filter((departure) => !departures.includes(departure));
@@ -138,12 +146,12 @@ export class LogHandover {
     await (rest.length > 0 ? this.#noteReplaced(actor, rest) : this.#store.remove(replacing(actor)));
   }
 
-  /** From now on it leaves on this journey. */
+  /** Marks the log as leaving on this journey. */
   depart(actor: string, journey: string): Promise<void> {
     return this.#append(leaving(actor), [Buffer.from(journey)]);
   }
 
-  /** Entries behind a position, and the position of the last of them. The log is given from now on. */
+  /** Entries after a position, and the position of the last of them. The log is given from now on. */
   async give(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
     if ((await this.holding(actor)) === 'here') await this.depart(actor, nameless);
     return this.part(actor, after);
@@ -162,7 +170,7 @@ export class LogHandover {
     return { values, replaces: [...(await this.replacedBy(actor)), journey] };
   }
 
-  /** Like `give`, but it changes nothing. */
+  /** Reads the entries after a position, without marking the log as given. */
   async part(
     actor: string,
     after: number,
@@ -175,7 +183,7 @@ export class LogHandover {
       let last = after;
       let bytes = 0;
       for await (const { position, value } of log.read(after === 0 ? {} : { after })) {
-        // Its positions begin anew there, and no longer tell that something was trimmed.
+        // Positions restart at the receiver, so an entry must say that the log was trimmed.
         if (after === 0 && values.length === 0 && position > 1) values.push(packEntry(entryKinds.trimmed));
         values.push(value);
         last = position;
@@ -187,7 +195,10 @@ export class LogHandover {
     }
   }
 
-  /** False: the log is here already, or another journey has begun. `isOwn`: whether it comes from this store, if that is known. */
+  /**
+   * Appends a part of an arriving log. False: the log is here already, or another journey has begun. `isOwn`: whether
+   * it comes from this store, if that is known.
+   */
   async take(actor: string, piece: LogPart, isOwn?: boolean): Promise<boolean> {
     const { journey, part, values, isLast, replaces = [], leftOn } = piece;
     const holding = await this.holding(actor);
@@ -260,7 +271,7 @@ export class LogHandover {
     }
   }
 
-  /** It has arrived elsewhere. One that was taken back meanwhile stays, and so does one that leaves on a later journey. */
+  /** Removes a log that has arrived elsewhere, unless it was taken back or leaves on a later journey. */
   async gone(actor: string, journey?: string): Promise<void> {
     if ((await this.holding(actor)) !== 'given') return;
     if (journey !== undefined && journey !== (await this.journeyOf(actor))) return;
@@ -289,14 +300,14 @@ export class LogHandover {
     return this.#append(replacing(actor), [Buffer.from(JSON.stringify(departures))]);
   }
 
-  /** The first wake-up finds the right time. */
+  /** Marks the actor as due at once. Its first wake-up reads the right time from its log. */
   async #markDue(actor: string): Promise<void> {
     const at = actor.indexOf('/');
     const mark = (log: Log): Promise<number> => new DueIndex(log, this.#node).mark(actor.slice(at + 1), 0);
     await withLog(this.#store, dueLog(actor.slice(0, at)), mark);
   }
 
-  /** An embedded store tells that without opening the log. */
+  /** Whether a log exists. An embedded store knows that without opening it. */
   async #has(name: string): Promise<boolean> {
     return this.#store.has?.(name) ?? (await withLog(this.#store, name, (log) => log.end())) > 0;
   }

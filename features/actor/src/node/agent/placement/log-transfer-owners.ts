@@ -1,3 +1,5 @@
+// Lets only one coordinator at a time move a log away from this node.
+
 import { pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import type { SessionView } from '@muster/worker/extension';
@@ -39,14 +41,14 @@ export class LogTransferOwners {
     this.#all.delete(actor);
   }
 
-  /** Whether another coordinator is getting on with the move. */
+  /** Whether another coordinator is moving the log, and makes progress. */
   isTaken(actor: string, by: SessionView): boolean {
     const { session = by, at = 0 } = this.#all.get(actor) ?? {};
     const isLinked = session.lostBy === undefined && this.#sessions().includes(session);
     return session !== by && isLinked && this.#clock.now() - at < stalledMs;
   }
 
-  /** The log may still be taken afterwards. */
+  /** Waits up to `maxWaitMs` for another coordinator's move, which may still be running afterwards. */
   async waitFor(actor: string, by: SessionView): Promise<void> {
     const clock = this.#clock;
     for (const until = clock.now() + maxWaitMs; this.isTaken(actor, by) && clock.now() < until;)

@@ -1,3 +1,5 @@
+// Holds back a session's messages to durable actors until its coordinator has brought the node the current roster.
+
 import type { Clock, Timer } from '@muster/rexi';
 import type { SessionView } from '@muster/worker/extension';
 
@@ -37,7 +39,7 @@ export class RosterGate {
     if (!this.#over.has(session)) this.#hold(session, announcedMs);
   }
 
-  /** Runs it at once, or in order when the introduction is over. */
+  /** Calls `run` at once, or in order when the introduction is over. */
   after(session: SessionView, run: () => void): void {
     if (this.isOver(session)) return run();
     if (!this.#waiting.has(session)) this.#hold(session, unannouncedMs);

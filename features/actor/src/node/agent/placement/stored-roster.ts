@@ -1,3 +1,6 @@
+// Stores a node's copy of the roster, and counts the node's log moves to detect a store that was restored from a
+// backup.
+
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { Roster, RosterEntry } from '@muster/rexi';
@@ -51,7 +54,7 @@ export class StoredRoster {
     return moves > this.#moves && state !== 'given-up';
   }
 
-  /** A log leaves or arrives. One count stands for all that do so until the next `update`. */
+  /** Notes that a log leaves or arrives. One count covers all moves until the next `update`. */
   noteMove(): void {
     this.#hasMoved = true;
   }
@@ -66,7 +69,10 @@ export class StoredRoster {
     });
   }
 
-  /** All other copies of the store are older ones from now on. The store has the count before anybody hears of it. */
+  /**
+   * Increments the store's count of moves, which outdates all its backups. The count is durable before other nodes
+   * learn it.
+   */
   countMove(): Promise<void> {
     this.#hasMoved = false;
     return this.#locks.take(rosterLog, async () => {
@@ -132,7 +138,7 @@ async function movesOf(store: LogStore): Promise<number> {
 function write(store: LogStore, name: string, fields: object): Promise<void> {
   return withLog(store, name, async (log) => {
     const last = await log.append([Buffer.from(JSON.stringify({ version: 1, ...fields }))]);
-    // If this fails, the next change removes them.
+    // If the trim fails, the next change removes the old entries.
     await log.trim(last - 1).catch(() => undefined);
   });
 }

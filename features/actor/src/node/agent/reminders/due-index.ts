@@ -1,3 +1,6 @@
+// The index by which a node finds the durable actors that are due (reminder, message or expiry), without reading their
+// logs. It holds marks: times from which an actor may have work.
+
 import { backoffDelay } from '@muster/base';
 import type { Log } from '@muster/log';
 import { LogError } from '@muster/log';
@@ -14,7 +17,7 @@ interface Mark {
 /** An entry of the index, as JSON. */
 interface Change extends Partial<Mark> {
   readonly key?: string;
-  /** That of the new mark. Default: the position of the entry. */
+  /** The id of the new mark. Default: the position of the entry. */
   readonly id?: number;
   /** The ids of marks of the same actor that it replaces. */
   readonly drop?: readonly number[];
@@ -26,7 +29,7 @@ interface Change extends Partial<Mark> {
 const ownersMs = 3_000;
 /** Milliseconds until the next check of whether a due actor still belongs to another copy. */
 const othersMs = 500;
-/** Milliseconds until an actor is named again although its marks are the same. */
+/** Milliseconds until `take` returns an actor again although its marks are the same. */
 const backoff = { first: 1_000, max: 60_000 };
 /** Entries that the index may have beside two for each actor. */
 const spareEntries = 128;
@@ -44,12 +47,12 @@ export class DueIndex {
   readonly #node: string;
   readonly #locks: KeyedMutex = new KeyedMutex();
   readonly #marks: Map<string, Map<number, Mark>> = new Map();
-  readonly #named: Map<string, { readonly at: number; readonly until: number; readonly times: number }> = new Map();
+  readonly #returned: Map<string, { readonly at: number; readonly until: number; readonly times: number }> = new Map();
   /** How far it was read. Undefined: from the oldest entry on. */
   #position: number | undefined;
   /** The entries up to this position are no longer needed. */
   #from = 0;
-  /** No actor is due before. */
+  /** No actor is due before this time. */
   nextAt: number = Infinity;
 
   constructor(log: Log, node: string) {
@@ -78,7 +81,7 @@ export class DueIndex {
       this.#read().catch((error: unknown) => {
         if (!(error instanceof LogError) || (error.code !== 'trimmed' && error.code !== 'conflict')) throw error;
         this.#marks.clear();
-        this.#named.clear();
+        this.#returned.clear();
         this.#position = undefined;
         return this.#read();
       }),
@@ -90,9 +93,10 @@ export class DueIndex {
     const keys: string[] = [];
     if (now < this.nextAt) return keys;
     this.nextAt = Infinity;
-    for (const [key, { until }] of this.#named) if (until <= now && !this.#marks.has(key)) this.#named.delete(key);
+    for (const [key, { until }] of this.#returned)
+      if (until <= now && !this.#marks.has(key)) this.#returned.delete(key);
     for (const [key, marks] of this.#marks) {
-      const named = this.#named.get(key);
+      const named = this.#returned.get(key);
       let at = Infinity;
       for (const mark of marks.values()) at = Math.min(at, this.#dueAt(mark));
       at = Math.max(at, named?.until ?? 0);
@@ -100,7 +104,7 @@ export class DueIndex {
       if (at <= now && keys.length < max) {
         const times = named?.times ?? 0;
         at = now + backoffDelay(backoff, times);
-        this.#named.set(key, { at: now, until: at, times: times + 1 });
+        this.#returned.set(key, { at: now, until: at, times: times + 1 });
         keys.push(key);
       }
       this.nextAt = Math.min(this.nextAt, at);
@@ -108,9 +112,9 @@ export class DueIndex {
     return keys;
   }
 
-  /** The actor is being woken already. Its marks name it only if that fails. */
+  /** Postpones an actor that is being woken already. `take` returns it only if that fails. */
   putOff(key: string, now: number): void {
-    this.#named.set(key, { at: now, until: now + backoff.first, times: 0 });
+    this.#returned.set(key, { at: now, until: now + backoff.first, times: 0 });
   }
 
   /** Writes the marks again and trims the rest, if that is worth it. A mark that is dropped meanwhile comes back, which does no harm. */
@@ -151,13 +155,13 @@ export class DueIndex {
     if (marks.size === 0) this.#marks.delete(key);
     else this.#marks.set(key, marks);
     // An actor that keeps starting and failing marks the same time.
-    if (marks.size === 0 || (id === undefined && (at ?? 0) > this.#namedAt(key))) this.#named.delete(key);
-    const until = this.#named.get(key)?.until ?? 0;
+    if (marks.size === 0 || (id === undefined && (at ?? 0) > this.#returnedAt(key))) this.#returned.delete(key);
+    const until = this.#returned.get(key)?.until ?? 0;
     for (const mark of marks.values()) this.nextAt = Math.min(this.nextAt, Math.max(until, this.#dueAt(mark)));
   }
 
-  #namedAt(key: string): number {
-    return this.#named.get(key)?.at ?? 0;
+  #returnedAt(key: string): number {
+    return this.#returned.get(key)?.at ?? 0;
   }
 }
 

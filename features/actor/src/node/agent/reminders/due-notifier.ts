@@ -1,3 +1,5 @@
+// Ends a coordinator's long poll `actors-due` as soon as an actor of this node has work.
+
 import type { Clock } from '@muster/base';
 import { pause } from '@muster/base';
 
@@ -7,7 +9,7 @@ interface Waiter {
   readonly told: AbortController;
 }
 
-/** Senders of one kind that wait to be named. The index names further ones. */
+/** The maximum number of waiting senders of one kind. Further ones are found through the index. */
 const maxSenders = 10_000;
 
 /**
@@ -63,7 +65,7 @@ export class DueNotifier {
     this.#waiters.delete(waiter);
   }
 
-  /** The newest poll is the least likely to be that of a service that has ended. */
+  /** Ends the newest matching poll, which is the least likely to be that of a service that has ended. */
   #tellOne(kind: string, at: number): void {
     [...this.#waiters].findLast(({ kinds, until }) => at < until && kinds.includes(kind))?.told.abort(null);
   }

@@ -1,3 +1,5 @@
+// Reads the failed reminders and messages of durable actors from their logs, for operators.
+
 import { ClusterError, messageOf } from '@muster/base';
 import type { FailedMessage } from '@muster/rexi';
 import { entriesOf, failedIn } from '../archive/log-archive.ts';

@@ -1,3 +1,5 @@
+// The record that a durable actor keeps of a failed reminder or sent message, until an operator repeats or discards it.
+
 import type { Carrier } from '@muster/base';
 import type { FailedMessage } from '@muster/rexi';
 

@@ -1,3 +1,6 @@
+// The outbox of a durable actor: the messages of `ctx.send` that have not been delivered yet. It is rebuilt from the
+// changes in the actor's log.
+
 import type { Carrier } from '@muster/base';
 import type { Delivery } from '@muster/rexi';
 
@@ -14,13 +17,13 @@ export interface Outgoing {
 
 type Numbered = Outgoing & { readonly number: number };
 
-/** The messages before it count from here on. So any number of them is saved with one list of events, or not at all. */
+/** Commits the messages before it. So any number of messages is saved with one list of events, or not at all. */
 interface Commit {
   readonly from: string;
   /** The highest number so far. */
   readonly last: number;
   readonly at: number;
-  /** They are copies, and replace all earlier ones. */
+  /** The committed messages are a full copy of the outbox, and replace all earlier ones. */
   readonly isWhole?: true;
 }
 
@@ -36,9 +39,9 @@ interface Progress {
 
 export type OutboxChange = Numbered | Commit | Progress;
 
-/** All waiting messages are in the node's memory, and are written again with each snapshot. */
+/** The limits of an outbox. All waiting messages are in the node's memory, and are written again with each snapshot. */
 const [maxMessages, maxBytes] = [100_000, 64 * 1024 * 1024];
-/** A delivery ends with the message that reaches one of these. */
+/** A delivery ends with the message that reaches one of these limits. */
 const [deliveryMessages, deliveryBytes] = [256, 64 * 1024];
 
 /**
@@ -50,7 +53,7 @@ export class Outbox {
   #bytes = 0;
   #commit: Commit | undefined;
   #staged: Numbered[] = [];
-  readonly #lines: Map<string, { progress: Progress; readonly messages: Numbered[] }> = new Map();
+  readonly #queues: Map<string, { progress: Progress; readonly messages: Numbered[] }> = new Map();
 
   apply(change: OutboxChange): void {
     if ('number' in change) this.#staged.push(change);
@@ -79,7 +82,7 @@ export class Outbox {
   /** The changes that rebuild this outbox. */
   get changes(): OutboxChange[] {
     if (this.#commit === undefined) return [];
-    const lines = [...this.#lines.values()];
+    const lines = [...this.#queues.values()];
     const commit = { ...this.#commit, isWhole: true } as const;
     return [...lines.flatMap(({ messages }) => messages), commit, ...lines.map(({ progress }) => progress)];
   }
@@ -87,24 +90,24 @@ export class Outbox {
   /** The queue that is due first. */
   get first(): Progress | undefined {
     let first: Progress | undefined;
-    for (const { progress } of this.#lines.values()) if (progress.dueAt < (first?.dueAt ?? Infinity)) first = progress;
+    for (const { progress } of this.#queues.values()) if (progress.dueAt < (first?.dueAt ?? Infinity)) first = progress;
     return first;
   }
 
-  /** Undefined: nothing of this delivery waits any more. */
+  /** The progress of the queue to a receiver, and its next number. Undefined: no message of this delivery waits. */
   lineOf({ from, to }: Pick<Delivery, 'from' | 'to'>): (Progress & { readonly next: number }) | undefined {
-    const line = from === this.#commit?.from ? this.#lines.get(to) : undefined;
+    const line = from === this.#commit?.from ? this.#queues.get(to) : undefined;
     return line && { ...line.progress, next: line.messages[0]?.number ?? 0 };
   }
 
   messageTo(to: string, number: number): Outgoing | undefined {
-    return this.#lines.get(to)?.messages.find((message) => message.number === number);
+    return this.#queues.get(to)?.messages.find((message) => message.number === number);
   }
 
   deliveryTo(to: string): Delivery {
     const messages: Delivery['messages'][number][] = [];
     let bytes = 0;
-    for (const { number, handler, message, carrier } of this.#lines.get(to)?.messages ?? []) {
+    for (const { number, handler, message, carrier } of this.#queues.get(to)?.messages ?? []) {
       bytes += handler.length + message.length + (carrier?.baggage?.length ?? 0);
       if (
         messages.push({ number, handler, message, ...(carrier && { carrier }) }) === deliveryMessages ||
@@ -118,29 +121,29 @@ export class Outbox {
   #add(commit: Commit): void {
     this.#commit = commit;
     if (commit.isWhole) {
-      this.#lines.clear();
+      this.#queues.clear();
       this.size = this.#bytes = 0;
     }
     this.size += this.#staged.length;
     this.#bytes += bytesOf(this.#staged);
     for (const message of this.#staged.splice(0)) {
       const { to } = message;
-      const line = this.#lines.get(to) ?? { progress: { to, dueAt: commit.at, attempts: 0 }, messages: [] };
+      const line = this.#queues.get(to) ?? { progress: { to, dueAt: commit.at, attempts: 0 }, messages: [] };
       line.messages.push(message);
-      this.#lines.set(to, line);
+      this.#queues.set(to, line);
     }
   }
 
   #advance(progress: Progress): void {
     const { to, done = 0 } = progress;
-    const line = this.#lines.get(to);
+    const line = this.#queues.get(to);
     if (line === undefined) return;
     const next = line.messages.findIndex(({ number }) => number > done);
     const delivered = line.messages.splice(0, next < 0 ? Infinity : next);
     this.size -= delivered.length;
     this.#bytes -= bytesOf(delivered);
     line.progress = progress;
-    if (next < 0) this.#lines.delete(to);
+    if (next < 0) this.#queues.delete(to);
   }
 }
 

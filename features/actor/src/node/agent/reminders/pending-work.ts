@@ -1,3 +1,5 @@
+// The future work of a durable actor (reminders, outbox, failures, expiry), and the format of its changes in the log.
+
 import { entryKinds, packEntry } from '../journal/journal-entry.ts';
 import type { Failed } from './failed.ts';
 import { never } from './failed.ts';
@@ -31,7 +33,7 @@ export function packChange(change: object): Uint8Array {
   return Buffer.concat([Uint8Array.of(json.length >> 8, json.length & 255), json, message]);
 }
 
-/** The message is a copy. */
+/** Parses the bytes of `packChange`. Copies the message. */
 export function readChange(from: Uint8Array): object & { readonly message: Uint8Array } {
   const bytes = Buffer.from(from.buffer, from.byteOffset, from.length);
   const end = 2 + bytes.readUInt16BE(0);
@@ -43,8 +45,9 @@ export function entryOf(change: PendingWorkChange): Uint8Array {
 }
 
 /**
- * A reminder without a name is in the log while messages wait. So whatever copies the log puts the actor into the index. And earlier builds,
- * which cannot start such an actor, neither expire it nor take it out of the index.
+ * The entry that keeps a nameless reminder in the log while messages wait. It makes any code that copies the log put
+ * the actor into the due index. Earlier builds, which cannot start such an actor, then neither expire it nor drop it
+ * from the index.
  */
 export function standInFor({ size }: Outbox): Uint8Array {
   return entryOf(size > 0 ? { name: '', at: 0, attempts: 0, dueAt: 0, message: new Uint8Array(0) } : { removed: '' });
@@ -115,7 +118,10 @@ export class PendingWork {
     return first;
   }
 
-  /** When a reminder or message is due or, without any, the actor expires. Infinity: never. Failures keep it, also in the index. */
+  /**
+   * When a reminder or message is due or, without any, the actor expires. Infinity: never. An actor with failures does
+   * not expire, and stays in the index.
+   */
   nextAt(expireMs: number = Infinity): number {
     const dueAt = Math.min(this.first?.dueAt ?? Infinity, this.outbox.first?.dueAt ?? Infinity);
     if (dueAt < Infinity) return dueAt;

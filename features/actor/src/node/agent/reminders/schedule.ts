@@ -10,21 +10,22 @@ import type { Journal } from '../journal/journal.ts';
 import type { DueNotifier } from './due-notifier.ts';
 import type { OutboxChange, Outgoing } from './outbox.ts';
 
-// A reminder from top to bottom:
+// Runs the reminders, the sent messages and the expiry of one durable actor on its node. The steps of a reminder:
 //
 //   Schedule.remind    records it in the actor's log, whose `PendingWork` lists all that are open
 //   DueIndex           tells coordinators which actors to wake, also those that do not run
 //   Schedule.deliver   gives a due reminder to the message that a coordinator has sent for it
-//   Schedule.saving    removes it with the first events of its handler. If that goes on, a `Failed` takes its place until it returns
+//   Schedule.saving    removes it with its handler's first events; a `Failed` replaces it until the handler returns
 //
 // And a message of `ctx.send`:
 //
 //   Schedule.send      puts it into the `Outbox`, with the events of its sender
 //   DueNotifier        answers the long poll of a coordinator with that sender
 //   Schedule.wake      gives it to a coordinator, which calls the receiver, and comes back with a receipt
-//   KeyedTask          runs the receiver's handler, unless that has had the message
+//   KeyedTask          runs the receiver's handler, unless the receiver has handled the message before
 //
-// One that fails comes again, unless its handler has saved something. Then `PendingWork` keeps it as failed, until an operator decides.
+// A reminder or message that fails is retried, unless its handler has saved something. Then `PendingWork` keeps it as
+// failed, until an operator decides.
 
 export interface ScheduleOptions {
   readonly journal: Journal;
@@ -71,13 +72,13 @@ const codec = new ValueCodec();
 const backoff = { first: 1_000, max: 600_000 };
 /** The backoff for a message whose coordinator has not come back. */
 const afterSilence = { first: 5_000, max: 60_000 };
-/** Fewer failures of a message are usual in a deployment. */
+/** Up to this many failed attempts are not reported, since they are normal in a deployment. */
 const quietAttempts = 2;
 const maxErrorLength = 500;
 const interrupted = 'Its handler has saved changes, and has not returned.';
 /** All reminders of an actor are in the node's memory, and are written again with each snapshot. */
 const [maxReminders, maxBytes] = [10_000, 16 * 1024 * 1024];
-/** The last use is written once in this part of `expireMs`. An actor expires up to that much later. */
+/** The last use is written once in this fraction of `expireMs`. An actor expires up to that much later. */
 const slack = 1 / 8;
 
 /**
@@ -132,13 +133,13 @@ export class Schedule {
     const [{ outbox }, at] = [journal.pendingWork, Math.floor(now())];
     const refusal = outbox.refusalOf(sent);
     if (refusal !== undefined) return (journal.refuse(refusal), []);
-    this.#cover(at);
+    this.#ensureMark(at);
     if (this.#marking !== undefined) journal.writeAfter(this.#marking);
     dueNotifier.sent(kind, key);
     return outbox.adding(sent, at, () => Buffer.from(systemEntropy.bytes(12)).toString('base64url'));
   }
 
-  /** Like a reminder, a delivery is put off when it begins. */
+  /** Returns the due deliveries, and postpones each, so that it is retried if no receipt comes. */
   #handOut(max: number): Delivery[] {
     const { journal, now } = this.#options;
     const { outbox } = journal.pendingWork;
@@ -213,7 +214,7 @@ export class Schedule {
       if (kept.failed.why === undefined && kept !== this.#run?.kept) this.#keepReminder(kept, interrupted);
   }
 
-  /** Does what an operator has decided. Returns how many failures that concerns. */
+  /** Repeats or discards failures on an operator's command. Returns their number. */
   #resolve({ do: what, number }: FailedMessageCommand): number {
     const { journal } = this.#options;
     const all = [...journal.pendingWork.failed.values()].filter(({ failed }) => failed.why !== undefined);
@@ -236,7 +237,7 @@ export class Schedule {
       ? { name: `$repeated ${failed.number}`, formerName: failed.reminder }
       : { name: failed.reminder };
     journal.change({ ...names, at, attempts: 1, dueAt, message }, { removed });
-    this.#cover(dueAt);
+    this.#ensureMark(dueAt);
   }
 
   /** Called after the log was read. An activation relies on no mark of another, which may have failed to write it. */
@@ -244,10 +245,10 @@ export class Schedule {
     // An activation without a log has fenced no other, so the marks may belong to one that writes.
     if (this.#options.journal.isBlank) this.#outdated = [];
     this.#keepInterrupted();
-    this.#cover(this.#options.journal.pendingWork.nextAt(this.#options.expireMs));
+    this.#ensureMark(this.#options.journal.pendingWork.nextAt(this.#options.expireMs));
   }
 
-  /** A message runs. */
+  /** Records that the actor is in use, which postpones its expiry. */
   use(): void {
     const { journal, expireMs, now } = this.#options;
     if (expireMs === undefined || journal.isBlank || now() <= (journal.pendingWork.usedUntil ?? -Infinity)) return;
@@ -256,8 +257,8 @@ export class Schedule {
   }
 
   /**
-   * * Sets or cancels a reminder. Returns why not, if the actor has too many. The one that the message delivers is
-   * replaced or removed only when it is used up, because it must come again if its handler fails.
+   * Sets or cancels a reminder. Returns an error if the actor has too many. The reminder that is being delivered is
+   * replaced or removed only when it is consumed, because it must be retried if its handler fails.
    */
   remind(payload: Uint8Array, run?: ReminderRun): ClusterError | undefined {
     const { journal, now } = this.#options;
@@ -275,7 +276,7 @@ export class Schedule {
     else if (at === undefined && before !== undefined) {
       journal.change({ removed: name });
       // The expiry may come before the reminder that has held it off.
-      if (reminders.size === 0) this.#cover(journal.pendingWork.nextAt(this.#options.expireMs));
+      if (reminders.size === 0) this.#ensureMark(journal.pendingWork.nextAt(this.#options.expireMs));
     }
     if (at === undefined) return undefined;
     const count = reminders.size + (before ? 0 : 1);
@@ -315,7 +316,7 @@ export class Schedule {
     const isOpen = journal.pendingWork.reminders.get(reminder.name) === reminder;
     const successor = isOpen && run.successor !== 'none' ? (run.successor ?? recurrenceOf(reminder, now())) : undefined;
     write([...(isOpen ? [successor ?? { removed: reminder.name }] : []), ...this.#keeping(run)]);
-    if (successor !== undefined) this.#cover(successor.dueAt);
+    if (successor !== undefined) this.#ensureMark(successor.dueAt);
   }
 
   #keeping(run: ReminderRun): PendingWorkChange[] {
@@ -359,11 +360,11 @@ export class Schedule {
 
   #change(change: PendingWorkChange, at: number): void {
     this.#options.journal.change(change);
-    this.#cover(at);
+    this.#ensureMark(at);
   }
 
-  /** Output waits until the index names the actor at that time or earlier. */
-  #cover(at: number): void {
+  /** Ensures that the index has a mark at this time or earlier. Output waits until the mark is durable. */
+  #ensureMark(at: number): void {
     const { journal } = this.#options;
     if (at >= this.#markedAt) return;
     this.#markedAt = at;

@@ -1,3 +1,6 @@
+// Stores the snapshots of a node's actors as files. A mark file beside each says whether it is the node's own, has
+// arrived from another node, or was given away.
+
 // oxlint-disable-next-line no-restricted-imports -- the identity of a directory
 import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -12,13 +15,13 @@ import { digestOf, filesById } from './snapshots.ts';
 
 interface Mark {
   readonly state: SnapshotState;
-  /** The time of the file would not survive a backup. */
+  /** When the snapshot was taken. The file's own time would not survive a backup. */
   readonly at: number;
-  /** If the file has another one, an earlier build has run the actor here since. */
+  /** The digest of the snapshot. If the file's digest differs, an earlier build has run the actor here since. */
   readonly digest: string;
   /** Whether other nodes may have copies. */
   readonly hasMoved: boolean;
-  /** Other nodes may each have an actor of the same name. */
+  /** Set if the actor is pinned to this node. Other nodes may then each have an actor of the same name. */
   readonly pin?: Pin;
   /** Its actor began anew under 0.6, while the log store could not say whether it has a snapshot. */
   readonly isUnchecked?: boolean;
@@ -63,7 +66,7 @@ export class FileCopies implements Snapshots, Copies {
       if (snapshot === undefined && !hasMoved) return rm(this.#path(id, 'mark'), { force: true });
       // The clock of its former node may be ahead.
       const copy = { bytes: snapshot ?? removed, at: Math.max(wallClock(), at + 1) };
-      // A power failure may lose this mark. The snapshot counts without one.
+      // A power failure may lose this mark. The snapshot is valid without one.
       const text = textOf(state === 'arrived' ? state : 'own', copy, { hasMoved, pin, isUnchecked });
       await writeFile(this.#path(id, 'mark'), text, { mode: 0o600 });
     };
@@ -135,7 +138,7 @@ export class FileCopies implements Snapshots, Copies {
 
   async close(): Promise<void> {}
 
-  /** A mark that cannot be read counts as none, so its snapshot counts. */
+  /** An unreadable mark is ignored, so its snapshot stays valid. */
   #markOf(id: string): Mark | undefined {
     const path = this.#path(id, 'mark');
     try {

@@ -1,3 +1,6 @@
+// Stores on a node's disk which nodes may hold snapshots, so that a service can tell that such a node is missing from
+// its list.
+
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ClusterError, messageOf } from '@muster/base';

@@ -1,3 +1,5 @@
+// Stores the snapshots of plain actors in the shared log store, in one log per actor, with a copy in the node's files.
+
 import { ClusterError, wallClock } from '@muster/base';
 import type { LogStore } from '@muster/log';
 import type { SnapshotState } from '@muster/rexi';
@@ -24,8 +26,9 @@ interface LogSnapshotsOptions {
 }
 
 /**
- * Snapshots in the log store that all nodes share, so they need no setting and no permission of their own. The node's files stay in
- * use for earlier builds: each snapshot is also written there, and one that such a build has left there is brought into the store.
+ * Snapshots in the log store that all nodes share, so they need no setting and no permission of their own. The node's
+ * files stay in use for earlier builds: each snapshot is also written there, and a snapshot that such a build has left
+ * there is copied to the store.
  */
 export class LogSnapshots implements Snapshots, Copies {
   readonly copies: Copies = this;
@@ -102,7 +105,7 @@ export class LogSnapshots implements Snapshots, Copies {
     });
   }
 
-  /** Nothing leaves the store. A copy that counts again comes into it with the next `get`. */
+  /** Nothing leaves the store. A file that becomes valid again is copied to the store with the next `get`. */
   async mark(id: string, state: SnapshotState, copy: Omit<Copy, 'state'>): Promise<void> {
     if (state === 'own') await this.#locks.take(id, () => this.#files.mark(id, state, copy));
   }
@@ -114,7 +117,7 @@ export class LogSnapshots implements Snapshots, Copies {
   }
 
   async #readPinned(name: string): Promise<Copy | undefined> {
-    // That restores a file which was set aside for another actor's.
+    // This read restores the file if it was set aside for another actor's snapshot.
     await this.#files.of(name, 'named').read();
     return this.#getPinned(digestOf(name));
   }

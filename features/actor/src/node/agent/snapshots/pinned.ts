@@ -1,3 +1,5 @@
+// Gives actors that are pinned to a node their own snapshots in a shared store.
+
 import type { Snapshot, Snapshots } from './snapshots.ts';
 import { digestOf } from './snapshots.ts';
 

@@ -1,3 +1,5 @@
+// The node's side of moving snapshots between nodes: answers the commands of the coordinator's `SnapshotMoves`.
+
 import { badOptions, ClusterError, pause } from '@muster/base';
 import type { SnapshotAnswer, SnapshotCommand, SnapshotPiece } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
@@ -42,7 +44,7 @@ export class SnapshotCommands {
   /** The snapshots that each coordinator is reading or bringing in pieces. */
   readonly #large: WeakMap<SessionView, Map<string, Omit<Copy, 'state'>>> = new WeakMap();
   /** Other nodes whose snapshots nobody waits for, oldest first. Services that come later learn them here. */
-  #told: readonly string[] | undefined;
+  #releasedNodes: readonly string[] | undefined;
   #isDraining = false;
   /** Whether a coordinator has come for snapshots during the drain. */
   #wasAsked = false;
@@ -118,7 +120,7 @@ export class SnapshotCommands {
   }
 
   get #released(): readonly string[] {
-    return this.#told ?? this.#copies.holders?.formerNames ?? [];
+    return this.#releasedNodes ?? this.#copies.holders?.formerNames ?? [];
   }
 
   #otherNodes(): SnapshotAnswer {
@@ -136,7 +138,7 @@ export class SnapshotCommands {
 
   async #release(nodes: readonly string[], isReleased: boolean): Promise<SnapshotAnswer> {
     const others = this.#released.filter((node) => !nodes.includes(node));
-    this.#told = (isReleased ? [...others, ...nodes] : others).slice(-maxReleased);
+    this.#releasedNodes = (isReleased ? [...others, ...nodes] : others).slice(-maxReleased);
     if (isReleased) await this.#copies.holders?.remove(nodes);
     return { released: this.#released };
   }
@@ -160,7 +162,10 @@ export class SnapshotCommands {
     await this.#live.get(id)?.();
   }
 
-  /** Nothing: another coordinator was faster. */
+  /**
+   * Ends the actor, marks its snapshot as given, and returns the first piece. Empty: there is none, or another
+   * coordinator was faster.
+   */
   #give(id: string): Promise<SnapshotPiece[]> {
     return this.#locks.take(id, async () => {
       if (!this.#live.has(id) && this.#copies.mayHaveLeft(id) && (await this.#copies.get(id))?.state === 'given')
@@ -263,7 +268,7 @@ function pieceOf(id: string, { bytes, at }: Omit<Copy, 'state'>, offset: number)
   return { id, at, size: bytes.length, offset, bytes: bytes.subarray(offset, end) };
 }
 
-/** An id becomes the name of a file. */
+/** Validates an id, since it becomes the name of a file. */
 function checked(id: string): string {
   if (/^[0-9a-f]{64}$/.test(id)) return id;
   throw badOptions('The id of a snapshot must be a SHA-256 in hexadecimal.');

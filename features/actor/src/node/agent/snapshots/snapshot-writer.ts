@@ -1,3 +1,5 @@
+// Writes and reads the snapshots of one actor for the agent, in order, and retries a failed write.
+
 import { messageOf, pause } from '@muster/base';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { maxFrameBytes } from '@muster/worker/extension';
@@ -33,7 +35,7 @@ export class SnapshotWriter {
     this.#options = options;
   }
 
-  /** Most actors never need it, and it takes 1.5 KB. */
+  /** Opened on first use, since most actors never need it, and it takes 1.5 KB. */
   get #snapshot(): Snapshot {
     const { snapshots, name, pin } = this.#options;
     return (this.#opened ??= snapshots.of(name, pin));

@@ -8,15 +8,15 @@ import { ClusterError, storedVersion } from '@muster/rexi';
 import { ByteCache } from '@muster/store';
 import type { HoldersFile } from './holders-file.ts';
 
-// A snapshot on its way from the executor to a store:
+// The interfaces of a node's snapshot stores, with the simple stores in memory and in files. A snapshot passes through:
 //
-//   SnapshotWriter     writes those of one actor in order, and repeats a failed write (snapshot-writer.ts)
-//   Snapshots          is the store of a node: `memorySnapshots`, `FileCopies`, or `LogSnapshots` and `StoreSnapshots`, which nodes share
+//   SnapshotWriter     writes the snapshots of one actor in order, and repeats a failed write (snapshot-writer.ts)
+//   Snapshots          is a node's store: `memorySnapshots`, `FileCopies`, `LogSnapshots` or `StoreSnapshots`
 //   SnapshotCommands   gives it to a coordinator, which carries it to another node
 
 /**
- * * The latest snapshot of one actor. Only one activation of the actor uses it at a time: it reads first, and then
- * writes one after the other.
+ * The latest snapshot of one actor. Only one activation of the actor uses it at a time: it reads first, and then writes
+ * one after the other.
  */
 export interface Snapshot {
   /** Undefined: there is none. */
@@ -34,7 +34,7 @@ export interface Snapshots {
   of(name: string, pin?: Pin): Snapshot;
   /** Absent: they do not move between nodes. */
   readonly copies?: Copies;
-  /** Whether an actor that is pinned has another snapshot than the one of its name that is not. */
+  /** Whether a pinned and an unpinned actor of the same name have separate snapshots. */
   readonly separatesPins?: boolean;
   close(): Promise<void>;
 }
@@ -50,13 +50,15 @@ export interface Copy {
 export interface Copies {
   /** Absent: other nodes may share them, or no service can leave a node out. */
   readonly holders?: HoldersFile | undefined;
-  /** The same text on all nodes that share them. It begins with `node ` if none can. */
+  /** The store's identity, the same on all nodes that share it. It begins with `node ` if no other node can. */
   store(): Promise<string>;
   /** The snapshots that may have to move before the node ends. */
   ids(): Promise<string[]>;
   mayHaveLeft(id: string): boolean;
   isPinned?(id: string): boolean;
-  /** It is about to leave or to be replaced. Keeps it for an actor that may be pinned to this node. */
+  /**
+   * Keeps a copy of a snapshot that is about to leave or to be replaced, for an actor that may be pinned to this node.
+   */
   setAside?(id: string): Promise<void>;
   get(id: string): Promise<Copy | undefined>;
   put(id: string, copy: Omit<Copy, 'state'>): Promise<void>;

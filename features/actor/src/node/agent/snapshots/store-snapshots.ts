@@ -1,3 +1,6 @@
+// Stores the snapshots of actors through a connector of the object store, such as Redis or S3, for the node option
+// `snapshots`.
+
 import { ClusterError } from '@muster/rexi';
 import type { Connector, Reply } from '@muster/store';
 import { openConnector } from '@muster/store';
@@ -63,19 +66,19 @@ function isNamed(connector: Connector): connector is Named {
  * So the older snapshot is replaced, and the newer one stays until that is complete.
  */
 class StoreSnapshot implements Snapshot {
-  readonly #places: readonly [string, string];
+  readonly #objectNames: readonly [string, string];
   readonly #open: () => Promise<Named>;
   /** Number of snapshots so far. */
   #count = 0;
 
   constructor(name: string, open: () => Promise<Named>) {
-    this.#places = [`${name} 0`, `${name} 1`];
+    this.#objectNames = [`${name} 0`, `${name} 1`];
     this.#open = open;
   }
 
   async read(): Promise<Uint8Array | undefined> {
     const connector = await this.#open();
-    const found = intact(await connector.getBatch(this.#places.map((place) => connector.keyFor(place))));
+    const found = intact(await connector.getBatch(this.#objectNames.map((place) => connector.keyFor(place))));
     for (const bytes of found) refuseNewer(bytes);
     const [newest] = found.filter((bytes) => bytes !== undefined).toSorted((a, b) => countOf(b) - countOf(a));
     this.#count = newest === undefined ? 0 : countOf(newest);
@@ -85,7 +88,7 @@ class StoreSnapshot implements Snapshot {
   async write(snapshot: Uint8Array | undefined): Promise<void> {
     const connector = await this.#open();
     const next = this.#count + 1;
-    const [older, newer] = [next, next + 1].map((count) => connector.keyFor(this.#places[count % 2] as string));
+    const [older, newer] = [next, next + 1].map((count) => connector.keyFor(this.#objectNames[count % 2] as string));
     await connector.evict(older as string);
     if (snapshot === undefined) return connector.evict(newer as string);
     const bytes = Buffer.alloc(headerBytes + snapshot.length);
