@@ -1,4 +1,6 @@
-// For those who submit jobs.
+// The main entry of the package: everything that users import from `muster`.
+//
+// Submitting jobs.
 export { Cluster } from './starters.ts';
 export type { LocalOptions } from './local/local-cluster.ts';
 export type { StartOptions } from './start/options.ts';
@@ -96,7 +98,7 @@ export type { ClusterJobs, FunctionVerbs, GeneratorVerbs, QueuedJobs } from './c
 export type { ClusterLoad } from './cluster/cluster.ts';
 export type { ShutdownOptions } from './cluster/shutdown.ts';
 
-// For those who look into a cluster, and change what runs there.
+// Inspecting and operating a cluster.
 export { operate, Operator } from '@muster/coordinator';
 export type {
   Answers,
@@ -109,16 +111,16 @@ export type {
   Selection,
 } from '@muster/coordinator';
 
-// For those who write jobs: `muster/jobs` has these alone.
+// Writing jobs. `muster/jobs` exports only these.
 export * from './jobs.ts';
 
-// For those who start nodes from code.
+// Starting nodes from code.
 export { startNode } from './start-node.ts';
 export type { LaneOptions, Log } from '@muster/worker';
 export type { NodeOptions } from './node/extensions.ts';
 export type { WorkerNode } from './node/start.ts';
 
-// For parts of a service that are to be kept running.
+// Supervising parts of a service.
 export { startSupervisor, Supervisor, supervisorChild } from '@muster/worker';
 export type {
   AutoShutdown,
@@ -138,7 +140,7 @@ export type {
   SupervisorRules,
 } from '@muster/worker';
 
-// Errors.
+// Types of settings, and of the facts that nodes report.
 export type {
   Constants,
   FailureFacts,

@@ -1,4 +1,4 @@
-// What the tools need of this package beyond the names that users get.
+// Internal exports for the packages in `tools`. Users do not get these names.
 export { announcementFile, shardsFile } from './managed/announcement.ts';
 export type { Announcement } from './managed/announcement.ts';
 export { ClusterDirectory } from './managed/directory.ts';

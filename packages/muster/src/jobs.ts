@@ -1,4 +1,5 @@
-// For those who write jobs: all that a module of jobs needs, and not what submits them or runs a node. An executor loads it at once.
+// The entry `muster/jobs`: everything that a jobs module needs. It leaves out the code that submits jobs or runs a
+// node, so an executor loads it quickly.
 export { actor } from '@muster/actor';
 export { job, onExecutorExit } from '@muster/worker/jobs';
 export type {

@@ -1,4 +1,5 @@
-// For unit tests of jobs, actors and checkpoints.
+// The entry `muster/testing`: `testContext`, a fake `ctx` for unit tests of jobs, actors and checkpoints. `contextOf`
+// builds it and records its uses in `ctx.seen`, and `clusterOf` runs child jobs in the same process.
 import { aFunction, anObject, checkOptions, ClusterError, systemClock } from '@muster/base';
 import type { Transaction } from '@muster/workflow';
 import { Document } from '@muster/workflow';
@@ -39,7 +40,7 @@ interface Seen {
   readonly events: unknown[];
   /** The promises of `ctx.waitUntil`, for the test to await. */
   readonly lateWork: PromiseLike<unknown>[];
-  /** Those that are set now, by name. Of a recurring one, `when` is the first time. */
+  /** The reminders that are set now, by name. Of a recurring one, `when` is the first time. */
   readonly reminders: Map<string, { readonly when: number | Date; readonly every?: number; readonly message: unknown }>;
   /** The messages of `ctx.publish`. */
   readonly published: unknown[];
@@ -61,8 +62,8 @@ export type TestContext<Part = never, Row = never> = JobContext<any, { part: Par
 export type FullTestContext<Part = never, Row = never> = TestContext<Part, Row> & Pick<HandlerContext, 'publish'>;
 
 /**
- * Makes a context with which a test calls a job, a handler of an actor or a checkpoint in its own process. `ctx.seen` has what that has logged,
- * reported and recorded. Objects and the document are in memory.
+ * Makes a context with which a test calls a job, a handler of an actor or a checkpoint in its own process. `ctx.seen`
+ * has what the code has logged, reported and recorded. Objects and the document are in memory.
  *
  * No timer fires: call its `run` in `ctx.seen.timers`. `dataDir` and `tmpDir` default to a new temporary directory,
  * which nobody removes. Requests of `ctx.cluster` ignore all options but `limit`, and a job's error is the `cause` of
@@ -178,7 +179,7 @@ function contextOf(options: TestContextOptions, node: Node): FullTestContext<unk
   };
 }
 
-/** Runs single jobs here, with their schemas. All that needs nodes says so. */
+/** A fake `ctx.cluster` that calls and streams jobs in this process, and checks their schemas. Other methods throw. */
 function clusterOf(jobs: object | undefined, child: () => JobContext, sent: Sent): JobContext['cluster'] {
   /** Returns the function that starts the job. */
   const prepare = async (name: string, args: unknown, isStream: boolean): Promise<() => unknown> => {

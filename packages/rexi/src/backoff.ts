@@ -1,3 +1,4 @@
+// The delay between attempts to reconnect to a node.
 import { backoffDelay, type Entropy } from '@muster/base';
 
 /** In the first minute, a call works within a second after the node has returned. */

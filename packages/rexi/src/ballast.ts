@@ -1,3 +1,5 @@
+// Makes V8 free the buffers of large rows in cheap young-generation collections, by allocating short-lived garbage.
+
 /**
  * An array of this length takes almost 128 KiB, and is still allocated among the young objects. Only one fits into each of their pages of
  * 256 KiB, so it uses up twice what it writes.
@@ -15,7 +17,7 @@ let unmatched = 0;
 const kept: unknown[] = [];
 let collect: (() => void) | undefined;
 
-/** For a process whose flags are ours: it collects its young objects after each `maxBytes` of binaries, and needs no ballast. */
+/** Replaces the ballast by a direct young collection after each `maxBytes`, in a process whose V8 flags Muster sets. */
 export function replaceBallast(collectYoung: () => void): void {
   collect = collectYoung;
 }

@@ -1,3 +1,5 @@
+// The version of this build, and the protocol features (capabilities) that it announces to peers in the handshake.
+
 /** The version of this build, and of the package: `npm run fix` copies it to package.json. */
 export const version = '0.6.0';
 

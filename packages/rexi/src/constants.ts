@@ -76,14 +76,14 @@ export const largeMessage: number = 2 ** 28;
 /** Every constant can be configured: `--set lease=2000` on the command line, `{ lease: 2000 }` in code. */
 export type Constants = { readonly [Name in keyof typeof defaults]: number };
 
-/** A timer of more milliseconds than the second fires at once. */
-const usual = [1, 2 ** 31 - 1] as const;
+/** The default minimum and maximum of a constant. A timer of more ms than this maximum would fire at once. */
+const defaultBounds = [1, 2 ** 31 - 1] as const;
 
 /** Limits that differ from the default ones. */
 const bounds: { readonly [Name in keyof Constants]?: readonly [min: number, max: number] } = {
   killGrace: [0, 65_535],
   frame: [64, 65_536],
-  inFlight: [64, usual[1]],
+  inFlight: [64, defaultBounds[1]],
 };
 
 /**
@@ -95,7 +95,7 @@ export function constants(changes: Partial<Constants> = {}): Constants {
     if (!Object.hasOwn(defaults, name)) {
       throw badOptions(`Unknown constant "${name}"; known: ${Object.keys(defaults).join(', ')}.`);
     }
-    const [min, max] = bounds[name as keyof Constants] ?? usual;
+    const [min, max] = bounds[name as keyof Constants] ?? defaultBounds;
     if (!Number.isSafeInteger(value) || value < min || value > max) {
       throw badOptions(
         `The constant "${name}" must be a whole number from ${min} to ${max}; got ${typeof value === 'string' ? JSON.stringify(value) : value}.`,

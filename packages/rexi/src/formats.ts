@@ -1,3 +1,5 @@
+// Recognises the header with which stored data states its format version.
+
 /** `c1 'M' 'S' version`. No packed value starts with the byte c1. */
 const magic = [0xc1, 0x4d, 0x53] as const;
 

@@ -1,3 +1,4 @@
+// The entry of `@muster/rexi`: the protocol between coordinators and nodes, and the code that both sides share.
 export type {
   Clock,
   Credential,

@@ -1,6 +1,8 @@
+// The rules for job names: the suffix that asks for rows, Muster's internal names, and the names that jobs cannot have.
+
 /*
- * A function that returns the rows of a generator, as decorators do, looks like any other function. Its node offers it under two names:
- * its own, for one value, and this one, for rows. The caller chooses.
+ * A function that returns the rows of a generator, as decorators do, looks like any other function. Its node offers it
+ * under two names: its own, for one value, and one with this suffix, for rows. The caller chooses.
  */
 const mark = '[]';
 
@@ -10,22 +12,22 @@ export const valueExpected = 'ERR_MUSTER_ROWS';
 /** The stream of what an actor publishes. Users' handlers cannot have this name. */
 export const subscribeHandler = '$subscribe';
 
-/** The name under which a job is asked for rows that may also have one value. */
+/** The name that asks for the rows of a job that may return either rows or one value. */
 export function rowsName(job: string): string {
   return job + mark;
 }
 
-/** The name of a job that people are shown: of those two, its own. */
+/** A job's name for display, without the suffix for rows. */
 export function shownName(name: string): string {
   return name.endsWith(mark) ? name.slice(0, -mark.length) : name;
 }
 
-/** Whether Muster has made up this name: for an order to an actor, or a question about a checkpoint. */
+/** Whether it is an internal name: of a command to an actor, or of a request about a checkpoint. */
 export function isOwnName(name: string): boolean {
   return name.includes('.$') || shownName(name).endsWith('?');
 }
 
-/** The names that people are shown. */
+/** The job names for display, without the variants for rows and the subscription handlers. */
 export function shownJobs(names: Iterable<string>): string[] {
   return [...names].filter((name) => !name.endsWith(mark) && !name.endsWith(`.${subscribeHandler}`));
 }

@@ -1,11 +1,12 @@
-// Muster's own jobs warn their caller in a log line. A coordinator that does not know such lines passes them to `onLog`.
+// Encodes and recognises the warnings that Muster's own jobs send to their caller as log lines. A coordinator that does
+// not know such lines passes them to `onLog`.
 
-/** A coordinator passes each on once, however many jobs send it. */
+/** A warning of a job. A coordinator reports each one once, however many jobs send it. */
 export interface JobWarning {
   readonly code: `MUSTER_${string}`;
-  /** It is about this job, and holds only if the request has several shards, which a job on a node of 0.6 cannot know. */
+  /** The warning applies only if the request has several shards, which a job on a node of 0.6 cannot know. */
   readonly overShards?: true;
-  /** It holds only if the request orders its groups by this element of their key. */
+  /** The warning applies only if the request orders its groups by this element of their key. */
   readonly ordersKey?: number;
 }
 

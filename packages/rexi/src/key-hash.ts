@@ -1,3 +1,4 @@
+// Hashes keys for placement: onto the hash ring of shards, and to nodes by rendezvous hashing.
 import { badOptions, shown } from '@muster/base';
 import { createHash } from 'node:crypto';
 

@@ -1,6 +1,7 @@
+// A pool of reference-counted buffers for large payloads in transit.
 import { spoil } from '#chance';
 
-/** Less memory than this comes cheaply from Node. In bytes. */
+/** Smaller buffers are not pooled, since Node allocates them cheaply. In bytes. */
 export const minLarge = 32_768;
 
 /** A payload in such memory is at least this long, so short ones need no look-up. */
@@ -16,27 +17,28 @@ type Written = (error?: Error | null) => void;
 interface Block {
   readonly memory: WeakRef<ArrayBufferLike>;
   readonly size: number;
-  /** Its owner, and those who have called `hold`. 0: it is unused. */
+  /** The reference count: the owner and each caller of `hold`. 0: the block is unused. */
   users: number;
 }
 
 /**
- * Memory for large arguments, results and rows on their way, which is used again. Fresh memory costs a page fault for each 4 KiB, and a
- * full garbage collection for every few dozen megabytes.
+ * Reusable memory for large arguments, results and rows in transit. Fresh memory costs a page fault for each 4 KiB, and
+ * a full garbage collection for every few dozen megabytes.
  *
- * Each buffer has one owner, who got it from `take` or with a message, and calls `release` once. Anybody who needs the bytes for longer
- * than its owner calls `hold` first, and `release` too. It is always safe not to release: the buffer is then collected as usual. So
- * is unused memory, which is only held weakly, and needs no timer. Users' code gets copies, and never these buffers.
+ * Each buffer has one owner, who got it from `take` or with a message, and calls `release` once. Anybody who needs the
+ * bytes for longer than its owner calls `hold` first, and `release` too. It is always safe not to release: the buffer
+ * is then collected as usual. So is unused memory, which is only held weakly, and needs no timer. Users' code gets
+ * copies, and never these buffers.
  *
- * With fresh buffers, calls with 1 MB take twice the CPU time and 30 % more memory:
- * `npm run bench -- ordinary --only bytes-1MB/local`.
+ * With fresh buffers, calls with 1 MB take twice the CPU time and 30 % more memory: `npm run bench -- ordinary --only
+ * bytes-1MB/local`.
  */
 export class LargeMemory {
   readonly #blocks: WeakMap<ArrayBufferLike, Block> = new WeakMap();
   /** The most recent one is last, and probably still in the processor's cache. */
   readonly #unused: Block[] = [];
 
-  /** At least `size` bytes. `likely`: what they may grow to. That much is only given if it is unused anyway. */
+  /** Returns at least `size` bytes. If an unused buffer fits `likely`, the expected final size, that one is taken. */
   take(size: number, likely: number = size): Buffer {
     if (size < minLarge) return Buffer.allocUnsafe(size);
     const memory = (likely > size ? this.#reuse(likely) : undefined) ?? this.#reuse(size) ?? this.#allocate(size);

@@ -1,3 +1,4 @@
+// Version compatibility with a peer: which capabilities both sides share, and the errors for a peer that is too old.
 import { ClusterError } from '@muster/base';
 import type { Build } from './capabilities.ts';
 import { ownBuild } from './capabilities.ts';

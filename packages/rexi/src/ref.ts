@@ -1,3 +1,4 @@
+// Job references: their type, their text form, and how an incarnation's id derives from its key.
 import { createHash } from 'node:crypto';
 import { badOptions } from '@muster/base';
 

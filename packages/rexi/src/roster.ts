@@ -1,3 +1,5 @@
+// The roster: the replicated list of the nodes that may hold logs of durable actors. These functions change, merge,
+// hash and validate it, so that copies converge in any order.
 // oxlint-disable-next-line no-restricted-imports -- a hash, not randomness
 import { hash } from 'node:crypto';
 import { isInteger, isObject } from '@muster/base';
@@ -68,7 +70,7 @@ export function sharedStoreOf(node: string): string {
 
 const digests = { whole: new WeakMap<Roster, string>(), short: new WeakMap<Roster, string>() };
 
-/** Equal for equal rosters, so that they need not travel. Without `isWhole`, `moves` and `address` do not count. */
+/** A hash by which rosters are compared without sending them. Without `isWhole`, `moves` and `address` do not count. */
 export function digestOfRoster(roster: Roster, isWhole: boolean = true): string {
   const fields = ({ store, node, generation, state, kinds, moves = 0, address = '' }: RosterEntry): unknown =>
     [store, node, generation, state, kinds].concat(isWhole ? [moves, address] : []);
@@ -97,7 +99,9 @@ function isEntry(value: unknown): boolean {
   return isNamed && isInteger(generation) && isInteger(moves) && states.some((known) => known === state);
 }
 
-/** Two coordinators may each add a kind at the same time. */
+/**
+ * Merges two entries of one store. Their kinds are united, since two coordinators may each add a kind at the same time.
+ */
 function mergeEntries(a: RosterEntry, b: RosterEntry): RosterEntry {
   const { store, node, generation, state, address = a.address ?? b.address } = compare(a, b) > 0 ? a : b;
   const kinds = state === 'holds' ? [...new Set([...a.kinds, ...b.kinds])].sort() : [];

@@ -1,3 +1,4 @@
+// The async iterator over a request's rows, on which `RowStream` and `MapStream` are built.
 import { badOptions, type ClusterError } from '@muster/base';
 import { endedBy } from './ended-by.ts';
 
@@ -41,11 +42,11 @@ export class RowReader<Row> implements AsyncIterableIterator<Row>, AsyncDisposab
     if (this.#waiting === 0 && this.#at < this.#rows.length) return Promise.resolve(this.#step());
     this.#waiting += 1;
     const before = this.#last;
-    let over = nothing;
+    let onDone = nothing;
     // A separate promise. If others waited for the returned one, the stack of an error would not show the caller.
-    this.#last = new Promise((resolve) => (over = resolve));
+    this.#last = new Promise((resolve) => (onDone = resolve));
     const next = this.#advance(before, () => {
-      over();
+      onDone();
       next.catch(nothing); // A caller that asks ahead may handle the error later, so it must not count as unhandled.
     });
     return next;
@@ -114,7 +115,7 @@ export class RowReader<Row> implements AsyncIterableIterator<Row>, AsyncDisposab
     }
   }
 
-  async #advance(before: Promise<void>, over: () => void): Promise<IteratorResult<Row, undefined>> {
+  async #advance(before: Promise<void>, onDone: () => void): Promise<IteratorResult<Row, undefined>> {
     await before;
     try {
       if (this.#at === this.#rows.length) {
@@ -128,7 +129,7 @@ export class RowReader<Row> implements AsyncIterableIterator<Row>, AsyncDisposab
       // This must happen before the caller continues. Otherwise its next call, and all following ones, would wait
       // behind this one.
       this.#waiting -= 1;
-      over();
+      onDone();
     }
   }
 

@@ -27,7 +27,7 @@ export interface QueueRequest {
 }
 
 export interface RunnerSetup {
-  /** Tells a runner of 0.6 that the agent sends `hold`. It starts one if its package was rolled back. */
+  /** Tells a runner of 0.6 that the agent sends `hold`. An agent starts such a runner after a rollback. */
   readonly hasGate: true;
   readonly node: string;
   /** Where the node listens, and its other names as `host:port`. */

@@ -1,6 +1,7 @@
 /**
- * Everything that protocol code can access outside itself. In production, these are the system's clock, sockets and
- * randomness. Tests and simulations provide their own, so that a run depends only on its seed.
+ * The interfaces for everything that protocol code can access outside itself: `Transport`, its `Link` and `Listener`,
+ * and the identities of their ends. In production, these are the system's clock, sockets and randomness. Tests and
+ * simulations provide their own, so that a run depends only on its seed.
  */
 
 import type { Clock, ClusterError, Entropy, Keys, Timer } from '@muster/base';

@@ -3,7 +3,7 @@
  * section 4.5).
  */
 
-/** A node lists a hidden job `kind` + this for each kind whose snapshots can move. */
+/** The suffix of the hidden job that a node lists for each kind of actor whose snapshots can move. */
 export const movingMark = '.$snapshot[]';
 
 /** `own`: this node has taken it. `arrived`: it came from another node. `given`: it has left, and this is a copy. `shared`: all nodes have it. */
@@ -35,7 +35,7 @@ export type SnapshotCommand =
   | { readonly do: 'take'; readonly pieces: readonly SnapshotPiece[] };
 
 export interface SnapshotAnswer {
-  /** Nodes with the same one see the same snapshots. */
+  /** The id of the node's snapshot store. Nodes with the same id see the same snapshots. */
   readonly store?: string;
   /** Absent: the node has nothing of the actor. */
   readonly state?: SnapshotState | 'live' | undefined;

@@ -1,3 +1,4 @@
+// Spills the large arguments of waiting calls to temporary files, so that a burst of calls does not exhaust memory.
 /* oxlint-disable no-restricted-globals -- this shell asks how much memory its process has */
 import { orUndefined, systemEntropy } from '@muster/base';
 import { closeSync, openSync, readSync, statfsSync, unlinkSync, writeSync } from 'node:fs';
@@ -14,7 +15,7 @@ interface Holder {
   readonly args: Uint8Array;
 }
 
-/** It has no name, so it ends with the process. */
+/** A temporary file. It is unlinked at once, so it disappears with the process. */
 interface SpillFile {
   readonly fd: number;
   size: number;
@@ -34,12 +35,12 @@ export class Spill {
   readonly #entries: WeakMap<Uint8Array, Entry> = new WeakMap();
   readonly #releases: WeakMap<Holder, () => void> = new WeakMap();
   /** Bytes that may still stay in memory. */
-  #room: number | undefined;
+  #budgetLeft: number | undefined;
   #file: SpillFile | undefined;
 
   /** Default: a small part of the memory of the container or machine. */
   constructor(budget?: number) {
-    this.#room = budget;
+    this.#budgetLeft = budget;
   }
 
   /** The holder does not need its arguments now. Reading them brings them back. */
@@ -71,10 +72,10 @@ export class Spill {
     const known = this.#entries.get(args);
     if (known !== undefined && known.holders > 0) return known;
     const { length } = args;
-    this.#room ??= Math.min(process.constrainedMemory() || Infinity, totalmem()) / 64;
+    this.#budgetLeft ??= Math.min(process.constrainedMemory() || Infinity, totalmem()) / 64;
     // Without a disk that takes them, they stay in memory.
-    const place = length > this.#room ? orUndefined(() => this.#write(args)) : undefined;
-    if (place === undefined) this.#room -= length;
+    const place = length > this.#budgetLeft ? orUndefined(() => this.#write(args)) : undefined;
+    if (place === undefined) this.#budgetLeft -= length;
     const entry = { length, place, holders: 0 };
     this.#entries.set(args, entry);
     return entry;
@@ -95,7 +96,7 @@ export class Spill {
     entry.holders -= 1;
     if (entry.holders > 0) return;
     const file = entry.place?.file;
-    if (file === undefined) this.#room = (this.#room ?? 0) + entry.length;
+    if (file === undefined) this.#budgetLeft = (this.#budgetLeft ?? 0) + entry.length;
     else if ((file.entries -= 1) === 0) {
       closeSync(file.fd);
       if (file === this.#file) this.#file = undefined;

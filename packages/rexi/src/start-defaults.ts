@@ -4,7 +4,6 @@ export const startDefaults = {
   directory: '.',
   leftovers: 'keep',
   spares: 1,
-  /** If the logs are on a server. */
   /** If copies of a service share a database. */
   plainActors: 'shared',
   httpErrors: true,

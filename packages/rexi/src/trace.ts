@@ -1,3 +1,5 @@
+// Carries W3C Trace Context from a caller to its jobs: validates the headers, converts them to the binary form in a
+// cast, and derives the trace of each job.
 import type { Carrier, Trace } from '@muster/base';
 import type { Cast, CastTrace } from './message/message.ts';
 
@@ -50,7 +52,7 @@ export function isCorrelationId(value: unknown): value is string {
 /** The bytes of baggage that the standard asks everybody to pass on. */
 const maxBaggage = 8_192;
 
-/** Jobs and rows of a database supply carriers, so they may be anything. */
+/** Whether it is a valid carrier. Carriers come from jobs and database rows, so they cannot be trusted. */
 export function isCarrier(value: unknown): value is Carrier {
   const { traceparent: parent, tracestate = '', baggage = '' } = (value ?? {}) as Readonly<Record<string, unknown>>;
   return isTraceparent(parent) && typeof tracestate === 'string' && typeof baggage === 'string';
@@ -60,7 +62,7 @@ export function spanIn(carrier: Carrier): string {
   return carrier.traceparent.slice(36, 52);
 }
 
-/** `ids`: the span of each part of the cast. */
+/** Builds the `traced` field of a cast. `ids`: the span id of each of its parts. */
 export function castTraced({ baggage = '' }: Carrier, ids: readonly string[]): NonNullable<Cast['traced']> {
   return { spans: Buffer.from(ids.join(''), 'hex'), baggage: Buffer.byteLength(baggage) > maxBaggage ? '' : baggage };
 }

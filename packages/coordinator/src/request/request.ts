@@ -1,3 +1,8 @@
+// Runs one request of a coordinator, from admission until the caller has read its rows.
+//
+// A `Request` waits for admission, for its nodes and, if it is pinned, for one release. Then `Parts` casts the
+// attempts, and the caller reads with `pull`, which applies `skip` and `limit`. Every ending goes through `#finish`,
+// which kills the remaining jobs and records metrics. The last methods give the plan and the bookmarks for paging.
 import type { ErrorCode, ErrorContext, Timer } from '@muster/base';
 import { ClusterError, onAbort } from '@muster/base';
 import { maxCounter, spill } from '@muster/rexi';
@@ -25,7 +30,7 @@ import { RequestSpans } from './spans.ts';
 /** How far a plain call has come: it is admitted; its node is up and has the job; its cast has left. */
 export type CallProgress = { readonly is: 'admitted' | 'ready' } | ({ readonly is: 'sent' } & SentCast);
 
-/** The predecessor of a request: a call, or only the time of an earlier request. */
+/** The state that a request takes over: a plain call in progress, or only the start time of an earlier request. */
 interface Takeover {
   /** The object that the incarnation has admitted. */
   readonly call?: OpenRequest;
@@ -62,20 +67,20 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   readonly spec: RequestSpec<T>;
   readonly stats: GatherStats;
   readonly spans: RequestSpans | undefined;
-  /** The attempt that was running when it took over a call. */
+  /** The attempt that was running when this request took over a call. */
   readonly inherited: CastHandler | undefined;
   /** Whether all parts have answered, and none had a row to deliver. */
   isEmpty = false;
   #state: RequestState = waiting;
   #incarnation: Incarnation;
-  /** The object by which the incarnation knows it. */
+  /** The object that the incarnation has admitted: this request, or the call that it took over. */
   readonly #admitted: OpenRequest;
   readonly #parts: Parts<T>;
   readonly #began: number;
-  /** Whether the packed arguments are its own, see `largeMemory`. */
+  /** Whether this request owns the packed arguments and must release them. See `largeMemory`. */
   readonly #ownsArgs: boolean;
   readonly #record: PlanRecord<PartAttempt> | undefined;
-  /** Undefined: nobody has asked for it. */
+  /** The request's id, made on first use. */
   #id: string | undefined;
   #timer: Timer | undefined;
   /** Stops listening to the caller's signal. */
@@ -120,7 +125,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     else this.#unlisten = onAbort(signal, cancel);
   }
 
-  /** Goes on at once if there is nothing to wait for, since each promise would be a considerable part of a small call. */
+  /** Continues synchronously if there is nothing to wait for, since a promise is a large cost for a small call. */
   #awaitAdmission(place: Promise<void> | undefined): void {
     if (this.#state.is === 'over') return; // It was refused.
     const { after } = this.spec;
@@ -149,7 +154,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   #awaitRelease(pin: ReleasePin, until: number): void {
     const { job, parts, timeout, partial, settles = partial } = this.spec;
     const incarnation = this.#incarnation;
-    const look = () => {
+    const checkReleases = () => {
       const up = parts.map(({ nodes }) => nodes.flatMap((name) => incarnation.node(name) ?? []).filter(isUp));
       const best = pin.bestFor(up);
       const served = up.map((nodes) => best !== undefined && nodes.some(({ release }) => isCalled(release, best)));
@@ -157,18 +162,18 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
       return { best, others: isCovered ? [] : up.filter((_, at) => !served[at]).flat() };
     };
     const begin = (): void => {
-      const { best, others } = look();
+      const { best, others } = checkReleases();
       pin.name = best;
       if (others.length > 0 && !settles) this.failWith(pin.refusal(job, others));
       else this.#run(until);
     };
     const wait = timeout === Infinity ? incarnation.constants.connect : timeout / 2;
-    const found = incarnation.until(() => this.hasBegun || look().others.length === 0, wait);
+    const found = incarnation.until(() => this.hasBegun || checkReleases().others.length === 0, wait);
     if (found === undefined) begin();
     else this.#stepAfter(found, begin);
   }
 
-  /** `until`: how long parts that cannot be reached are waited for. */
+  /** Begins the parts. `until`: the time up to which they wait for unreachable nodes. */
   #run(until: number): void {
     if (this.#state.is === 'over') return;
     this.#state = running;
@@ -176,7 +181,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     this.#parts.begin(until);
   }
 
-  /** Goes on after this promise, if the request still waits in this incarnation. */
+  /** Runs `step` after the promise, if the request still waits in the same incarnation. */
   #stepAfter(promise: Promise<unknown>, step: () => void): void {
     const incarnation = this.#incarnation;
     promise.then(
@@ -196,7 +201,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     }
   }
 
-  /** The next rows, at least one. Undefined: the end. Rows of the call before count as consumed. */
+  /** Returns the next rows (at least one), or undefined at the end. The previous rows now count as consumed. */
   async pull(): Promise<T[] | undefined> {
     const parts = this.#parts;
     try {
@@ -211,13 +216,13 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
         if (this.#state.error !== undefined) break;
         if (rows.length > 0) return this.#deliver(rows);
         if (parts.gatherer.hasBuffered) {
-          // Other requests have their turn before this one takes more rows.
+          // Let other requests read before this one takes more rows.
           parts.gatherer.settle();
           await this.#incarnation.readBudget.next();
-        } else if (!this.#isDone() && !parts.hasDrained) await this.#news();
+        } else if (!this.#isDone() && !parts.hasDrained) await this.#nextWake();
       }
       if (this.#state.is !== 'over') this.isEmpty = this.stats.delivered + this.missing.length === 0 && parts.areOver();
-      if (this.#state.is !== 'over') this.#finish(parts.unanswered() ?? this.#circle());
+      if (this.#state.is !== 'over') this.#finish(parts.unanswered() ?? this.#stalledPageError());
       if (this.#state.error !== undefined) throw this.#state.error;
       return undefined;
     } catch (error) {
@@ -256,12 +261,12 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     // Every part that delivered a row has answered.
     for (const { attempt, plan } of this.#record === undefined ? [] : this.#parts.all)
       if (attempt !== undefined && plan.hasHandedOn) this.#record?.ended(attempt, 'answered');
-    if (this.#state.is !== 'over') this.#finish(this.#circle());
+    if (this.#state.is !== 'over') this.#finish(this.#stalledPageError());
     return some;
   }
 
   /** The error of a page that ends where it began. A unique merge checks each row instead. */
-  #circle(): ClusterError | undefined {
+  #stalledPageError(): ClusterError | undefined {
     const { startAfter, job } = this.spec;
     if (startAfter === undefined || startAfter.unique !== undefined) return undefined;
     if (!standsStill(this.#parts.gatherer.marks(this.#consumed), startAfter, this.#incarnation.readingCodec))
@@ -276,7 +281,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   }
 
   /** Resolves at the next `wake`. */
-  #news(): Promise<void> {
+  #nextWake(): Promise<void> {
     const others = this.#readers;
     return new Promise((resolve) => (this.#readers = others === undefined ? resolve : () => (others(), resolve())));
   }
@@ -313,7 +318,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   #finish(failure: ClusterError | undefined): void {
     const { job, trace, isOrder, isFirstTry, explain } = this.spec;
     const isReplaced = isFirstTry === true && givesRows(failure);
-    const error = failure && this.#described(failure);
+    const error = failure && this.#withTraceAndRef(failure);
     this.#state = { is: 'over', error };
     this.#timer?.cancel();
     this.spec.escorts?.forEach((escort) => {
@@ -338,7 +343,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
    * Adds the request's trace. If the request has one part, also adds a reference, so that the caller can wait for the end of the job
    * (`whenSurelyDead`).
    */
-  #described(failure: ClusterError): ClusterError {
+  #withTraceAndRef(failure: ClusterError): ClusterError {
     const { trace, single } = this.spec;
     const error =
       trace === undefined || failure.trace !== undefined ? failure : retold(failure, failure.text, { trace });

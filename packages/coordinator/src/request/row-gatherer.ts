@@ -7,8 +7,8 @@ import type { RowOrder } from './row-order.ts';
 /** Rows per merge step. A larger step would delay the first rows. */
 const mergeBatch = 512;
 
-/** Enough rows for one step of an unordered read. */
-const enough = 256;
+/** An unordered read step stops after it has collected this many rows. */
+const unorderedBatch = 256;
 
 export interface RowGathererOptions<T> {
   readonly parts: readonly Part[];
@@ -32,11 +32,12 @@ export class RowGatherer<T> {
   /** Number of decoded rows. */
   received = 0;
   readonly #options: RowGathererOptions<T>;
+  /** The key of each part's next row. Undefined: rows are not merged. */
   readonly #heads: TournamentTree<Part, unknown> | undefined;
   /** The parts whose next row is among the heads. Undefined: rows are not merged. */
   readonly #inHeads: Set<Part> | undefined;
   /** Streams whose rows were taken since the last `settle`. Undefined: there was none yet. */
-  #read: Set<Part> | undefined;
+  #toAck: Set<Part> | undefined;
   /** Reports of missing parts that the caller has not taken yet. */
   #reports: T[] = [];
   /** The part of each row of the last step, if parts are resumable. */
@@ -52,7 +53,7 @@ export class RowGatherer<T> {
   /** The parts at the time of the last step. A part that was added since has delivered nothing. */
   #lastParts: readonly Part[];
   /** Parts that may have rows, in round-robin order. A scatter over all nodes skips the silent ones. */
-  readonly #news: ReadyParts = new ReadyParts();
+  readonly #readyParts: ReadyParts = new ReadyParts();
 
   constructor(options: RowGathererOptions<T>) {
     this.#options = options;
@@ -63,7 +64,7 @@ export class RowGatherer<T> {
   }
 
   /**
-   * Returns the rows that are available; at most `max` if they are merged. Empty: wait for news.
+   * Returns the rows that are available; at most `max` if they are merged. Empty: wait until more arrive.
    * @throws ProtocolError for rows that cannot be decoded, ClusterError for rows out of order, and any error of the
    * caller's comparison.
    */
@@ -72,13 +73,13 @@ export class RowGatherer<T> {
     if (this.#options.partBuffer !== undefined) return this.#takeWhole(this.#options.partBuffer);
     const heads = this.#heads;
     const { merge } = this.#options;
-    if (heads === undefined || merge === undefined) return this.#takeAny(Math.min(max, enough));
+    if (heads === undefined || merge === undefined) return this.#takeAny(Math.min(max, unorderedBatch));
     return merge.run(() => this.#takeInOrder(heads, Math.min(max, mergeBatch)));
   }
 
-  /** Something of the part has arrived, or its end. */
+  /** Called when rows of the part, or its end, have arrived. */
   changed(part: Part): void {
-    this.#news.add(part);
+    this.#readyParts.add(part);
   }
 
   /** Whether a report of a missing part waits for the caller. */
@@ -115,9 +116,9 @@ export class RowGatherer<T> {
 
   /** The caller has consumed the rows of the last step. */
   settle(): void {
-    if (this.#read === undefined) return;
-    for (const part of this.#read) part.attempt?.consumed(part.hasRows);
-    for (const part of this.#read) if (!part.hasRows) this.#read.delete(part);
+    if (this.#toAck === undefined) return;
+    for (const part of this.#toAck) part.attempt?.consumed(part.hasRows);
+    for (const part of this.#toAck) if (!part.hasRows) this.#toAck.delete(part);
   }
 
   /** Drops the waiting rows of a failed attempt. The next attempt sends them again. */
@@ -128,7 +129,7 @@ export class RowGatherer<T> {
     const mark = this.#options.merge?.isUnique === true ? this.lastMark() : undefined;
     if (mark !== undefined) part.skipTo(mark);
     this.#options.partBuffer?.forget(part);
-    this.#read?.delete(part);
+    this.#toAck?.delete(part);
     if (this.#inHeads?.delete(part) === true) this.#heads?.remove(part);
   }
 
@@ -139,13 +140,13 @@ export class RowGatherer<T> {
   #takeAny(min: number): T[] {
     const { replyFormat } = this.#options;
     let rows: T[] = this.#reports.length === 0 ? [] : this.#reports.splice(0);
-    for (let left = this.#news.length; left > 0 && rows.length < min; left -= 1) {
-      const part = this.#news.shift();
+    for (let left = this.#readyParts.length; left > 0 && rows.length < min; left -= 1) {
+      const part = this.#readyParts.shift();
       if (part === undefined || !this.#fill(part)) continue;
       const { attempt } = part;
       const batch = replyFormat === undefined ? (part.takeAll() as T[]) : replies(part, replyFormat);
       if (attempt?.exhausted === true) this.#options.exhausted(part, attempt);
-      else this.#news.add(part);
+      else this.#readyParts.add(part);
       if (this.tracksOrigins) for (const _ of batch) this.#origins.push(part);
       if (rows.length === 0) rows = batch;
       else for (const row of batch) rows.push(row);
@@ -199,8 +200,8 @@ export class RowGatherer<T> {
   }
 
   /**
-   * Whether the part has a next row, and it may follow the one with this key. This is decided before that one is delivered, because the
-   * caller may change it afterwards.
+   * Whether the part has a next row that may follow the row with this key. It is checked before that row is delivered,
+   * because the caller may change the row afterwards.
    */
   #follows(part: Part, key: unknown): boolean {
     if (part.isSorted && part.hasRows) return true;
@@ -208,7 +209,7 @@ export class RowGatherer<T> {
     // A resumable part delivers rows of only one batch per step. Otherwise the position of the next batch would be
     // lost.
     if (part.hasRows || (!this.tracksOrigins && this.#fill(part))) {
-      // The next step throws it, after the rows before it were delivered.
+      // The next step throws the violation, after the earlier rows were delivered.
       part.breach = merge?.violation(part.key, key, part.spec.shard);
       return part.breach === undefined;
     }
@@ -238,9 +239,10 @@ export class RowGatherer<T> {
       return false;
     }
     this.received += rows.length;
-    if (attempt.state === 'started') (this.#read ??= new Set()).add(part); // Only a started attempt needs acks.
+    if (attempt.state === 'started') (this.#toAck ??= new Set()).add(part); // Only a started attempt needs acks.
     part.hold(rows, attempt.lastBatch);
-    // Now the rows are in the processor's cache. By their turn, those of other parts have pushed them out.
+    // Extract the keys now, while the rows are in the CPU cache. By the time they are merged, other rows have evicted
+    // them.
     const { merge } = this.#options;
     if (merge !== undefined) {
       part.keys = merge.keys(rows as T[]);

@@ -5,12 +5,13 @@ import { createHash } from 'node:crypto';
 import type { Compare, MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';
 
-/** Without a name, it is the row itself. */
+/** A sort field. A field without a name stands for the row itself. */
 type Field = SortField<string | undefined>;
 
 /**
- * The order of a merge. Checks that each part keeps it, because the result would be wrong otherwise. The key of a row is the value of
- * its field, or a list of those of several fields.
+ * The sort order of a merge: extracts and compares the keys of rows, and checks that each part yields its rows in that
+ * order, because the result would be wrong otherwise. A row's key is the value of its sort field, or a list of values
+ * if there are several fields.
  */
 export class RowOrder<T> implements KeyOrder<unknown> {
   readonly measure: (key: unknown) => number;
@@ -172,7 +173,7 @@ export function fingerprintOf<T>(merge: MergeBy<T>): string {
   return createHash('sha256').update(JSON.stringify(fields)).digest('base64url').slice(0, 8);
 }
 
-/** Compares the keys of rows. Those of a custom comparison are the rows themselves. */
+/** Compares the keys of rows. With a custom comparison, the keys are the rows themselves. */
 export function comparator<T>(merge: MergeBy<T>): Compare<unknown> {
   if (typeof merge.compare === 'function') {
     const ascending = checked(merge.compare as Compare<unknown>);
@@ -182,7 +183,10 @@ export function comparator<T>(merge: MergeBy<T>): Compare<unknown> {
   return fields.length === 1 ? comparatorOf(fields[0]) : (listComparatorOf(fields) as Compare<unknown>);
 }
 
-/** Measures values that are ordered like numbers. Rounding makes some of them equal, but never swaps two. All others have the same measure. */
+/**
+ * Returns a function that maps a value to a number for quick comparison. Rounding makes some values equal, but never
+ * swaps two. Values that are not ordered like numbers all map to 0.
+ */
 function measurer(field: Field): (value: unknown) => number {
   const sign = field.direction === 'desc' ? -1 : 1;
   const ofNull = hasNullsFirst(field) ? -Infinity : Infinity;

@@ -15,7 +15,7 @@ import type { Request } from './request.ts';
  */
 export class RowStream<Row> extends RowReader<Row> {
   readonly #source: RestartableRequest<Row>;
-  readonly #keeper: BookmarkContext | undefined;
+  readonly #context: BookmarkContext | undefined;
   /** The position before the rows of a `toArray` that has failed. */
   #rewound: Bookmark | undefined;
 
@@ -24,7 +24,7 @@ export class RowStream<Row> extends RowReader<Row> {
     const source = new RestartableRequest(request, again);
     super(source);
     this.#source = source;
-    this.#keeper = keeper;
+    this.#context = keeper;
   }
 
   /** Counters of the request so far. */
@@ -62,10 +62,10 @@ export class RowStream<Row> extends RowReader<Row> {
   }
 
   /**
-   * The bookmark as a string for a URL, which `startAfter` takes too. It is encrypted with a secret of the cluster, so it shows no rows, and is
-   * refused if it was changed. With `fields` it is shorter: jobs then find only those in `ctx.startAfter`. That of a `unique` merge
-   * keeps the fields of `by`, and `fields` besides. No token expires, or is tied to a user or to arguments.
-   * Undefined: there is no bookmark, or a `unique` merge had no rows left.
+   * The bookmark as a string for a URL, which `startAfter` takes too. It is encrypted with a secret of the cluster, so
+   * it shows no rows, and is refused if it was changed. With `fields` it is shorter: jobs then find only those in
+   * `ctx.startAfter`. The token of a `unique` merge keeps the fields of `by`, and `fields` besides. No token expires,
+   * or is tied to a user or to arguments. Undefined: there is no bookmark, or a `unique` merge had no rows left.
    * @example
    * const next = `/events?page=${rows.pageToken(['time', 'id'])}`;
    */
@@ -73,13 +73,13 @@ export class RowStream<Row> extends RowReader<Row> {
     const { isEmpty, spec } = this.#source.request;
     if (isEmpty && spec.merge?.isUnique === true) return undefined;
     const { bookmark } = this;
-    return bookmark && this.#keeper && tokenOf(bookmark, fields, this.#source.job, this.#keeper, spec.merge?.merge);
+    return bookmark && this.#context && tokenOf(bookmark, fields, this.#source.job, this.#context, spec.merge?.merge);
   }
 }
 
 /**
- * A scattered request for a job whose function shows neither that it gives rows nor that it does not. It is called for its value, and
- * if it turns out to give rows, asked again for those. Nothing was computed by then.
+ * A scattered request for a job that may return either a value or rows. It first asks for a value. If the job turns out
+ * to yield rows, it restarts as a request for rows. The job has computed nothing by then.
  */
 class RestartableRequest<Row> implements RowSource<Row> {
   request: Request<Row>;

@@ -5,7 +5,7 @@ import type { Part, PartAttempt } from './part.ts';
 interface PartSpan {
   readonly span: Span;
   attempts: number;
-  /** That of its last attempt, unless another one has answered since. */
+  /** The error of its last failed attempt. Cleared when another attempt is sent or answers. */
   error: ClusterError | undefined;
 }
 
@@ -51,7 +51,7 @@ export class RequestSpans {
     this.answered(attempt);
   }
 
-  /** Of attempts that race, the span names the one that counts. */
+  /** Records the attempt's node and reference. If attempts race, the span names the winner. */
   answered(attempt: PartAttempt): void {
     const known = this.#parts.get(attempt.part);
     if (known === undefined) return;
@@ -79,7 +79,7 @@ export class RequestSpans {
   }
 }
 
-/** A caller that cancels has got what it wanted. */
+/** Ends the span. Cancellation does not count as a failure. */
 function endSpan(span: Span, error: ClusterError | undefined): void {
   if (error !== undefined && error.code !== 'cancelled')
     span.fail(error.code, error.text, error.code === 'job_failed' ? error.cause : error);

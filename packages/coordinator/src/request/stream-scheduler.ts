@@ -24,7 +24,7 @@ export class StreamScheduler {
   readonly #options: StreamSchedulerOptions;
   /** Whether a node has refused a part of the merge. From then on, no part waits for credit in an executor. */
   #isCrowded = false;
-  /** Attempts that were waiting when room was made. Their refusal may have been on its way already. */
+  /** Attempts that were waiting when executors were freed. Their refusals may have been in transit already. */
   #excused: ReadonlySet<PartAttempt> | undefined;
 
   constructor(options: StreamSchedulerOptions) {
@@ -49,7 +49,7 @@ export class StreamScheduler {
     const attempts = parts.flatMap((part) => part.attempts);
     const running = attempts.filter(({ state }) => state === 'started');
     if (!isMerged) return running.some(({ node }) => node === refused.node);
-    // Those at other nodes stop too, since another merge may wait for them while it holds the executors here.
+    // Stop attempts on other nodes too: another merge may wait for their executors while it holds the ones here.
     const stoppable = running.filter(({ received }) => received >= (mayInterrupt ? 1 : needed));
     if (stoppable.length === 0 && (this.#isCrowded || !mayInterrupt)) return false;
     this.#isCrowded = mayInterrupt;
@@ -58,7 +58,9 @@ export class StreamScheduler {
     return true;
   }
 
-  /** Merges that kept their cursors while they wait for more could wait for each other for ever. */
+  /**
+   * Stops running parts to free database connections. Merges that kept theirs while waiting for more could deadlock.
+   */
   #freeConnections(): void {
     const { isMerged, mayInterrupt, parts } = this.#options;
     this.#isCrowded ||= isMerged && mayInterrupt;

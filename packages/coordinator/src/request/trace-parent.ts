@@ -11,7 +11,7 @@ export interface TraceParent {
   readonly carrier: Carrier | undefined;
 }
 
-/** For a request of this process. The option `trace` wins over the active span. */
+/** The parent of a request that this process makes. The option `trace` wins over the active span. */
 export function activeParent(trace: Trace | undefined): TraceParent | undefined {
   const active = activeContext();
   if (active === undefined) return undefined;
@@ -19,7 +19,7 @@ export function activeParent(trace: Trace | undefined): TraceParent | undefined 
   return { context, carrier: carrierOf(context) };
 }
 
-/** For a request of a job. The active span is that of a socket, or of an unrelated caller. */
+/** The parent of a request that a job makes. Ignores the active span, which is a socket's or an unrelated caller's. */
 export function remoteParent(trace: Trace | undefined, given: Carrier | undefined): TraceParent | undefined {
   const carrier = isCarrier(given) ? given : undefined;
   if (!hasTracer()) return carrier && { context: undefined, carrier };

@@ -1,3 +1,5 @@
+// The casts of a session, which are the messages that start jobs on a node. The functions build a cast and decide what
+// fits into it. `Casts` tracks the handlers of the running ones.
 import { SerialMap, type CallerContext, type ClusterError } from '@muster/base';
 import type { Cast, CastTrace, Exit, Rows } from '@muster/rexi';
 import type { ReleasePin } from './release-pin.ts';
@@ -32,15 +34,18 @@ export function staysInOrder({ job }: Pick<CastSpec, 'job'>): boolean {
   return job.includes('.');
 }
 
-/** Whether the requests of this job are nested. An actor has its process anyway, so it calls as the sender of its message would. */
+/**
+ * Whether the requests of this job are nested. An actor holds its process anyway, so its requests are nested only if
+ * its message was.
+ */
 export function leadsToNested(spec: Pick<CastSpec, 'job' | 'isNested'>): boolean {
   return spec.isNested === true || !staysInOrder(spec);
 }
 
-/** Bytes of a cast beside its arguments and parts, at most, unless it is `traced`. */
+/** The maximum size in bytes of a cast without its arguments, parts and `traced` data. */
 const castBytes = 2_048;
 
-/** Whether the arguments travel in a message of their own. `message`: the bytes of the largest one. */
+/** Whether the arguments travel in a message of their own. `message`: the maximum message size. */
 export function argsFollow(spec: CastSpec, message: number): boolean {
   const { length } = spec.args;
   // A cast that no message can carry is sent whole, which throws before anything was registered.
@@ -48,7 +53,7 @@ export function argsFollow(spec: CastSpec, message: number): boolean {
   return isLong && !staysInOrder(spec);
 }
 
-/** Bytes that the parts of one cast may have together. `largest`: that of the channel, if there is one. */
+/** Bytes that the parts of one cast may have together. `largest`: the channel's message size limit, if any. */
 export function roomForParts(spec: CastSpec, largest: number | undefined, message: number): number {
   const args = argsFollow(spec, largest ?? message) ? 0 : spec.args.length;
   return (

@@ -1,3 +1,4 @@
+// The circuit breaker of one node: after repeated failures of the node, requests prefer other nodes for a while.
 import { backoffDelay } from '@muster/base';
 import type { ErrorCode } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';

@@ -78,7 +78,7 @@ export class ControlRequestLimiter<Answer> {
     this.#next();
   }
 
-  /** The session has ended: all questions fail. */
+  /** The session has ended: all requests fail. */
   over(error: ClusterError): void {
     const lost = [...this.#open.values(), ...this.#waiting];
     this.#open.clear();

@@ -28,7 +28,7 @@ export interface DiallerOptions extends Pick<DialOptions, 'identity' | 'secret'>
 /** Longest pause in ms while a session waits for a link. Its jobs die with its lease. */
 const maxResuming = 250;
 
-/** If a session lasted this long, in ms, its end is unrelated to earlier failures. */
+/** If a session lasted this many ms, its end is unrelated to earlier failures. */
 const stableMs = 10_000;
 
 /** Dials the addresses of a node in turn, with increasing pauses, until it is stopped. */
@@ -40,7 +40,7 @@ export class Dialler {
   #succeededAt = 0;
   /** Consecutive sessions that ended early because one side violated the protocol. */
   #violations = 0;
-  /** How many steps the current dial has come, and the most of all dials. */
+  /** How many steps the current dial has completed, and the maximum over all dials. */
   #steps = 0;
   #furthest = 0;
   /** The running dial. The result of a replaced one is ignored. */

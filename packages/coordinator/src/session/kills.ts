@@ -3,7 +3,7 @@ import type { Kill } from '@muster/rexi';
 import { maxListed, maxTombstones } from '@muster/rexi';
 import { ControlRequestLimiter } from './control-request-limiter.ts';
 
-/** A kill that is sent after its cast. */
+/** A kill that is held back until its cast has been sent. */
 interface Held {
   readonly grace: number;
   /** Called when the process is gone or the session is over. Absent: no confirmation was requested. */
@@ -11,13 +11,13 @@ interface Held {
 }
 
 /**
- * A node keeps a tombstone for each kill that arrives before its cast, and closes a session with too many of them. The
- * cast that is being sent may be overtaken too, until its last byte has left.
+ * How many kills may overtake their casts. A node keeps a tombstone for each such kill, and closes a session with too
+ * many of them. The margin is for the cast that is being sent, which may be overtaken until its last byte has left.
  */
 const maxAhead = maxTombstones - maxListed;
 
 /**
- * Sends the kills of a session within the node's limits: long lists are split, confirmations wait for their turn, and
+ * Sends the kills of a session within the node's limits: long lists are split, open confirmations are limited, and
  * if too many kills have overtaken their casts, a kill waits for its cast.
  */
 export class Kills {

@@ -23,7 +23,7 @@ export class NodeRequests {
   }
 
   /**
-   * `timeout` can only prolong the usual one.
+   * Sends a request and returns the node's answer. `timeout` can only extend the default timeout.
    * @throws ClusterError `timeout`, `down` if the session ends before the answer, `closed` if the handle is closed,
    * `bad_options` if the node rejects the request.
    */

@@ -1,3 +1,7 @@
+// One node as its coordinator sees it. `ClusterNode` is the state machine that ties four parts together: `Dialler`
+// makes links, `Session` runs jobs over them, `SessionResumer` moves the session to a new link after a break, and
+// `GuardedNode` registers the node with the guardian. If a session is lost, its jobs fail and the node is dialled
+// again.
 import type { Entropy } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import type { Channel, JobTraits, Link, LinkEnd, Message, Peer } from '@muster/rexi';
@@ -64,7 +68,7 @@ export class ClusterNode {
   jobs: ReadonlyMap<string, JobTraits> = new Map();
   /** The release of these jobs. Undefined: unknown. */
   release: string | undefined;
-  /** How many of a job can run there at once, if that is less than a map would send. */
+  /** By job name: how many can run at once on the node, if that is fewer than a map would send. */
   places: ReadonlyMap<string, number> = new Map();
   /** The node's labels. Known when it is up. */
   labels: Readonly<Record<string, string>> = {};
@@ -197,7 +201,7 @@ export class ClusterNode {
     if (this.state === 'draining' && !this.#hasSaidGoodbye) this.#setState(responds(this.session) ? 'up' : 'suspect');
   }
 
-  /** Ends the session, in which nothing is left, until `wake` is called. */
+  /** Ends the idle session. The node is not dialled until `wake` is called. */
   rest(): void {
     const error = new ClusterError('closed', 'Nobody has used the session for a while.', { node: this.name });
     this.session.note('node-rests');
@@ -215,13 +219,13 @@ export class ClusterNode {
     void this.#dialler.dial();
   }
 
-  /** Its list contains other addresses for the same node. */
+  /** Replaces the addresses after the node list has given new ones for the same node. */
   readdress(addresses: readonly string[]): void {
     this.addresses.splice(0, Infinity, ...addresses);
     this.#guarded.readdress(addresses);
   }
 
-  /** It was found at other addresses, over this link. */
+  /** Switches to this link, over which the node was found at other addresses. */
   async moveTo(addresses: readonly string[], link: Link): Promise<void> {
     const { session } = this;
     this.#dialler.supersede();
@@ -246,7 +250,7 @@ export class ClusterNode {
     this.labels = {};
   }
 
-  /** No list contains it, and it has no jobs or objects of this coordinator. */
+  /** Forgets the node, once no list contains it and it has no jobs or objects of this coordinator. */
   leave(): void {
     this.session.note('node-forgotten');
     this.close('no list of nodes has it any more');
@@ -258,7 +262,7 @@ export class ClusterNode {
     if (this.session.isOpen) this.#lose(new ClusterError('down', why, { node: this.name }));
   }
 
-  /** Ends the conversation permanently. The guardian ends running jobs. */
+  /** Closes the connection permanently. The guardian ends running jobs. */
   close(reason: string): void {
     this.#dialler.stop();
     this.session.channel?.close(CloseCode.normal, reason);
@@ -380,7 +384,8 @@ export class ClusterNode {
     // If the versions differ, the next session will end in the same way.
     const mismatch = versionError(peer, end);
     if (mismatch !== undefined) this.#dialler.slowDown();
-    // If the node has refused to resume it, as for another secret, that is still what must be mended.
+    // If the node has refused to resume the session, for example over a wrong secret, that error is still the one to
+    // report.
     this.#lose(lostSession(this.name, end), isPermanent(this.trouble) ? this.trouble : mismatch);
   }
 
@@ -414,7 +419,7 @@ export class ClusterNode {
     if (this.session.isOpen && !silent) this.#dialler.cancelRetry();
   }
 
-  /** Reports neither the same trouble twice, nor the consequences of the one before. */
+  /** Records why the node is not up. Does not report a repeated error, or one that the previous error caused. */
   #setTrouble(error: ClusterError): void {
     const before = this.trouble;
     this.trouble = error;

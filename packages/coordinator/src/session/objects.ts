@@ -38,7 +38,10 @@ interface Access {
   readonly port: PassedPort;
 }
 
-/** Resolves keys to values. It asks the node that holds the object. */
+/**
+ * Reads, checks and drops objects by key for a coordinator. It asks the node that holds the object, or this service for
+ * the values of `cluster.put`.
+ */
 export class ClusterObjects implements Resolver {
   readonly #options: ClusterObjectsOptions;
   readonly #cache = new ByteCache();

@@ -26,7 +26,7 @@ export class PauseDetector {
     this.#schedule();
   }
 
-  /** Returns the time. */
+  /** Calls `noticed` if there was a pause since the last check. Returns the current time. */
   check(): number {
     const { clock, constants, noticed } = this.#options;
     const now = clock.now();

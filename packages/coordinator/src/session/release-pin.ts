@@ -1,3 +1,4 @@
+// Pins a request to one release of the jobs module, for the option `release`, while nodes run different releases.
 import { ClusterError } from '@muster/base';
 
 interface Candidate {
@@ -12,7 +13,7 @@ export function isCalled(release: string | undefined, name: string): boolean {
 
 /** The release on which all jobs of a request run: its parts, their retries and their children. Nodes check it again when a job begins. */
 export class ReleasePin {
-  /** Undefined: any one, and none was chosen yet. */
+  /** The pinned release. Undefined: any release will do, and none was chosen yet. */
   name: string | undefined;
 
   constructor(option: string) {
@@ -31,7 +32,10 @@ export class ReleasePin {
     return scored.sort((a, b) => b.parts - a.parts || b.nodes - a.nodes)[0]?.name;
   }
 
-  /** If no node was up when the request began, the first one decides. A node that knows no release would ignore the pin. */
+  /**
+   * Whether the node runs the pinned release. If none was chosen yet, the first node decides. A node without a release
+   * is rejected, since it would ignore the pin.
+   */
   admits({ release }: Candidate): boolean {
     return release !== undefined && isCalled(release, (this.name ??= release));
   }

@@ -5,10 +5,13 @@ import type { ClusterNode } from './node.ts';
 
 const owner = { job: 0, session: 'service' };
 
-/** The values of `cluster.put`. They stay in this process, so they outlive any node, and reach nodes that nobody can dial. */
+/**
+ * Holds the values of `cluster.put`, and serves them to nodes. They stay in this process, so they outlive any node, and
+ * reach nodes that nobody can dial.
+ */
 export class ServiceObjects {
   readonly #table: ObjectTable;
-  /** The nodes that have asked for any in their current session. */
+  /** The nodes that have asked for an object in their current session. */
   readonly #readers: Map<ClusterNode, ObjectService> = new Map();
   readonly #forget: (node: ClusterNode, key: string) => Promise<unknown>;
 

@@ -38,8 +38,9 @@ export class SessionResumer {
   }
 
   /**
-   * Handles a failed dial. If all addresses refuse connections for K, the node's process has ended, and so has the
-   * session. Returns the remaining time in ms. Infinity: the error does not show that, or not for all addresses yet.
+   * Handles a failed dial. If all addresses refuse connections for `constants.kill` ms, the node's process has ended,
+   * and so has the session. Returns the remaining time in ms. Infinity: the error does not show that, or not for all
+   * addresses yet.
    */
   failed({ detail }: ClusterError): number {
     const { clock, constants, addresses } = this.#options;

@@ -1,3 +1,8 @@
+// The coordinator's side of a session with one node.
+//
+// A session begins with `attach` (a channel), `open` (the request) and `accept` (the node's answer), and lasts until
+// `end`. Meanwhile `cast` starts jobs, `Casts` holds their handlers, `Kills` sends kills, and each heartbeat is echoed
+// to renew the lease. After a loss, `LeaseExpiryWaiter` tells when the jobs must be dead.
 import type { Clock, ClusterError, Timer } from '@muster/base';
 import { ProtocolError } from '@muster/base';
 import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } from '@muster/rexi';
@@ -12,7 +17,7 @@ import { Kills } from './kills.ts';
 import type { LostSession } from './lease-expiry-waiter.ts';
 import { LeaseExpiryWaiter } from './lease-expiry-waiter.ts';
 
-/** An event with its subjects: `ref` and `refs` are printable references, `node` is a name. */
+/** Records an event. In `facts`, `ref` and `refs` are printable references, and `node` is a name. */
 export type Note = (event: string, facts: Record<string, unknown>) => void;
 
 export interface SessionOptions {
@@ -139,7 +144,10 @@ export class Session {
     else this.#events.message(message);
   }
 
-  /** The end of this process would kill that work. The node limits its time. */
+  /**
+   * Keeps this process alive while jobs work on after their replies, since its exit would kill them. The node limits
+   * that time.
+   */
   #holdForLateWork(isPending: boolean): void {
     const state = this.#state;
     if (state.is !== 'open') return;
@@ -187,7 +195,7 @@ export class Session {
     this.casts.ended(message.counter);
   }
 
-  /** Nobody will read this reply. */
+  /** Hands over a reply that nobody will read, so that its objects can be freed. */
   discard(reply: Uint8Array): void {
     this.#options.discard?.(reply);
   }
@@ -229,8 +237,8 @@ export class Session {
 
   /**
    * Resolves when a job that was cast here cannot run any more: the node has confirmed that nothing of it is left, or
-   * the session was lost and the lease has expired. Only with `kills` does it end a running job. `grace`: how long a job that was told to
-   * end may take for that.
+   * the session was lost and the lease has expired. It kills a running job only if `kills` is set. `grace`: how long a
+   * job that was told to end may take for that.
    */
   async whenSurelyDead(counter: number, grace: number, kills = false): Promise<void> {
     if (kills) this.casts.forget(counter);

@@ -1,4 +1,5 @@
-// `Cluster` gets these parts and imports only their types, so that a process loads their code when it first connects.
+// Builds the parts behind a `Cluster` handle: its coordinator, actors, queues and child requests. `Cluster` imports
+// only their types, so that a process loads their code when it first connects.
 import { Queues } from '@muster/queue/client';
 import type { EventEmitter } from 'node:events';
 import {

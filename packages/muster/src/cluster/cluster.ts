@@ -1,3 +1,6 @@
+// `Cluster`, the public handle with which a service uses its nodes. Its methods come in groups: state and shard maps,
+// requests (`call`, `scatter`, `reduce` and others), actors and queues, objects, and shutdown. Most of them only
+// delegate to the parts that `assemble.ts` builds.
 import { badOptions, refuseUnknown } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions, Queues } from '@muster/queue/client';
@@ -58,12 +61,15 @@ type Assemble = (cluster: Handle, options: ConnectOptions, seams: Seams, hold: (
 
 let assemble: Assemble | undefined;
 
-/** Gives `Cluster` the coordinator's code, which `connect` and `muster/coordinator` load. Its released constructor cannot wait for that. */
+/**
+ * Gives `Cluster` the coordinator's code, which `connect` and `muster/coordinator` load. The public constructor is
+ * synchronous, so it cannot load that code itself.
+ */
 export function assembleWith(loaded: Assemble): void {
   assemble = loaded;
 }
 
-/** The package `muster` adds the functions that start nodes, which this package may not import. */
+/** The types of `Cluster.start` and `Cluster.local`. `starters.ts` adds them, since this folder may not import them. */
 export interface ClusterStarters {}
 
 type Starter<Name extends string> = ClusterStarters extends Record<Name, infer Start> ? Start : never;
@@ -86,8 +92,8 @@ export interface ClusterLoad {
 
 /**
  * A service's handle on its cluster: it runs jobs on the nodes, and reports their state. The end of its `await using`
- * scope, or `close()`, kills what is left and waits until that is confirmed; what does not answer is left to the
- * guardian, which outlives the process if it must. Requests in flight keep the process alive; the handle does not.
+ * scope, or `close()`, kills the remaining jobs and waits until that is confirmed; nodes that do not answer are left to
+ * the guardian, which outlives the process if it must. Requests in flight keep the process alive; the handle does not.
  */
 export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterEvents> implements AsyncDisposable {
   declare static readonly start: Starter<'start'>;
@@ -140,7 +146,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     return discovery && { age: discovery.age, trouble: discovery.trouble };
   }
 
-  /** How much it has to do. */
+  /** The current requests, streams and buffered bytes of this handle. */
   get load(): ClusterLoad {
     const { admission, windows } = this.#coordinator.current();
     const { streams, granted, held, peak, budget } = windows;
@@ -174,15 +180,15 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     return this.#coordinator.current().id;
   }
 
-  /** The shards of the map that it has now. */
+  /** The shards of the current shard map. */
   get shards(): readonly Shard[] {
     return this.#coordinator.placement.map.shards;
   }
 
   /**
-   * Goes over to a newer shard map. A request in flight keeps the map that it was laid out with, whole, and what
-   * is asked from now on has the new one: nothing is answered from a mixture of both.
-   * @throws ClusterError `bad_options` for a map that is none, or is not newer than the one there is.
+   * Switches to a newer shard map. Requests in flight keep the map that they began with, and later requests use the new
+   * one, so no answer mixes both.
+   * @throws ClusterError `bad_options` if the map is invalid, or not newer than the current one.
    */
   reshard(map: ShardMap): void {
     const next = shardMap(map);
@@ -195,7 +201,8 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * Goes over to the shard map that the nodes have stored, and follows it from now on. Returns it; while none is stored, the handle's own.
+   * Switches to the shard map that the nodes have stored, and follows it from now on. Returns that map, or the handle's
+   * own while none is stored.
    * @throws ClusterError `bad_options` if there is neither
    */
   async followShards(): Promise<ShardMap> {
@@ -203,15 +210,17 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * Carries out a plan of `rebalance` with your jobs: copies replicas, stores the new map on the nodes, and drops the old replicas when nothing
-   * reads them. After a crash or an error, call it again: whole copies are kept. While another service moves shards, it waits.
+   * Carries out a plan of `rebalance` with your jobs: copies replicas, stores the new map on the nodes, and drops the
+   * old replicas when nothing reads them. After a crash or an error, call it again: whole copies are kept. While
+   * another service moves shards, it waits.
    *
    * All nodes of the new map must be up. A cluster stores one map of at most 4,096 shards, and a plan without moves
    * only stores it. A later move drops the old replicas of nodes that were unavailable, and refills a node that has
    * lost its data directory.
    * @example
    * await cluster.moveShards(plan, { export: 'exportShard', import: 'importShard', drop: 'dropShard' });
-   * @throws ClusterError `bad_options` for an outdated plan, `incomplete` for a shard without a replica; what the jobs throw
+   * @throws ClusterError `bad_options` for an outdated plan, `incomplete` for a shard without a replica; any error of
+   * the jobs
    */
   async moveShards(plan: MovePlan, options: MoveOptions): Promise<MoveResult> {
     return this.#operations.moveShards(this.#coordinator, plan, options);
@@ -227,7 +236,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     try {
       return this.#operations.call(this.#coordinator, job, args, options);
     } catch (error) {
-      return Promise.reject(error); // As an async function would, whose promise costs a twentieth of a call.
+      return Promise.reject(error); // As an async function would, but its promise would add 5 % to a call.
     }
   }
 
@@ -385,9 +394,9 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * The groups of all parts, in the order of their keys, where a job yields `partials`; or all rows, or the values of all
-   * parts, folded into one by `reduce`. @throws ScatterError for parts without an answer, unless `partial`: then what is
-   * missing comes with the value.
+   * Combines the results of all parts. If the job yields `partials`, returns the groups in the order of their keys.
+   * With `reduce`, folds all rows or values into one result. With `partial`, the result also lists the missing parts.
+   * @throws ScatterError if a part has no answer, unless `partial` is set
    */
   reduce<Row, Result>(
     job: string,
@@ -427,7 +436,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * The reference behind a key that was kept, or behind what JSON or structured clone made of a reference. Fetches nothing.
+   * Rebuilds a reference from its key, or from its JSON or structured clone. Fetches nothing.
    * @throws StoreError `bad_key`
    */
   ref<T = unknown>(from: KeyLike): ObjectRef<T> {
@@ -444,17 +453,19 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     );
   }
 
-  /** Resolves when so many nodes are up. @throws ClusterError `unreachable` with each node's trouble after `connect` ms. */
+  /**
+   * Resolves when `count` nodes are up. @throws ClusterError `unreachable` with each node's trouble after `connect` ms.
+   */
   async whenUp(count: number): Promise<void> {
     const incarnation = this.#coordinator.current();
     await this.#coordinator.keepAlive(() => this.#operations.whenUp(incarnation, this.#coordinator.discovery, count));
   }
 
   /**
-   * Resolves when the job of this reference cannot run any more, so that another may take its place: its node has confirmed
-   * that nothing of it is left, or its session is lost and the bound (1.1 leases and the time of a kill, 6 s) has passed
-   * since anybody renewed that. A job that has not ended is waited for. @throws ClusterError `bad_options` for what is no
-   * reference of this coordinator's present incarnation.
+   * Resolves when the job of this reference cannot run any more, so that another may replace it. Either its node has
+   * confirmed that nothing of it is left, or its session is lost and 6 s (1.1 leases and the time of a kill) have
+   * passed since the last renewal. If the job is still running, it waits.
+   * @throws ClusterError `bad_options` if `ref` is not a reference of this coordinator's current incarnation.
    */
   async whenSurelyDead(ref: string | undefined): Promise<void> {
     if (ref === undefined)
@@ -492,9 +503,10 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   /**
-   * Kills what is left, with confirmation, and lets everything go. Reminders that this handle is delivering first get 10 s to end,
-   * and running background jobs of its own nodes get 5 s. So do messages to actors that nobody awaits, and handlers that have made requests.
-   * The rows that its jobs have claimed go back untried, within 5 s. May be called twice.
+   * Kills the remaining jobs, waits for confirmation, and releases all resources. Reminders that this handle is
+   * delivering first get 10 s to end, and running background jobs of its own nodes get 5 s. So do messages to actors
+   * that nobody awaits, and handlers that have made requests. The rows that its jobs have claimed go back untried,
+   * within 5 s. May be called twice.
    */
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
@@ -506,7 +518,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     return (this.#closing = first === undefined ? coordinator.close() : coordinator.keepAlive(later));
   }
 
-  /** A shutdown has given them their time. */
+  /** Waits for open messages to actors, unless a shutdown has already done so. */
   #finishMessages(): Promise<void> | undefined {
     if (this.#shutdown !== undefined) return undefined;
     const isOpen = (): boolean => this.#children.hasOpenMessages;

@@ -5,7 +5,7 @@ import { devNull } from 'node:os';
 import type { ConnectOptions } from '@muster/coordinator';
 import type { Cluster } from './cluster.ts';
 
-/** The start of a guardian needs this many, and loading the coordinator fewer. */
+/** Free file descriptors needed to start a guardian. Loading the coordinator needs fewer. */
 const neededDescriptors = 10;
 
 let isLoaded = false;
@@ -38,7 +38,8 @@ export async function connect<Jobs = Record<string, never>>(
 }
 
 /**
- * Node never again loads a module whose file it could not open, so one attempt without descriptors would fail all later ones.
+ * Checks that enough file descriptors are free. Node never again loads a module whose file it could not open, so one
+ * attempt without descriptors would fail all later ones.
  * @throws ClusterError `unavailable`
  */
 function expectDescriptors(): void {

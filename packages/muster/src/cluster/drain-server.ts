@@ -1,13 +1,20 @@
+// Shuts the service's HTTP/1 or HTTP/2 server down gracefully, for `cluster.shutdown`.
 import { isDoneWithin, type Clock } from '@muster/base';
 import type { Server as HttpServer, ServerResponse } from 'node:http';
 import type { Http2ServerResponse, Http2Session } from 'node:http2';
 import { Server, Socket, type AddressInfo } from 'node:net';
 import { sessionsOf } from './http2-sessions.ts';
 
-/** Idle connections are closed after so many milliseconds without a response, since a client that has just got one may ask again. */
+/**
+ * Idle connections are closed once no response was sent for this many ms. A client that has just got one may send
+ * another request.
+ */
 const sweepMs = 1_000;
 
-/** For each further address of `localhost`, Fastify starts a hidden server with the same port and handler. */
+/**
+ * Returns the server and its siblings. For each further address of `localhost`, Fastify starts a hidden server with the
+ * same port and handler.
+ */
 export function withSiblings(server: Server): Server[] {
   const [port, handlers] = [portOf(server), server.listeners('request')];
   const samePort = activeHandles().filter(
@@ -39,13 +46,16 @@ export async function drainServer(server: Server, clock: Clock, signal: AbortSig
     const now = sentBytes(sockets);
     if (now === before) closeIdle?.();
     before = now;
-    // Node takes a connection for busy before its first request.
+    // Node considers a connection busy before its first request.
     for (const socket of sockets) if (socket.bytesRead + socket.bytesWritten === 0) socket.destroy();
   }
   if (closeIdle) http.closeIdleConnections = closeIdle;
 }
 
-/** Lets a session of HTTP/2 end after its open streams, as Node 24 does by itself. Its socket has it under a key that varies, except with TLS. */
+/**
+ * Closes the socket's HTTP/2 session after its open streams, as Node 24 does by itself. The socket holds the session
+ * under a key that varies, so all keys are searched. With TLS it holds none; `sessionsOf` finds those.
+ */
 function closeSession(socket: Socket): void {
   for (const key of Reflect.ownKeys(socket)) {
     const held = Reflect.get(socket, key) as Partial<Http2Session> | null | undefined;
@@ -53,7 +63,7 @@ function closeSession(socket: Socket): void {
   }
 }
 
-/** NaN while a response is being sent, since Node takes its connection for idle already. */
+/** The total bytes written. NaN while a response is being sent, since Node already considers its connection idle. */
 function sentBytes(sockets: readonly Socket[]): number {
   return sockets.reduce((sum, socket) => (isSending(socket) ? Number.NaN : sum + socket.bytesWritten), 0);
 }
@@ -64,7 +74,7 @@ function isSending(socket: Socket): boolean {
   return socket.writableLength > 0 || (handle?.writeQueueSize ?? 0) > 0;
 }
 
-/** Ends what would keep the process alive, WebSockets and sessions of HTTP/2 included. */
+/** Destroys all remaining connections, including WebSockets and HTTP/2 sessions, which would keep the process alive. */
 export function cutConnections(server: Server): void {
   (server as Partial<HttpServer>).closeAllConnections?.();
   for (const socket of socketsOf(server)) socket.destroy();
@@ -81,7 +91,10 @@ function socketsOf(server: Server): Socket[] {
   );
 }
 
-/** Node has no documented way to the connections that a server has already accepted. Without this one, the list is empty. */
+/**
+ * The process's open handles, since Node has no documented way to list a server's connections. If `_getActiveHandles`
+ * is missing, the list is empty.
+ */
 function activeHandles(): unknown[] {
   // oxlint-disable-next-line no-restricted-globals -- the sockets belong to the process
   return (process as { _getActiveHandles?(): unknown[] })._getActiveHandles?.() ?? [];

@@ -4,7 +4,11 @@ import type { TlsOptions } from '@muster/rexi';
 import type { ConnectOptions } from '@muster/coordinator';
 import { nodesFrom } from '@muster/coordinator';
 
-/** Adds the nodes, the secret and the certificates that the options leave out, from the variables that the commands read too. @throws ClusterError `bad_options` */
+/**
+ * Fills in the nodes, secret and certificates that the options of `connect` leave out, from the `MUSTER_*` environment
+ * variables.
+ * @throws ClusterError `bad_options`
+ */
 export function withEnvironment(
   given: Partial<ConnectOptions>,
   // oxlint-disable-next-line no-restricted-globals -- the one place where a coordinator reads its settings from there

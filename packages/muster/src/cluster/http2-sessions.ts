@@ -5,13 +5,16 @@ import type { Server } from 'node:net';
 const accepted = channel('net.server.socket');
 const sessions = new WeakMap<Server, Set<Http2Session>>();
 
-/** Notes sessions of HTTP/2 over TLS as they begin, since neither their server nor their TCP socket leads to them later. */
+/**
+ * Tracks HTTP/2 sessions over TLS as they begin, so that a shutdown can close them. Neither their server nor their TCP
+ * socket refers to them later.
+ */
 export function followSessions(): void {
   accepted.unsubscribe(follow);
   accepted.subscribe(follow);
 }
 
-/** Returns the HTTP/2 sessions of a server that were noted, so that a shutdown can close them. */
+/** Returns the HTTP/2 sessions of a server that were tracked. */
 export function sessionsOf(server: Server): Iterable<Http2Session> {
   return sessions.get(server) ?? [];
 }

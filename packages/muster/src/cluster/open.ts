@@ -1,3 +1,5 @@
+// Implements `connect`: sets up secrets, TLS, the transport and the guardian, and creates the `Cluster` handle.
+// `connect` loads this file on first use.
 import { holdProcess, systemClock, systemEntropy, warn } from '@muster/base';
 import { expectNode } from '@muster/base/files';
 import { certificateEnds, connectionCode, followEnds } from '@muster/rexi';
@@ -10,7 +12,7 @@ import { withEnvironment } from './environment.ts';
 
 assembleWith(assemble);
 
-/** A cluster that has begun to dial. `hold` keeps the process alive until its result is called. */
+/** Creates a cluster handle, which starts dialling. `hold` keeps the process alive until its result is called. */
 export function newCluster<Jobs = Record<string, never>>(
   options: ConnectOptions,
   seams: Seams,
@@ -85,7 +87,7 @@ export async function connectWhen<Jobs>(options: Promise<ConnectOptions>): Promi
   }
 }
 
-/** It has the guardian's whole program, which a service with its node inside does without. */
+/** Loads the guardian's code on demand, since a service with its node inside does not need it. */
 function guardianCode() {
   return connectionCode(import('@muster/coordinator/spawn-guardian'));
 }
@@ -101,7 +103,10 @@ async function acceptedNodes(
   return AcceptedNodes.open({ ...seams, nodes, listen, secret: seams.keyring.first, secure: tls !== undefined });
 }
 
-/** Sockets and guardian never keep the process alive; what is under way does, until its hold is released. */
+/**
+ * Returns `hold`, which keeps the process alive until the function that it returns is called. Requests use it, since
+ * sockets and the guardian never keep the process alive.
+ */
 function keepAlive(): () => () => void {
   let holds = 0;
   let letGo: (() => void) | undefined;
@@ -109,7 +114,7 @@ function keepAlive(): () => () => void {
     holds += 1;
     letGo ??= holdProcess();
     let held = true;
-    // In a job, whose place others need meanwhile.
+    // If this runs inside a job, the job gives up its slot while it waits.
     const goOn = jobWaits();
     return () => {
       if (held) goOn();

@@ -1,3 +1,4 @@
+// The graceful end of a cluster handle: `cluster.shutdown`, and the short wait of `close` for messages to actors.
 import { anInteger, checkOptions, isDoneWithin, pause, within, type Clock, type Rules } from '@muster/base';
 import { Server } from 'node:net';
 import type { Coordinator } from '@muster/coordinator';
@@ -64,8 +65,8 @@ export function shutdown(
 }
 
 /**
- * Gives messages to actors a little time before a close: those for which `isOpen` holds, and those whose callers have left, if any has.
- * Undefined: there are none.
+ * Waits briefly before a close until messages to actors have finished: while `isOpen` returns true and, with `wasLeft`,
+ * while nodes still handle messages whose callers have left. Undefined: there is nothing to wait for.
  */
 export function finishMessages(
   coordinator: Coordinator,
@@ -86,7 +87,9 @@ function isMessage({ job }: { readonly job: string }): boolean {
   return job.includes('.');
 }
 
-/** Only the nodes know whether work goes on without a caller: that of `ctx.waitUntil`, or a handler whose caller has left. */
+/**
+ * Asks the nodes whether work continues without a caller: that of `ctx.waitUntil`, or a handler whose caller has left.
+ */
 async function hasLateWork(
   { incarnation, nodeRequests }: Coordinator,
   counts: (work: { readonly job: string }) => boolean = () => true,
@@ -98,7 +101,7 @@ async function hasLateWork(
   );
 }
 
-/** It checks twice, since a caller that was just answered may make its next request. */
+/** Resolves when no request runs. It checks twice, since a caller that was just answered may make its next request. */
 async function whenIdle(coordinator: Coordinator, clock: Clock): Promise<void> {
   for (let idlePolls = 0; idlePolls < 2 && !coordinator.closed.aborted;) {
     await pause(pollMs, { clock });

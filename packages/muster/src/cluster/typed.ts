@@ -1,4 +1,7 @@
 // The types that derive `cluster.jobs` from a jobs module, so that the compiler checks arguments and results.
+//
+// The first helpers extract a job's arguments, value and rows. The `…Verb` types give the overloads of one method each.
+// `FunctionVerbs` and `GeneratorVerbs` collect the methods of a job, and `ClusterJobs` maps them over a module.
 import type { QueuedJob } from '@muster/queue/client';
 import type { MapStream, ReservedName } from '@muster/rexi';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
@@ -99,7 +102,7 @@ type CallForEither<Args, Value, Own> = (
   options: For<Own, CallOptions> & { readonly result: 'auto' | InlineUpTo },
 ) => Promise<Value | Kept<Value>>;
 
-/** One value: itself, by reference, or as its size decides. */
+/** A call for one value, which is returned directly, by reference, or either way depending on its size. */
 type One<Args, Value, Own> = CallForKey<Args, Value, Own> &
   CallForEither<Args, Value, Own> &
   Call<Args, For<Own, CallOptions>, Promise<Value>>;
@@ -342,7 +345,7 @@ export type ClusterJobs<Jobs> = {
   >;
 };
 
-/** The same as jobs of a queue. The result of a generator is the list of its rows. */
+/** All jobs of a module as a queue offers them. The result of a generator is the list of its rows. */
 export type QueuedJobs<Jobs> = {
   readonly [Name in keyof ClusterJobs<Jobs> & keyof Jobs]: QueuedJob<
     Sendable<ArgsOf<Jobs[Name]>>,

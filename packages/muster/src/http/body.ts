@@ -1,11 +1,12 @@
+// Turns rows into the text chunks of an HTTP response body, for `send.ts` and `response.ts`.
 import type { Clock } from '@muster/base';
 import { watchingInterruption, within } from '@muster/base';
 import type { Format } from './format.ts';
 import type { Rows } from './rows.ts';
 import { Reading } from './rows.ts';
 
-/** Characters of a chunk, about: large enough to be cheap, small enough for a slow client. */
-const enough = 2 ** 16;
+/** The approximate length of a chunk: large enough to be cheap, small enough for a slow client. */
+const chunkLength = 2 ** 16;
 
 /** The body of a response. Its chunks are made on demand, so a slow client slows the rows. */
 export class Body<Row> {
@@ -16,7 +17,7 @@ export class Body<Row> {
   #at = 0;
   #rows = 0;
   #next: Promise<readonly Row[] | undefined> | undefined;
-  #over = false;
+  #isEnded = false;
   #interrupted: string | undefined;
 
   constructor(rows: Rows<Row>, format: Format<Row>, clock: Clock) {
@@ -25,14 +26,14 @@ export class Body<Row> {
     this.#clock = clock;
   }
 
-  /** The next chunk; undefined: that was all. @throws what reading the rows has thrown. */
+  /** Returns the next chunk, or undefined at the end. @throws any error from reading the rows */
   async next(): Promise<string | undefined> {
-    if (this.#over) return undefined;
+    if (this.#isEnded) return undefined;
     if (this.#at === this.#batch.length) {
-      const batch = await this.#news();
+      const batch = await this.#nextBatch();
       if (batch === 'idle') return this.#format.idle?.text;
       if (batch === undefined) {
-        this.#over = true;
+        this.#isEnded = true;
         return this.#interrupted ?? this.#format.end(this.#rows);
       }
       this.#batch = batch;
@@ -46,23 +47,23 @@ export class Body<Row> {
     return this.#format.failure?.(error);
   }
 
-  /** Nobody wants more of it. May be called twice. */
+  /** Stops reading rows. May be called twice. */
   end(): void {
-    this.#over = true;
+    this.#isEnded = true;
     this.#reading.end();
   }
 
   #write(): string {
     let text = '';
-    for (; this.#at < this.#batch.length && text.length < enough; this.#at += 1) {
+    for (; this.#at < this.#batch.length && text.length < chunkLength; this.#at += 1) {
       text += this.#format.row(this.#batch[this.#at] as Row);
       this.#rows += 1;
     }
     return text;
   }
 
-  /** The next batch, or that there was none for long. */
-  async #news(): Promise<readonly Row[] | undefined | 'idle'> {
+  /** Returns the next batch, or `idle` if none has arrived within the format's idle time. */
+  async #nextBatch(): Promise<readonly Row[] | undefined | 'idle'> {
     const { idle } = this.#format;
     this.#next ??= this.#read();
     if (idle === undefined) return this.#taken(await this.#next);

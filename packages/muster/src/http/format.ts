@@ -11,7 +11,7 @@ export interface Format<Row> {
   readonly interrupted?: string;
   /** Sent if reading fails. Undefined: the body is cut off, which clients notice. */
   readonly failure?: (error: unknown) => string;
-  /** Sent after so many milliseconds without a row. */
+  /** `text` is sent after `ms` milliseconds without a row. */
   readonly idle?: { readonly ms: number; readonly text: string };
 }
 
@@ -41,8 +41,9 @@ export function ndjson<Row>({ stringify = json }: NdjsonOptions<Row>): Format<Ro
 }
 
 /**
- * Server-sent events: one for each row, then `end` with the number of rows, or `failed` with `code` and `retryable`. The rest of an error is for
- * logs, not for clients. After an interruption comes neither, so that a browser reconnects.
+ * Server-sent events: one for each row, then `end` with the number of rows, or `failed` with `code` and `retryable`.
+ * The rest of an error is for logs, not for clients. After an interruption neither is sent, so that a browser
+ * reconnects.
  */
 export function sse<Row>({ stringify = json, event, id, heartbeat = 15_000 }: SseOptions<Row>): Format<Row> {
   const name = event === undefined ? '' : `event: ${oneLine('event', event)}\n`;
@@ -75,7 +76,7 @@ function json(value: unknown): string {
 
 const exactly = (n: bigint): number | string => (Number.isSafeInteger(Number(n)) ? Number(n) : String(n));
 
-/** A line break would begin a field that nobody meant. */
+/** Rejects line breaks, which would begin another field of the event. */
 function oneLine(what: string, text: string | number): string {
   if (/[\r\n\0]/.test(String(text))) throw new ClusterError('bad_options', `The ${what} of an event is one line.`);
   return String(text);

@@ -1,3 +1,4 @@
+// The entry `muster/http`: helpers that stream rows to HTTP clients, and stop jobs when a client disconnects.
 export { fromRequest } from './request.ts';
 export type { HttpRequest } from './request.ts';
 export { sendNdjson, sendSse } from './send.ts';

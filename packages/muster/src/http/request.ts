@@ -1,3 +1,4 @@
+// Implements `fromRequest`, which turns an HTTP request of any common framework into an abort signal.
 import { badOptions, ClusterError, isObject } from '@muster/base';
 import { subscribe } from 'node:diagnostics_channel';
 import type { IncomingMessage } from 'node:http';
@@ -25,7 +26,7 @@ const signals = new WeakMap<NodeRequest, AbortSignal>();
 /** Requests of each connection whose response is not complete. With keep-alive, a connection has many, one after the other. */
 const waiting = new WeakMap<Socket, Map<NodeRequest, AbortController>>();
 
-/** A hook that runs after the response may be the first to ask for a signal. */
+/** Requests whose response is complete. A hook that runs after the response may be the first to ask for a signal. */
 const answered = new WeakSet<NodeRequest>();
 
 /**
@@ -51,7 +52,10 @@ export function fromRequest(request: HttpRequest): AbortSignal {
   return gone.signal;
 }
 
-/** The wrappers of Fastify and Koa have a `socket` too, but Node reports the end of a response only for its own request. */
+/**
+ * Unwraps a framework's request. The wrappers of Fastify and Koa have a `socket` too, but Node reports the end of a
+ * response only for its own request.
+ */
 function rawOf(request: unknown): NodeRequest | WebRequest | undefined {
   if (!isObject(request)) return undefined;
   const shape = request as Partial<Record<'socket' | 'signal' | 'raw' | 'req' | 'platform' | 'request', unknown>>;
@@ -62,7 +66,7 @@ function rawOf(request: unknown): NodeRequest | WebRequest | undefined {
   return rawOf(shape.platform) ?? rawOf(shape.request);
 }
 
-/** One of HTTP/2 has its connection to itself; none is left where it is over. */
+/** Watches an HTTP/2 request, which has a stream of its own. The stream is missing if the request has ended. */
 function watchStream({ stream }: { readonly stream?: Http2ServerRequest['stream'] }, gone: AbortController): void {
   if (stream === undefined || stream.destroyed) abort(gone);
   else stream.once('aborted', () => abort(gone));
@@ -84,12 +88,15 @@ function abort(gone: AbortController): void {
   gone.abort(new ClusterError('cancelled', 'The HTTP client has gone.'));
 }
 
-let isTold = false;
+let isSubscribed = false;
 
-/** A request does not know its response; Node tells of both where that is finished. */
+/**
+ * Stops watching each request when its response is finished. A request does not know its response, so this uses Node's
+ * diagnostics channel.
+ */
 function forgetFinished(): void {
-  if (isTold) return;
-  isTold = true;
+  if (isSubscribed) return;
+  isSubscribed = true;
   subscribe('http.server.response.finish', (message) => {
     const { request, socket } = message as { readonly request: IncomingMessage; readonly socket: Socket };
     if (waiting.get(socket)?.delete(request) !== true) answered.add(request);

@@ -1,3 +1,4 @@
+// Streams rows as the body of a fetch `Response`, as NDJSON or server-sent events.
 import { systemClock, refuseUnknown } from '@muster/base';
 import { Body } from './body.ts';
 import type { Format, NdjsonOptions, SseOptions } from './format.ts';
@@ -34,13 +35,13 @@ async function respond<Row>(rows: Rows<Row>, format: Format<Row>, init: Response
   return new Response(stream, { headers: all, ...(status && { status }), ...(statusText && { statusText }) });
 }
 
-/** Nothing is made ahead: a chunk is asked for when the one before it has gone. */
+/** Wraps the body in a stream without a buffer: a chunk is made only after the previous one was read. */
 function streamOf<Row>(body: Body<Row>, first: string | undefined): ReadableStream<Uint8Array> {
   const encoder = new TextEncoder();
   let chunk = first;
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
     try {
-      // An empty chunk would not be asked for again.
+      // Skip empty chunks: after one, `pull` would not be called again.
       while (chunk === '') chunk = await body.next();
       if (chunk === undefined) return controller.close();
       controller.enqueue(encoder.encode(chunk));

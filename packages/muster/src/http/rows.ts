@@ -1,14 +1,15 @@
+// The rows that `muster/http` accepts, and a reader that takes them in batches.
 import { badOptions } from '@muster/base';
 
 /** Rows to be sent: a stream of a cluster, or anything that can be looped over. */
 export interface Rows<Row> extends AsyncIterable<Row> {
-  /** The same by the batch, where it has them: cheaper than one by one. */
+  /** The same rows in batches, if the source supports that. It is cheaper than reading them one by one. */
   batches?(): AsyncIterable<readonly Row[]>;
-  /** Ends it, even if a reader waits for a row. */
+  /** Ends the source, even while a reader waits for a row. */
   return?(): Promise<unknown>;
 }
 
-/** @throws ClusterError `bad_options` for what cannot be looped over: the promise of a value, say. */
+/** @throws ClusterError `bad_options` if `rows` is not an async iterable, such as a promise. */
 export function checkRows(rows: unknown): void {
   if ((rows as Partial<Rows<unknown>> | undefined)?.[Symbol.asyncIterator] !== undefined) return;
   throw badOptions(
@@ -20,7 +21,7 @@ export function checkRows(rows: unknown): void {
 export class Reading<Row> {
   readonly #rows: Rows<Row>;
   readonly #batches: AsyncIterator<readonly Row[]>;
-  #over = false;
+  #isEnded = false;
 
   constructor(rows: Rows<Row>) {
     this.#rows = rows;
@@ -30,17 +31,17 @@ export class Reading<Row> {
   /** The next batch; undefined: there is none. */
   async next(): Promise<readonly Row[] | undefined> {
     const { done, value } = await this.#batches.next();
-    if (done !== true && !this.#over) return value;
-    this.#over = true;
+    if (done !== true && !this.#isEnded) return value;
+    this.#isEnded = true;
     return undefined;
   }
 
   /** The reader wants no more rows, so their source is ended. May be called twice. */
   end(): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     const ended = this.#rows.return === undefined ? this.#batches.return?.() : this.#rows.return();
-    // There is nobody to tell, since the reader is gone.
+    // Ignore errors, since the reader is gone.
     ended?.catch(() => undefined);
   }
 }

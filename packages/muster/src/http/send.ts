@@ -1,3 +1,4 @@
+// Streams rows into a response of node:http, Express or Fastify, as NDJSON or server-sent events.
 import { badOptions, systemClock, refuseUnknown } from '@muster/base';
 import type { ServerResponse } from 'node:http';
 import type { Http2ServerResponse } from 'node:http2';
@@ -75,7 +76,7 @@ function isResponse(to: unknown): boolean {
   return 'headersSent' in to && 'write' in to && 'on' in to;
 }
 
-/** A response that is being written. */
+/** Writes to a Node response or a Fastify reply with backpressure, and notices when the client disconnects. */
 class Sending {
   readonly #to: HttpResponse;
   readonly #raw: NodeResponse;
@@ -89,7 +90,7 @@ class Sending {
     this.#headers = headers;
     this.#raw = 'hijack' in to ? to.raw : to;
     this.#isClosed = this.#raw.closed;
-    this.#raw.on('drain', this.#stir);
+    this.#raw.on('drain', this.#wakeWriter);
     this.#raw.on('close', this.#closed);
   }
 
@@ -115,22 +116,22 @@ class Sending {
     this.#raw.end();
   }
 
-  /** If nothing was sent, the caller will answer. */
+  /** Ends the response after an error. If nothing was sent yet, the caller answers instead. */
   fail(text: string | undefined): void {
     if (!this.#raw.headersSent) return;
     if (text !== undefined) this.#raw.end(text);
-    // Behind the rows that were written: the client has them, and no end.
+    // Destroy after the written rows are flushed, so the client gets them and sees that the body is cut off.
     else writeTo(this.#raw, '', () => this.#raw.destroy());
   }
 
   release(): void {
-    // A reply that nobody can read is none that Fastify has to make.
+    // The client is gone, so Fastify need not send a reply.
     if (this.isGone && 'hijack' in this.#to) this.#to.hijack();
-    this.#raw.off('drain', this.#stir);
+    this.#raw.off('drain', this.#wakeWriter);
     this.#raw.off('close', this.#closed);
   }
 
-  /** The head goes with the first chunk: until then there may be another answer. */
+  /** Sets the headers. It runs with the first chunk, so that the caller can send an error response until then. */
   #begin(): void {
     const raw = this.#raw;
     if (raw.headersSent) return;
@@ -146,16 +147,16 @@ class Sending {
   readonly #closed = (): void => {
     this.#isClosed = true;
     this.#gone();
-    this.#stir();
+    this.#wakeWriter();
   };
 
-  readonly #stir = (): void => {
+  readonly #wakeWriter = (): void => {
     this.#wake?.();
     this.#wake = undefined;
   };
 }
 
-/** The two have the same method with overloads that no one call fits. */
+/** Both response types have `write`, but no single call fits the overloads of both. */
 function writeTo(response: NodeResponse, text: string, written?: () => void): boolean {
   return (response as ServerResponse).write(text, written);
 }

@@ -1,3 +1,4 @@
+// Implements `Cluster.local`: declares and checks its options, then has `managed/children.ts` start the nodes.
 /* oxlint-disable no-restricted-globals -- this shell finds out whether a sweep has started its process */
 import {
   anInteger,

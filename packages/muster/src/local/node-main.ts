@@ -1,6 +1,6 @@
 /**
- * A `muster-worker` that ends when the process that has started it says so, or has ended: a process that was killed can end nobody, and
- * cannot tidy up. The last of its nodes to go removes their temporary directory.
+ * The program of each node of `Cluster.local`: a `muster-worker` that ends when its parent process tells it to, or
+ * dies. A killed parent cannot clean up, so the last node to exit removes the temporary directory.
  *
  *     node node-main.js TEMPORARY --data-dir DIR …
  */
@@ -14,15 +14,15 @@ const hasEnded = mark(temporary, 'running');
 const hasLeftQueues = mark(temporary, 'serving');
 let isEnding = false;
 
-/** For the other nodes to leave the queues, 20 ms apart. */
+/** How often to check, 20 ms apart, whether the other nodes have left the queues. */
 const maxPolls = 150;
 
-/** As SIGTERM does; before the node listens for that, nothing runs that could finish. */
+/** Drains the node, as SIGTERM does. If the node does not listen yet, no job runs, so the process exits. */
 function drain(): void {
   if (!(process as NodeJS.EventEmitter).emit('muster:end')) process.exit(1);
 }
 
-/** The next run of the program may come while this node takes last snapshots, and then waits for it. */
+/** Marks this node as ending, so that the next run of the program waits until it has stored its last snapshots. */
 function announceEnd(): void {
   if (isEnding) return;
   isEnding = true;
@@ -30,12 +30,12 @@ function announceEnd(): void {
   process.on('exit', markEndIn(process.argv[process.argv.indexOf('--data-dir') + 1] ?? temporary));
 }
 
-/** As the parent would have done: all nodes give their queued jobs back before one closes, since any may have the queue. */
+/** Gives this node's queued jobs back, and waits until all nodes have, since any of them may host the queue. */
 async function leaveQueues(): Promise<void> {
   // Nobody listens until the node runs.
   await new Promise((left) => (process as NodeJS.EventEmitter).emit('muster:leave-queues', left) || left(undefined));
   hasLeftQueues();
-  for (let look = 0; look < maxPolls && markedIn(temporary, 'serving') !== undefined; look += 1) await sleep(20);
+  for (let polls = 0; polls < maxPolls && markedIn(temporary, 'serving') !== undefined; polls += 1) await sleep(20);
 }
 
 async function end(): Promise<void> {

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell tells where its process runs */
-// How commands find the nodes of `Cluster.local` and `Cluster.start`. The file is in the cluster's temporary directory, which is private and goes with the nodes. The
-// project's folder may be read-only, or watched.
+// The file by which `muster` commands find the nodes of `Cluster.local` and `Cluster.start`. It is in the cluster's
+// temporary directory, which is private and removed with the nodes. The project's folder may be read-only, or watched.
 import { orUndefined } from '@muster/base';
 import { projectAroundOutput, projectOf, sourceProjectOf } from '@muster/base/files';
 import { realpathSync } from 'node:fs';

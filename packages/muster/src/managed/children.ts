@@ -1,3 +1,4 @@
+// Starts and supervises the nodes of `Cluster.local` as child processes, and connects the service to them.
 /* oxlint-disable no-restricted-globals -- this shell passes its surroundings on to the nodes */
 import { ClusterError, orUndefined } from '@muster/base';
 import { nodeId } from '@muster/base/files';
@@ -21,7 +22,7 @@ import { storeFiles, toConnectOptions, toFlags } from './settings.ts';
 import { expectNothingLeft, expectNotMoved, folderForNodes, withoutFolder } from './state.ts';
 import { superviseNode } from './supervise-node.ts';
 
-/** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
+/** How long a node may take to become ready, in ms. It covers the time limit for loading its jobs module. */
 const startTime = 35_000;
 
 const database = 'a database in the option logs';
@@ -82,8 +83,9 @@ async function connectTo<Jobs>(
 }
 
 /**
- * Nodes in processes of their own, which are restarted if they die. Only the jobs module says whether there is state, and a cluster without
- * any must neither make nor lock the default folder. So they first start beside it, and again in it if they need it.
+ * Nodes in processes of their own, which are restarted if they die. Only the jobs module says whether there is state,
+ * and a cluster without any must neither make nor lock the default folder. So the nodes first start in temporary
+ * directories, and restart in that folder if they need it.
  */
 class ChildNodes implements ManagedNodes {
   readonly #settings: Settings;

@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals -- this shell finds out why its process runs, and notices its end */
-// The folder in which `Cluster.start` and `Cluster.local` keep state and the files of jobs.
+// Chooses the folder in which `Cluster.start` and `Cluster.local` keep state and the files of jobs.
 import { orUndefined, serviceEnvironment, systemEntropy } from '@muster/base';
 import { defaultFolder, isMissingInProduction } from '@muster/base/files';
 import { livenessOf, machineMark } from '@muster/base/os';
@@ -10,11 +10,11 @@ import type { Settings } from './settings.ts';
 import { inScratch } from './settings.ts';
 
 export interface Folder {
-  /** It is made when it is needed. */
+  /** The folder is created on first use. */
   readonly path: string;
-  /** Why it may not be made. */
+  /** Set if the folder must not be created: the reason. */
   readonly refusal?: string;
-  /** Only this process uses it, and it ends with that. */
+  /** Whether it is a test's folder, which only this process uses, and removes at its exit. */
   readonly isOfTest?: boolean;
   /** Called when the cluster has ended. */
   readonly release?: () => void;
@@ -27,7 +27,7 @@ export function isTest(): boolean {
   return Boolean(NODE_ENV === 'test' || NODE_TEST_CONTEXT || VITEST || JEST_WORKER_ID || hasGlobals);
 }
 
-/** Undefined: state is to end with the cluster. */
+/** Chooses the folder for these settings. Undefined: the state ends with the cluster. */
 export function folderOf({ jobs, dataDir, logs, temporary, nodes = 1 }: Settings): Folder | undefined {
   if (temporary) return undefined;
   if (dataDir !== undefined) return { path: dataDir };
@@ -43,7 +43,7 @@ export function folderOf({ jobs, dataDir, logs, temporary, nodes = 1 }: Settings
   return { path: defaultPath, refusal };
 }
 
-/** By the default folder for which each stands. */
+/** The test folders of this process, by the default folder that each replaces. */
 const testFolders = new Map<string, string>();
 const inUse = new Set<string>();
 
@@ -64,14 +64,14 @@ function testFolder(defaultPath: string, nodes: number): Folder {
   return { path, isOfTest: true, release: () => void inUse.delete(path) };
 }
 
-/** Only processes that can see each other have the same one. */
+/** The prefix of test folders. It is the same only for processes that can see each other's PIDs. */
 const testPrefix = (): string => `muster-test-${(machineMark() ?? '').replaceAll(/\W/g, '').slice(-16)}-`;
 
 function newTestFolder(): string {
   return join(tmpdir(), `${testPrefix()}${process.pid}-${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`);
 }
 
-/** Test runners kill their workers, which then cannot tidy up. */
+/** Removes the test folders of dead processes. Test runners kill their workers, which then cannot clean up. */
 function removeEndedTestFolders(): void {
   const prefix = testPrefix();
   for (const name of orUndefined(() => readdirSync(tmpdir())) ?? []) {

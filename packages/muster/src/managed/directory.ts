@@ -7,11 +7,14 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { announcement, announcementFile, shardsFile } from './announcement.ts';
 
-/** The temporary directory of a cluster. It is private, and has the files by which commands find the nodes. */
+/**
+ * The temporary directory of a cluster that Muster starts itself. It is private, and has the files by which commands
+ * find the nodes.
+ */
 export class ClusterDirectory {
   readonly path: string;
   readonly secret: string = Buffer.from(systemEntropy.bytes(32)).toString('hex');
-  /** Their texts, by name. */
+  /** The contents of the written files, by name, for `restore`. */
   readonly #files: Map<string, string> = new Map();
 
   private constructor(path: string) {
@@ -33,7 +36,7 @@ export class ClusterDirectory {
     writeFileSync(join(this.path, name), text, { mode: 0o600 });
   }
 
-  /** Systems remove old temporary files, also those of a running service. */
+  /** Recreates missing files. Systems remove old temporary files, even those of a running service. */
   async restore(): Promise<void> {
     await privateDirectory(this.path);
     for (const [name, text] of this.#files) if (!existsSync(join(this.path, name))) this.write(name, text);
@@ -44,7 +47,10 @@ export class ClusterDirectory {
     this.write(announcementFile, announcement(addresses, module, database));
   }
 
-  /** For `muster sql`. That needs no ranges, so a bigint in one may become text. A failure is not worth the service's. */
+  /**
+   * Writes the shard map for `muster sql`. That command needs no ranges, so a bigint may become text. Errors are
+   * ignored, so that they do not fail the service.
+   */
   announceShards(map: object | undefined): void {
     const replacer = (_: string, value: unknown): unknown => (typeof value === 'bigint' ? String(value) : value);
     if (map) orUndefined(() => this.write(shardsFile, JSON.stringify(map, replacer)));

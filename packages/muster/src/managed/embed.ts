@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell notices the end of its process */
-// A node inside the service. Its executors start first, since only the jobs module says whether there is state. The code of the node
-// and of the coordinator is loaded meanwhile.
+// Implements `Cluster.start`: runs a node inside the service's process. The node's executors start first, since only
+// the jobs module says whether there is state. The code of the node and of the coordinator is loaded meanwhile.
 import { defined, holdProcess, systemClock as clock, systemEntropy as entropy } from '@muster/base';
 import { nodeId } from '@muster/base/files';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -36,7 +36,7 @@ import { connect } from '../cluster/connect.ts';
 type PoolCode = Awaited<ReturnType<typeof loadServicePool>>;
 type Pool = Awaited<ReturnType<PoolCode['startServicePool']>>;
 
-/** No other node can have another replica of a shard. */
+/** A single node needs no shard map, since no other node can have a replica. */
 const ofOneNode: NodeOwner = { needsShardMap: false };
 
 const duringBuild = {
@@ -84,6 +84,7 @@ async function embedNode<Jobs>(settings: Settings, framework?: Framework, tap?: 
   }
 }
 
+/** Starts the parts of the node in order (executors, state, agent, the service's handle), and releases them. */
 class EmbeddedNode {
   readonly lifecycle: Lifecycle;
   readonly #settings: Settings & { readonly constants: Constants };
@@ -165,7 +166,7 @@ class EmbeddedNode {
       await this.lifecycle.watchRuns(cluster, database !== undefined);
       this.#closeBeforeExit(cluster);
       if (statefulKinds(jobs).some(({ rules }) => !rules.durable)) this.#warnAtExit();
-      this.#forgetSignals = beforeFatalSignal(() => this.#stopUnheard());
+      this.#forgetSignals = beforeFatalSignal(() => this.#stopWithoutAnswers());
     }
     return cluster;
   }
@@ -245,7 +246,7 @@ class EmbeddedNode {
     this.#tap?.started(node, join(directory.path, 'secret'));
   }
 
-  /** `seams`: those of its runner of queues. */
+  /** Starts the agent on the running pool. `seams`: the seams of the node's queue runner. */
   #startNode(
     { executors, metrics, renewed }: Pool,
     state: State,
@@ -259,7 +260,7 @@ class EmbeddedNode {
       copy: database && `${hostname()}:${process.pid}`,
     };
     const left = (): void => this.lifecycle.copyLeft();
-    // The node only reports that number, since its pool runs already.
+    // The node only reports `spares`, since its pool is already running.
     return this.#nodes.start(
       { spares: 1, ...this.#settings },
       {
@@ -282,8 +283,8 @@ class EmbeddedNode {
   }
 
   /**
-   * A program that has nothing left to do stores its last snapshots, and gives its queued jobs back. That waits for the second event, since
-   * other listeners of the first may still call jobs.
+   * Closes the cluster when the program has nothing left to do, which stores last snapshots and gives queued jobs back.
+   * It waits for the second `beforeExit`, since other listeners of the first may still call jobs.
    */
   #closeBeforeExit(cluster: Cluster): void {
     let events = 0;
@@ -307,10 +308,10 @@ class EmbeddedNode {
   }
 
   /**
-   * The service would be dead by now, so its calls get no answer. If they failed, its code would act on that, or crash before the snapshots
-   * are stored.
+   * Stops the node after a fatal signal, and leaves the service's calls unanswered, as if it were dead. If they failed,
+   * its code would react to that, or crash before the snapshots are stored.
    */
-  #stopUnheard(): Promise<void> {
+  #stopWithoutAnswers(): Promise<void> {
     const stopped = this.lifecycle.abort();
     this.#link?.handle({ frame: () => undefined, drained: () => undefined, ended: () => undefined });
     this.#link?.abort('The service ends.');

@@ -1,3 +1,4 @@
+// Starts, reloads and stops a group of nodes inside the current process.
 import type { NodeOptions } from '../node/extensions.ts';
 import type { WorkerNode } from '../node/start.ts';
 import { startNode } from '../start-node.ts';
@@ -22,7 +23,10 @@ export class InProcessNodes implements ManagedNodes {
     return this.#all;
   }
 
-  /** Starts a node for each entry, or none at all. Resolves with the first, which tries the module alone, so that an error is told once. */
+  /**
+   * Starts a node for each entry, or none at all. Resolves with the first, which starts alone, so that an error in the
+   * module is reported once.
+   */
   async start(settings: Settings, ...places: NodeSettings[]): Promise<WorkerNode> {
     const startAt = (place: NodeSettings): Promise<WorkerNode> => startNode({ ...toNodeOptions(settings), ...place });
     this.#places = places;

@@ -1,3 +1,4 @@
+// Warns the service of workflows that were interrupted by the end of their process, and that nobody continues.
 import type { Clock } from '@muster/base';
 import { pause, untraced } from '@muster/base';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -15,11 +16,14 @@ interface InterruptedRunsOptions {
 
 /** Milliseconds between two polls. */
 const pollMs = 5_000;
-/** Milliseconds for which a run may have no process: the service may be about to continue it. A queue first waits for its lost job. */
+/**
+ * How long a workflow may be without a process before the warning, in ms. The service may be about to continue it, and
+ * a queue first waits for its lost job.
+ */
 const patienceMs = { direct: 10_000, queued: 300_000 };
 const maxNamed = 20;
 
-/** Warns once of each workflow whose process has ended, and that nobody continues. It does not load the engine. */
+/** Polls the running workflows, and warns once of each interrupted one. It does not load the workflow engine. */
 export class InterruptedRuns {
   readonly #options: InterruptedRunsOptions;
   /** Since when each execution has had no process. `Infinity`: the service was warned of it. */

@@ -1,3 +1,4 @@
+// Resolves the option `jobs` of `Cluster.start` and `Cluster.local` to a file, and enables its source maps.
 import { orUndefined } from '@muster/base';
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +12,10 @@ export function moduleOf(jobs: string | URL): string {
   return !existsSync(module) && existsSync(source) ? source : module;
 }
 
-/** Source maps slow the start of each executor, so only a module that has one gets them. The node says what is wrong with a missing file. */
+/**
+ * Adds `--enable-source-maps` if the module has a source map. The flag slows the start of each executor. A missing file
+ * is left for the node to report.
+ */
 export function withSourceMaps(module: string, execArgv: readonly string[] = []): readonly string[] {
   const hasMap = /^\/\/# sourceMappingURL=/m.test(orUndefined(() => readFileSync(module, 'utf8')) ?? '');
   return hasMap ? ['--enable-source-maps', ...execArgv] : execArgv;

@@ -1,3 +1,5 @@
+// Prepares a data directory that local nodes reuse across runs of a program: waits for the nodes of the previous run to
+// exit, checks that no node's logs would be left out, and gathers their snapshots in one folder.
 import { badOptions, ClusterError, orUndefined } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { constants } from '@muster/rexi';
@@ -9,7 +11,7 @@ import { ownerOf } from '@muster/worker';
 import { markedIn } from './marks.ts';
 import { absolute } from './settings.ts';
 
-/** The nodes of a program that has just ended are still there for a moment. They get so many polls, 50 ms apart. */
+/** How many polls, 50 ms apart, to wait for a previous node that has not marked itself as ending. */
 const maxPolls = 100;
 /** The time that closing a cluster may take beside its last snapshots, in ms. Reminders have half of it. */
 const beyondDrainMs = 20_000;
@@ -62,16 +64,16 @@ function storeOf(temporary: string): Promise<string | undefined> {
     .catch(() => undefined);
 }
 
-/** Gives up silently, since the next node says who uses its directory. */
+/** Waits until no node owns the directory. It gives up silently, since the next node reports who uses it. */
 async function whenLeft(dir: string, drainMs: number): Promise<void> {
-  for (let look = 0; look * 50 < shutdownMs + drainMs + beyondDrainMs; look += 1) {
+  for (let polls = 0; polls * 50 < shutdownMs + drainMs + beyondDrainMs; polls += 1) {
     const pid = await ownerOf(dir);
-    if (pid === undefined || (look >= maxPolls && !isEnding(dir, pid))) return;
+    if (pid === undefined || (polls >= maxPolls && !isEnding(dir, pid))) return;
     await sleep(50);
   }
 }
 
-/** See `markEndIn`. */
+/** Whether the node has marked itself as ending. See `markEndIn`. */
 function isEnding(dir: string, pid: number): boolean {
   return orUndefined(() => readFileSync(join(dir, 'ending'), 'utf8')) === String(pid);
 }
@@ -83,8 +85,8 @@ export async function neededNodes(path: string): Promise<number> {
 }
 
 /**
- * Returns the directory of snapshots that the nodes share, since actors live on other ones when their number changes. Those that an earlier
- * build has kept for each node are moved there. Of two for one actor, the later one remains.
+ * Returns the snapshot directory that all nodes share, since actors move to other nodes when their number changes.
+ * Snapshots that an earlier build kept per node are moved there. If an actor has two, the newer one is kept.
  */
 export async function sharedSnapshots(path: string): Promise<string> {
   const shared = join(path, 'snapshots');
@@ -105,7 +107,7 @@ export function nodesIn(path: string): Promise<string[]> {
   return namesIn(path, /^n[1-9]\d*$/);
 }
 
-/** A node says what is wrong with a directory that it cannot use. */
+/** The matching names in a directory. Errors are ignored, since a node reports a directory that it cannot use. */
 async function namesIn(path: string, pattern: RegExp): Promise<string[]> {
   return (await readdir(path).catch(() => [])).filter((name) => pattern.test(name));
 }

@@ -4,7 +4,7 @@
 //   2. the next run is told to wait      5. the state is released
 //   3. the nodes give queued jobs back   6. the temporary directory is removed
 //
-// A handle ends its own jobs between 3 and 4. If no state outlasts the nodes, it does so first, and 2 is left out.
+// A handle ends its own jobs between 3 and 4. If no state outlasts the nodes, it does so first, and 2 is skipped.
 import { holdProcess, systemClock } from '@muster/base';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeOwner, Seams } from '@muster/coordinator';
@@ -22,7 +22,10 @@ export interface ManagedNodes {
   stopStarting(): void;
   /** The next run of the program waits for these nodes from now on. */
   announceEnd(): void;
-  /** All give their queued jobs back, while each can still reach the queues. Running jobs first get `ms` to finish. */
+  /**
+   * All nodes give their queued jobs back, while each can still reach the queues. Running jobs first get `ms` to
+   * finish.
+   */
   leaveQueues(ms: number): Promise<unknown>;
   stop(): Promise<void>;
 }
@@ -66,7 +69,7 @@ export class Lifecycle {
     follow({ end: this.ending, warn: this.#warn, reload });
   }
 
-  /** For `connect`, so that the end of the handle ends the nodes. */
+  /** The hooks for `connect` by which closing the handle also ends the nodes. */
   seams(nodeOwner: NodeOwner = {}): Partial<Seams> {
     const willFinish = (): void => {
       this.#queues.dropGrace();

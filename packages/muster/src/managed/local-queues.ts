@@ -1,3 +1,4 @@
+// Handles background jobs when a service ends together with its own nodes.
 /* oxlint-disable no-restricted-globals -- this shell notices the end of its process */
 import { pause, systemClock } from '@muster/base';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -22,7 +23,10 @@ export class LocalQueues {
   #cluster: Cluster | undefined;
   /** Background jobs that would be lost with the nodes, as a shutdown has counted them last. */
   #unfinished = 0;
-  /** It is given once, and not after a shutdown, which has its own time, or a fatal signal. */
+  /**
+   * The remaining grace period. It is granted once, and not after a fatal signal or a shutdown, which has its own
+   * timeout.
+   */
   #graceMs = 0;
   #left: Promise<void> | undefined;
 
@@ -30,7 +34,7 @@ export class LocalQueues {
     this.#options = options;
   }
 
-  /** A program that ends for want of other work takes its queues with it, which nobody expects of a worker. */
+  /** Enables the grace period, and warns if the program exits for lack of other work while a queue still has jobs. */
   async watch(cluster: Cluster): Promise<void> {
     this.#cluster = cluster;
     const names = (await import('@muster/queue/client')).queuesAt(cluster.nodes());
@@ -51,7 +55,7 @@ export class LocalQueues {
     this.#graceMs = 0;
   }
 
-  /** Lets running background jobs finish. If the queues go with the nodes, those that wait run too. */
+  /** Lets running background jobs finish. If the queues end with the nodes, waiting jobs run too. */
   async finish(ms: number): Promise<void> {
     const cluster = this.#options.remedy === undefined ? undefined : this.#cluster;
     const { queuesAt } = await import('@muster/queue/client');

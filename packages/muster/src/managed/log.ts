@@ -1,3 +1,4 @@
+// Logging for the nodes that Muster starts itself: their lines go to the service's logger or to standard error.
 import { CallerContext } from '@muster/base';
 import { warnOnce } from '@muster/base/files';
 import { printable } from '@muster/base/text';
@@ -12,8 +13,11 @@ export interface Logger {
   error(fields: object, message: string): void;
 }
 
-/** The context in which Muster was imported. That of a pipe or socket belongs to the request that happened to start the cluster. */
-const nobody = new CallerContext();
+/**
+ * The async context in which Muster was imported, for lines that belong to no request. A pipe's or socket's context is
+ * that of the request that happened to start the cluster.
+ */
+const noRequest = new CallerContext();
 
 /** A line of a node's log, or about a node. */
 export interface LogLine {
@@ -55,7 +59,7 @@ export class ServiceLog {
     // In the context of its request, a logger can add the id of that request.
     const caller = typeof facts['ref'] === 'string' ? this.#findCaller?.(facts['ref']) : undefined;
     try {
-      if (logger !== undefined) return (caller ?? nobody).run(() => logger[isProblem ? level : 'info'](facts, msg));
+      if (logger !== undefined) return (caller ?? noRequest).run(() => logger[isProblem ? level : 'info'](facts, msg));
     } catch {
       // Its stream may have ended before the cluster. That must not crash the service.
     }
@@ -63,7 +67,10 @@ export class ServiceLog {
   }
 }
 
-/** Such as what this system cannot do, and files that others can read. */
+/**
+ * Whether the line is a process warning (code `MUSTER_*`), such as a missing system feature or a file that others can
+ * read.
+ */
 export function isWarningOfProcess(line: LogLine): line is LogLine & { readonly code: string } {
   return typeof line['code'] === 'string' && line['code'].startsWith('MUSTER_');
 }
@@ -92,7 +99,7 @@ export function nodeLog(minLevel: Log['level'], write: (level: string, message: 
   };
 }
 
-/** A service whose output nobody reads any more goes on. Without a listener, a failed write would end it. */
+/** Prints text and ignores write errors. Without an error listener, a closed pipe would end the service. */
 export function print(text: string, to: 'stdout' | 'stderr' = 'stderr'): void {
   // oxlint-disable-next-line no-restricted-globals -- this shell prints what nodes and jobs say
   const stream = process[to];

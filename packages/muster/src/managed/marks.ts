@@ -1,19 +1,20 @@
+// Marker files by which a local node shows its state to other processes, even after its parent has died.
 import { orUndefined } from '@muster/base';
 import { processes, statOf } from '@muster/worker';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Marker files in a cluster's temporary directory, by which a local node shows its state. Its parent may have died, and can tell nobody. */
+/** The states that a node can mark in its cluster's temporary directory. */
 export type State = 'running' | 'serving' | 'ending';
 
-/** Shows a state of this process. Returns a function that takes it back. */
+/** Marks a state of this process. Returns a function that removes the mark. */
 export function mark(dir: string, state: State): () => void {
   const path = join(dir, nameOf(state, process.pid));
   orUndefined(() => writeFileSync(path, ''));
   return () => rmSync(path, { force: true });
 }
 
-/** The same for `ending`, in the data directory of a node: the next one there waits while it takes last snapshots. */
+/** Marks `ending` in the data directories of nodes, so that the next node there waits for their last snapshots. */
 export function markEndIn(...dataDirs: readonly string[]): () => void {
   const files = dataDirs.map((dir) => join(dir, 'ending'));
   for (const file of files) orUndefined(() => writeFileSync(file, String(process.pid), { mode: 0o600 }));
@@ -30,7 +31,7 @@ export function markedIn(dir: string, state: State): number | undefined {
   );
 }
 
-/** With the start time where Linux tells it, because a container that starts again gives out the same PIDs. */
+/** The marker's file name. It includes the process's start time on Linux, because a restarted container reuses PIDs. */
 function nameOf(state: State, pid: number): string {
   return `${state}-${pid}-${orUndefined(() => statOf(pid)?.start) ?? 0}`;
 }

@@ -1,3 +1,5 @@
+// One node of `Cluster.local` as a child process. `NodeProcess` forks `local/node-main.ts`, sends it commands over IPC,
+// reads its events and log as JSON lines from an extra descriptor, and stops it in steps that end with SIGKILL.
 import { isDoneWithin, messageOf, orUndefined, systemClock, refuseUnknown, within } from '@muster/base';
 import { ownFile, warnOnce } from '@muster/base/files';
 import { constants } from '@muster/rexi';
@@ -29,16 +31,19 @@ export interface HistoryLine {
 export interface NodeProcessOptions {
   readonly id: string;
   readonly dataDir: string;
-  /** A directory that has nothing but what is of such nodes: they remove it when their parent has died. Default: the one above `dataDir`. */
+  /** A directory that only these nodes use. They remove it if their parent dies. Default: the parent of `dataDir`. */
   readonly temporary?: string;
   readonly secretFile: string;
   /** The module that exports the jobs. */
   readonly jobs: string;
   /** More options of `muster-worker`. */
   readonly args?: readonly string[];
-  /** The constant `drain`, if they change it. */
+  /** The constant `drain`, if `args` change it. */
   readonly drainMs?: number | undefined;
-  /** The service that hears of its warnings, and the process state in which that has started its first nodes. @internal */
+  /**
+   * The service's log for the node's warnings, and the directory and environment in which the service started its first
+   * nodes. @internal
+   */
   readonly service?: {
     readonly log: Pick<ServiceLog, 'logger' | 'write'>;
     readonly cwd: string | undefined;
@@ -93,9 +98,9 @@ export class NodeProcess {
   readonly #savingMs: number;
   #errors = '';
   readonly #printed = { stdout: '', stderr: '' };
-  /** There is no process: it could not be had. */
-  #missing = false;
-  #told: (() => void)[] = [];
+  /** Whether the process could not be spawned. */
+  #failedToSpawn = false;
+  #lineWaiters: (() => void)[] = [];
   #show: Print | undefined;
 
   constructor(options: NodeProcessOptions) {
@@ -110,7 +115,8 @@ export class NodeProcess {
     this.dataDir = dataDir;
     this.#savingMs = args.includes('--snapshots') ? (drainMs ?? constants().drain) : 0;
     const own = ['--id', id, '--data-dir', dataDir, '--jobs', jobs, '--secret', secretFile, '--json-fd', `${jsonFd}`];
-    // In a process group of its own: Ctrl-C is for us, who end our nodes in order. Nor is a debugger of ours for them.
+    // Its own process group keeps Ctrl-C from it, so that the parent can end its nodes in order. It does not inherit
+    // debugger flags either.
     const init = initOfChildren();
     this.#child = fork(ownFile(command), [temporary, ...own, ...args], {
       ...withoutWindow,
@@ -138,7 +144,7 @@ export class NodeProcess {
   }
 
   get ended(): boolean {
-    return this.#missing || this.#child.exitCode !== null || this.#child.signalCode !== null;
+    return this.#failedToSpawn || this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
   /** The cause of its end, for messages: `SIGKILL`, `exit code 3`. Undefined: nothing. */
@@ -147,7 +153,7 @@ export class NodeProcess {
     return signalCode ?? (exitCode === null ? undefined : `exit code ${exitCode}`);
   }
 
-  /** It has ended by itself, and said why: with the same options the next one would. */
+  /** Whether the node exited with an explanation, as another one with the same options would. */
   get refused(): boolean {
     return this.#child.exitCode === 1 || this.#child.exitCode === 2;
   }
@@ -172,24 +178,26 @@ export class NodeProcess {
     return this.#address;
   }
 
-  /** Resolves with the first line, told or to come, that fits; undefined when there is none in time, or the node has ended. */
+  /**
+   * Resolves with the first matching history line, past or future. Undefined: none came in time, or the node has ended.
+   */
   async line(fits: (line: HistoryLine) => boolean, ms: number): Promise<HistoryLine | undefined> {
-    // In two steps: if this process was blocked, it reads between them what the node has told meanwhile.
+    // In two steps: if this process was blocked, it reads the node's pending lines between them.
     const late = sleep(ms, undefined, { ref: false }).then(() => sleep(readingMs, 'late' as const, { ref: false }));
     for (;;) {
       const found = this.history.find(fits);
       if (found !== undefined || this.ended) return found;
-      const told = new Promise<void>((resolve) => this.#told.push(resolve));
+      const told = new Promise<void>((resolve) => this.#lineWaiters.push(resolve));
       if ((await Promise.race([told, late])) === 'late') return undefined;
     }
   }
 
-  /** It keeps this process alive no more, until it is stopped. */
+  /** Stops the node from keeping this process alive, until `stop` is called. */
   unref(): void {
-    for (const held of this.#holding) held.unref();
+    for (const held of this.#handles) held.unref();
   }
 
-  /** For a node that was started with `--peers parent`. */
+  /** Sends the addresses of its peers to a node that was started with `--peers parent`. */
   meet(peers: readonly string[]): void {
     if (this.#child.connected) this.#child.send({ do: 'peers', peers }, () => undefined);
   }
@@ -199,15 +207,15 @@ export class NodeProcess {
     if (this.#child.connected) this.#child.send({ do: 'announce-end' }, () => undefined);
   }
 
-  /** Lets such a node load its jobs module again. @internal */
+  /** Makes the node load its jobs module again. @internal */
   reload(): void {
     if (this.#child.connected) this.#child.send({ do: 'reload' }, () => undefined);
   }
 
-  /** Lets such a node give its queued jobs back, while the others still run. Running ones first get `ms` to finish. */
+  /** Makes the node give its queued jobs back, while the others still run. Running ones first get `ms` to finish. */
   async leaveQueues(ms: number = 0): Promise<void> {
     if (this.#address === '' || !this.#child.connected) return;
-    for (const held of this.#holding) held.ref();
+    for (const held of this.#handles) held.ref();
     // Under `node --watch`, Node sends messages of its own.
     const left = new Promise<void>((done) => this.#child.on('message', (word) => word === 'left-queues' && done()));
     this.#child.send({ do: 'leave-queues', ms }, () => undefined);
@@ -216,31 +224,31 @@ export class NodeProcess {
 
   /** Ends it, and everything that it has started. */
   async stop(): Promise<void> {
-    for (const held of this.#holding) held.ref();
+    for (const held of this.#handles) held.ref();
     for (const [order, ms] of [
       ['end', patience],
       ['end', exitTimeoutMs + this.#savingMs],
       ['SIGKILL', exitTimeoutMs],
     ] as const) {
       if (order === 'SIGKILL') this.#child.kill(order);
-      // It does not hear signals that somebody may have sent to all processes of a service.
+      // The node ignores signals, since they may have been sent to all processes of a service.
       else if (this.#child.connected) this.#child.send(order, () => undefined);
       if (await isDoneWithin(this.#closed, { ms, clock: systemClock })) return;
     }
   }
 
   /** The handles that keep this process alive as long as the node lives. */
-  get #holding(): { ref(): void; unref(): void }[] {
+  get #handles(): { ref(): void; unref(): void }[] {
     return [this.#child, this.#child.channel, ...this.#streams].flatMap((held) => held ?? []);
   }
 
-  /** As where the system has no more processes to give; or a word to one that is gone has failed. */
+  /** Handles an error of the child: either it could not be spawned, or a message to it failed after it had exited. */
   async #fail(error: unknown): Promise<void> {
     if (this.pid !== 0) {
       await once(this.#child, 'close').catch(() => undefined);
       return;
     }
-    this.#missing = true;
+    this.#failedToSpawn = true;
     this.#errors = `its process cannot be started: ${messageOf(error)}`;
   }
 
@@ -265,14 +273,14 @@ export class NodeProcess {
         this.#note(text);
         this.#show?.(text, name);
       });
-    if (json) createInterface({ input: json }).on('line', (line) => this.#heard(line));
+    if (json) createInterface({ input: json }).on('line', (line) => this.#handleLine(line));
   }
 
   #note(text: string): void {
     this.#errors = (this.#errors + text).slice(-maxText);
   }
 
-  #heard(text: string): void {
+  #handleLine(text: string): void {
     const line = parsed(text);
     if (line === undefined) return;
     if (isLogLine(line)) {
@@ -293,11 +301,11 @@ export class NodeProcess {
   }
 
   #wake(): void {
-    for (const told of this.#told.splice(0)) told();
+    for (const told of this.#lineWaiters.splice(0)) told();
   }
 }
 
-/** Once for each event and kind of actor. */
+/** Warns that an actor may have lost state, once for each event and kind of actor. */
 function warnOfLoss({ event, ...facts }: HistoryLine): void {
   const { actor = '', cause, line } = facts as Partial<Record<'actor' | 'cause' | 'line', string>>;
   const what = losses.get(event);

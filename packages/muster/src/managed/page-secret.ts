@@ -1,4 +1,5 @@
-// The secret of the page tokens of `Cluster.start` and `Cluster.local`. Their nodes' secret does not serve: it ends with the process, and gives access to the nodes.
+// Creates and stores the secret that encrypts the page tokens of `Cluster.start` and `Cluster.local`, in the data
+// folder or the database. The nodes' secret is not used: it ends with the process, and gives access to the nodes.
 import { messageOf, orUndefined, retry, systemClock as clock, systemEntropy, within } from '@muster/base';
 import type { LogStore, LogStoreConfig } from '@muster/log';
 import { makeIgnoredDirectory } from '@muster/worker';
@@ -6,7 +7,7 @@ import { existsSync, linkSync, readFileSync, renameSync, rmSync, writeFileSync }
 import { join } from 'node:path';
 import type { Folder } from './default-folder.ts';
 
-/** Undefined: it cannot be stored anywhere. */
+/** Returns the secret. Undefined: it cannot be stored anywhere. */
 export type PageSecret = () => string | undefined;
 
 export const pageAdvice =
@@ -66,7 +67,7 @@ function remembered(find: PageSecret, warn: (text: string) => void): PageSecret 
   };
 }
 
-/** The first token makes it. @throws the system's error */
+/** Reads the secret from the folder, and creates it on first use. @throws the system's error */
 function secretInFolder(folder: string): string {
   const file = join(folder, name, 'key');
   if (!existsSync(file)) {
@@ -76,7 +77,9 @@ function secretInFolder(folder: string): string {
   return keyIn(folder);
 }
 
-/** Of two copies, the first one wins, since a link replaces nothing. */
+/**
+ * Creates the file atomically. If two copies of the service race, the first one wins, since a link replaces nothing.
+ */
 function writeOnce(file: string, text: string): void {
   const draft = `${file}.${newSecret()}`;
   try {
@@ -91,7 +94,10 @@ function writeOnce(file: string, text: string): void {
   }
 }
 
-/** Tokens are made and read synchronously, so it is fetched at the start. A database that is away is asked until `signal` is aborted. */
+/**
+ * Fetches the secret at the start, because tokens are made and read synchronously. If the database is unreachable,
+ * retries until `signal` is aborted.
+ */
 async function secretInDatabase(logs: LogStoreConfig, offered: string, signal: AbortSignal): Promise<PageSecret> {
   let secret: string | undefined;
   let failure: unknown = new Error('the database has not answered yet');

@@ -1,7 +1,9 @@
-// Each entry resolves its options into `Settings` once. Its nodes, its handle and a sweep read nothing else.
+// Turns the options of an entry (`Cluster.start`, `Cluster.local` or a command that starts nodes) into `Settings`, and
+// those into node options, `muster-worker` flags and options of `connect`. The nodes, the handle and `muster chaos`
+// read nothing else.
 //
-// To add an option, declare it in the entry's options and rules, and here in `Settings`. All entries have the same default, from
-// `startDefaults` of rexi. Then pass it on:
+// To add an option, declare it in the entry's options and rules, and here in `Settings`. All entries have the same
+// default, from `startDefaults` of rexi. Then pass it on:
 //
 // - An option of the node gets a row in `forms`, and a sample in settings.test.ts.
 // - Any other gets a row in `otherReaders`. One of the handle also goes into `toConnectOptions`.
@@ -40,7 +42,7 @@ type Given = { readonly [Name in keyof Settings]?: Settings[Name] | URL | undefi
 type Known<Options> = Options &
   Record<Exclude<keyof Options, keyof Settings>, 'Add this option to Settings, in managed/settings.ts'>;
 
-/** One of the two must have `jobs`, the path of the module. */
+/** Merges options and defaults into `Settings`. One of the two must have `jobs`, the path of the module. */
 export function settingsOf<Options extends Given>(options: Known<Options>, defaults: Given): Settings {
   const given = defined<Given>(options);
   const all = { ...defined(defaults), ...given, chosen: Object.keys(given) } as Settings;
@@ -52,15 +54,17 @@ export function absolute(path: string | URL): string {
   return String(path).startsWith('file://') ? fileURLToPath(path) : resolve(String(path));
 }
 
-/** The absolute path of a folder with state. A service under `muster chaos` gets another one for each. */
+/** The absolute path of a folder with state. Under `muster chaos`, it is mapped into the scratch folder. */
 export function inScratch(folder: string | URL): string {
   // oxlint-disable-next-line no-restricted-globals -- only the environment tells of a sweep
   const scratch = process.env['MUSTER_CHAOS_DATA'];
   return scratch ? join(scratch, absolute(folder)) : absolute(folder);
 }
 
-/** The settings that are no option of a node, with who reads them. The `owner` is each of embed.ts, children.ts and under-chaos.ts.
- * The nodes that a sweep starts cannot honour those of `log`, `state` and `copies`, and it says so. */
+/**
+ * The settings that are no option of a node, each with its reader. The `owner` is each of embed.ts, children.ts and
+ * under-chaos.ts. The nodes that a sweep starts cannot honour those of `log`, `state` and `copies`, and it says so.
+ */
 export const otherReaders = {
   shards: 'handle',
   timeout: 'handle',
@@ -127,14 +131,16 @@ export function toNodeOptions(settings: Settings): Pick<NodeOptions, 'jobs' | 'p
   return { jobs: settings.jobs, ...at('node'), pool: { ...at('pool'), limits: at('limits') } };
 }
 
-/** `dir` must get the `storeFiles`. */
+/** The `muster-worker` flags for these settings. The caller must write the `storeFiles` into `dir`. */
 export async function toFlags(settings: Settings, dir: string): Promise<string[]> {
   const flags = ['--log-level', settings.logger ? 'info' : 'warn', '--peers', 'parent'];
   for (const name of namesIn(settings)) flags.push(...(await forms[name].flags(settings[name] as never, dir)));
   return flags;
 }
 
-/** Names and texts. The options of stores are in files, because all users see a command line. */
+/**
+ * The files with the options of stores, as name and content. They are not flags, because all users see a command line.
+ */
 export function storeFiles({ logs, snapshots }: Settings): [string, string][] {
   // Other programs read them too.
   const replacer = (name: string, value: unknown): unknown =>

@@ -1,3 +1,4 @@
+// Delays a fatal signal, so that the node of `Cluster.start` can store its state before the process ends.
 /* oxlint-disable no-restricted-globals -- this shell notices the end of its process */
 import { orUndefined, systemClock as clock } from '@muster/base';
 import type { EventEmitter } from 'node:events';
@@ -30,14 +31,16 @@ export function beforeFatalSignal(work: () => Promise<void>): () => void {
   };
 }
 
-/** The listener is not there yet, and Node would stop watching a signal that has none. */
+/**
+ * Runs before the new listener is added. It waits a tick, because Node stops watching a signal that has no listener.
+ */
 function added(event: unknown): void {
   process.nextTick(listenIfAlone, event);
 }
 
 /**
- * A signal that has another listener is the service's matter. Libraries such as signal-exit act only if they are the only listener: they
- * then leave and raise the signal again, which arrives here.
+ * Listens for a signal only while nothing else does: otherwise the service handles it. Libraries such as signal-exit
+ * act only if they are the only listener: they then remove themselves and raise the signal again, which arrives here.
  */
 function listenIfAlone(event: unknown): void {
   const signal = signals.find((name) => name === event);

@@ -118,7 +118,7 @@ function settingsIn(file: string): Record<string, unknown> {
   }
 }
 
-/** Where packages were looked for, and the real folder of each that is there. */
+/** A cache of package lookups: the real folder for each path that was tried, if it exists. */
 type FileStamps = Map<string, string | undefined>;
 
 /** The files of a linked package that a name may stand for. */
@@ -183,7 +183,9 @@ export function stateOf(files: Iterable<string>): string {
   }).join();
 }
 
-/** Milliseconds between two polls at the files. File systems report changes too, but not those of all mounted folders. */
+/**
+ * Milliseconds between two polls of the files. File systems report changes too, but not those of all mounted folders.
+ */
 const interval = 100;
 
 /**

@@ -27,8 +27,8 @@ export function statefulKinds(jobs: ReadonlyMap<string, JobEntry>): NonNullable<
 }
 
 /**
- * For a node whose own directory is temporary, because its jobs module has declared no state or the folder may not be made.
- * `database`: how the entry takes one.
+ * The option `temporary` of a node that runs without the state folder, because its jobs module has declared no state or
+ * the folder must not be created. `database`: names the option for a database, for the error text.
  */
 export function withoutFolder(
   { path, refusal }: Folder,
@@ -116,7 +116,7 @@ function ownerIn(folder: string): Promise<number | undefined> {
   return ownerOf(join(folder, nodeId));
 }
 
-/** `option`: the one that names a database. */
+/** The error for a folder that is in use or cannot be written. `option`: the option that names a database. */
 async function unusable(folder: string, cause: unknown, option: string): Promise<unknown> {
   const pid = await ownerIn(folder);
   if (pid === undefined && cause instanceof ClusterError) return cause;

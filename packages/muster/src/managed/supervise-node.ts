@@ -1,3 +1,4 @@
+// Restarts a node of `Cluster.local` when its process dies, with backoff and a limit on restarts.
 import { ClusterError, messageOf, systemClock, type Clock } from '@muster/base';
 import type { Running, Supervisor, SupervisorEvent } from '@muster/worker';
 import { startSupervisor } from '@muster/worker';

@@ -1,5 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell reads what a sweep has put into the environment */
-// A service or a command that `muster chaos` has started. The sweep sets these variables:
+// Adapts `Cluster.start` and `Cluster.local` to a sweep: a run of `muster chaos`, which tests a service with faults. It
+// moves state to scratch places, and lets the sweep watch or start the nodes. The sweep sets these variables:
 //
 //   MUSTER_CHAOS_DATA      always: the scratch folder, which stands for the root of all folders with state
 //   MUSTER_CHAOS_BEGAN     always: when the sweep began, for the inbox of a queue
@@ -29,7 +30,7 @@ export interface Tap {
   started(node: WorkerNode, secretFile: string): void;
 }
 
-/** Why the nodes of a sweep cannot honour a setting, by who would read it. */
+/** Why the nodes of a sweep cannot honour a setting, by its reader in `otherReaders`. */
 const obstacles: Readonly<Record<string, string>> = {
   log: 'its nodes write their own log',
   state: 'it keeps state in a place of its own',
@@ -82,7 +83,9 @@ function digestOf(place: unknown): string {
   return createHash('sha256').update(JSON.stringify(place)).digest('hex').slice(0, 8);
 }
 
-/** It is required by its path, so that no bundler or tracer takes the testkit along. */
+/**
+ * Loads the sweep's `Tap`, if there is one. It is required by path, so that no bundler or tracer includes the testkit.
+ */
 export function tapOfSweep(): Promise<Tap> | undefined {
   const file = process.env['MUSTER_CHAOS_TAP'];
   if (!file) return undefined;

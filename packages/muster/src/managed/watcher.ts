@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell finds out how its process was started */
-// `node --watch` and `tsx watch` follow what the service loads. It imports only the types of its jobs, so they miss that module.
-// So do the development servers of frameworks.
+// Reloads the jobs module when it is saved, if the service runs under `node --watch` or `tsx watch`. Those watchers
+// miss the module, because the service imports only its types. So do the development servers of frameworks.
 import { messageOf, orUndefined, pause, serviceEnvironment, systemClock, wallClock } from '@muster/base';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
@@ -45,7 +45,10 @@ function watched(): 'yes' | 'perhaps' | 'no' {
   return command.includes(' watch ') ? 'yes' : 'no';
 }
 
-/** That of Next.js, Nitro or Vite. Vite sets no variable of its own, but loads its bundler. */
+/**
+ * Whether this is the development server of Next.js, Nitro or Vite. Vite sets no variable of its own, but loads its
+ * bundler.
+ */
 function isDevelopmentServer(): boolean {
   const { NODE_ENV, NEXT_RUNTIME, NITRO_DEV_WORKER_ID } = serviceEnvironment();
   if (NITRO_DEV_WORKER_ID) return true;

@@ -1,3 +1,4 @@
+// An agent with actors and queued jobs that runs without the rest of a node, for tests and the simulation.
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
 import { Registry } from '@muster/metrics';
@@ -22,7 +23,7 @@ interface ExtensionOptions extends Pick<BaseAgentOptions, 'log' | 'metrics'> {
 
 export interface AgentOptions extends BaseAgentOptions, ExtensionOptions {}
 
-/** An agent outside a node, as in tests and simulation. It runs actors and queued jobs, and has no runner. */
+/** The worker's agent with the actor and queue extensions. It has no queue runner. */
 export class Agent extends BaseAgent {
   declare readonly jobs: Jobs & { readonly actors: Actors };
 

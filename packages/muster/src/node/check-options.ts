@@ -1,3 +1,4 @@
+// Validates the options of `startNode`, makes their paths absolute, and checks the files that they name.
 import { messageOf, refuseUnknown } from '@muster/base';
 import { makeDirectory } from '@muster/base/files';
 import { Keyring } from '@muster/rexi';
@@ -137,7 +138,7 @@ function expectPort(option: keyof NodeOptions, value: NodeOptions['health']): vo
     );
 }
 
-/** Most files are opened at their first use. By then the process may be in another directory, where they would be made anew. */
+/** Makes all paths absolute. Most files are opened at first use, and the working directory may have changed by then. */
 export function withAbsoluteFiles(options: NodeOptions): NodeOptions {
   const { jobs, dataDir, logs, snapshots, pool, tls, runnerTls, peers } = options;
   return {

@@ -13,8 +13,9 @@ export function withDefaults(options: NodeOptions): NodeOptions {
 }
 
 /**
- * A process knows its directory only without symbolic links. If one in the path of the jobs module leads there, that is the link to the
- * current release, and the directory must follow it as the module does.
+ * Rewrites the working directory to go through the same symbolic link as the jobs module, if that link leads to it.
+ * Such a link points to the current release, and the directory must follow it as the module does. A process knows only
+ * the resolved path of its directory.
  */
 function behindLinkOf(jobs: string | undefined, directory: string): string {
   if (typeof jobs !== 'string' || !isAbsolute(jobs)) return directory;

@@ -10,7 +10,10 @@ import {
 } from '@muster/worker';
 import type { NodeOptions } from './extensions.ts';
 
-/** Describes the supervision tree that a node with these options would have. Starts nothing. */
+/**
+ * Describes the supervision tree that a node with these options would have. It is the text of
+ * `muster-worker --describe`, and starts nothing.
+ */
 export function describeNode(options: NodeOptions): string {
   const plan = NodeTree.plan(options);
   const lines = plan.flatMap((id, i) => {

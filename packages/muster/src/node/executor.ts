@@ -1,6 +1,7 @@
 /**
- * An executor: the process in which jobs run. It speaks with its agent over fd 3. Its watchdog comes first: if that is a worker
- * thread, it starts while this one loads what else there is. Agents of all releases start it as executor/main.js, so the build gives it that name.
+ * The entry point of an executor: the process in which jobs run. It talks to its agent over fd 3. The watchdog starts
+ * first, so that, as a worker thread, it comes up while the other modules load. Agents of all releases start this file
+ * as executor/main.js, so the build gives it that name.
  */
 import { existsSync } from 'node:fs';
 import { ignoreSignals, loadAddon, startWatchdog, useCompiled } from '@muster/worker';

@@ -1,4 +1,4 @@
-/** The features that stand on the jobs of a node. Nothing below this folder knows which there are. */
+/** Adds actors and queues to a node as extensions. The layers below this folder do not know which extensions exist. */
 import { ActorExtension, loadLogCode } from '@muster/actor/node';
 import { QueueExtension } from '@muster/queue/node';
 import type { BaseNodeOptions, CoreOptions, NodeParts } from '@muster/worker';
@@ -17,7 +17,7 @@ export interface NodeOptions extends BaseNodeOptions, StorageOptions {
 
 type Extensions = readonly [ActorExtension, QueueExtension];
 
-/** Other things are more urgent at the start of a node. */
+/** The delay in ms before the rest of the extensions' code is loaded, so that it does not slow the node's start. */
 const lateCodeMs = 1_000;
 
 /**
@@ -35,8 +35,9 @@ export async function extend(options: CoreOptions & NodeOptions, node: NodeParts
 }
 
 /**
- * Loads the rest of their code soon after the start. A reload may bring the first actor, or a neighbour's drain a log, when another build is
- * installed. Neither is worth the memory in a service whose node keeps no state.
+ * Loads the rest of the extensions' code soon after the start. If it were loaded on first use (a reload brings the
+ * first actor, or a draining peer sends a log), another build might be installed by then. A service whose node keeps no
+ * state skips this, to save memory.
  */
 export function loadLater(
   options: CoreOptions & StorageOptions,

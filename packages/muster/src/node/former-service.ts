@@ -1,4 +1,5 @@
-// A node may take over from a service of `Cluster.start`. It must not leave the state of that service behind, or run beside its copies.
+// Checks for a standalone node that replaces a service of `Cluster.start`. It warns or refuses if the node would leave
+// that service's state behind, or run beside its copies.
 import type { Clock } from '@muster/base';
 import { orUndefined, pause } from '@muster/base';
 import { defaultFolder, holdsState, movedFile, nodeId } from '@muster/base/files';
@@ -28,7 +29,8 @@ export function watchService(options: NodeOptions, tree: NodeTree<readonly Exten
 }
 
 /**
- * A new node would write to its database at once, and then the state could no longer move there.
+ * Refuses to start a new node until the service's state was moved to its database. The node would write there at once,
+ * and then the state could no longer be moved.
  * @throws ClusterError `bad_options`
  */
 export async function expectStateMoved(options: NodeOptions): Promise<void> {
@@ -55,7 +57,10 @@ function warnOfFolder(folder: string, logs: ActorLogs, log: Log): void {
   }
 }
 
-/** Shows the copies that nodes run. One of 0.6 starts all the same, and so does one that cannot reach the database then. */
+/**
+ * Records in the database that nodes use it, so that copies of a service refuse to start, and warns of a copy that runs
+ * anyway. A copy of release 0.6 does, and so does one that could not reach the database at its start.
+ */
 async function keepCopiesOut(logs: ActorLogs, log: Log, waits: { clock: Clock; signal: AbortSignal }): Promise<void> {
   const told = new Set<string>();
   let nodesEnd: number | undefined;

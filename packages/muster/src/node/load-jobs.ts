@@ -2,7 +2,7 @@ import { actorDefinitions } from '@muster/actor/node';
 import type { LoadedJob } from '@muster/worker';
 import { extendedJobs } from './load-module.ts';
 
-/** Like `loadModule`, for tests, which need the jobs at once. */
+/** Builds the table of jobs and actors from a module's exports, synchronously. For `muster/testing` and unit tests. */
 export function loadJobs(namespace: object): ReadonlyMap<string, LoadedJob> {
   return extendedJobs(namespace, undefined, actorDefinitions);
 }

@@ -3,7 +3,10 @@ import { ContextWithQueues } from '@muster/queue/node';
 import { hasMark, loadJobs, type Definitions, type LoadModule } from '@muster/worker';
 import type { ExtendedJob, Place } from '@muster/worker';
 
-/** Reads a jobs module with all extensions. The code of actors is loaded only if it has one. */
+/**
+ * Builds the table of jobs from the exports of a jobs module, with actors and queue access, for executors and for nodes
+ * with inline jobs. The code of actors is loaded only if the module has an actor.
+ */
 export const loadModule: LoadModule = async (namespace, files) => {
   // A CommonJS module is its own default export.
   const exports = [namespace, Object((namespace as { readonly default?: unknown }).default) as object].flatMap(

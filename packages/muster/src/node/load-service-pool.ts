@@ -1,6 +1,6 @@
 import type * as ServicePool from './service-pool.ts';
 
-/** Loads what `Cluster.start` needs until its first executor starts, which is a small part of a node. */
+/** Loads only the part of a node that `Cluster.start` needs to start its first executor. */
 export function loadServicePool(): Promise<typeof ServicePool> {
   return import('./service-pool.ts');
 }

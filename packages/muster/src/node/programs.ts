@@ -1,5 +1,6 @@
 /* oxlint-disable no-restricted-globals -- the runner inherits the environment */
-// The programs that a node starts. They put features together, so the layers below are told where they are.
+// Locates the programs that a node starts: executors and the queue runner. They combine features, so the lower layers
+// cannot know them, and get them from here.
 import { ownFile } from '@muster/base/files';
 import { fork } from 'node:child_process';
 import type { RunnerChild } from '@muster/worker';
@@ -7,7 +8,10 @@ import type { RunnerChild } from '@muster/worker';
 /** The URL of the program that executors run. */
 export const executorProgram: string = new URL('./executor.js', import.meta.url).href;
 
-/** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
+/**
+ * Variables that the runner does not inherit: the node's tracer or debugger is not for it, and extra CA certificates
+ * would slow its start.
+ */
 const removedVariables: ReadonlySet<string> = new Set(['NODE_OPTIONS', 'NODE_V8_COVERAGE', 'NODE_EXTRA_CA_CERTS']);
 
 /** Starts the runner of a node's queues as a child process. */

@@ -1,10 +1,11 @@
+// Decides how a node behaves depending on whether it runs alone, for a service, or inside a service's process.
 import type { Registry } from '@muster/metrics';
 import type { Executors, NodeRules, RunnerChild } from '@muster/worker';
 import type { StorageOptions } from '@muster/actor/node';
 
 /** The parts that a node gets from the service in whose process it runs. @internal */
 export interface Embedding {
-  /** They were started first, since their jobs decide where the node keeps its data. */
+  /** The executors were started first, since their jobs decide where the node keeps its data. */
   readonly executors: Executors;
   readonly metrics: Registry;
   readonly startRunner: () => RunnerChild;
@@ -27,7 +28,7 @@ export function rulesOf({ embedding, hasService, copies, logs }: StartContext): 
     registry: embedding.metrics,
     wakesActors: !hasService,
     hasCopies,
-    // Nobody would restart it.
+    // Nothing would restart a node inside a service, so it must not end by itself.
     endsWithPool: false,
     allowsDrain: false,
     expectsOtherState: logs?.kind !== 'memory',

@@ -1,3 +1,5 @@
+// Starts the executor pool of `Cluster.start` before the rest of the node is loaded. If the service has copies, it also
+// tells the pool which jobs depend on this copy's lease.
 import { systemClock as clock } from '@muster/base';
 import { ownFile } from '@muster/base/files';
 import { os } from '@muster/base/os';
@@ -23,10 +25,10 @@ export interface ServicePoolOptions extends Omit<PoolOptions, 'program' | 'servi
 }
 
 export interface ServicePool extends Pick<Embedding, 'executors' | 'metrics'> {
-  /** Lets plain actors run for so many more ms. Undefined: they are not suspended when the lease lapses. */
+  /** Lets plain actors run for `ms` more milliseconds. Undefined: they are not suspended when the lease lapses. */
   readonly renewed: ((ms: number) => void) | undefined;
   /**
-   * Takes a data directory as a node with its executors there would. Returns a function that gives it back.
+   * Locks a data directory, as a node with its executors there would. Returns a function that unlocks it.
    * @throws ClusterError `bad_options` if a running node uses it; the system's error if it cannot be written
    */
   readonly lock: (dataDir: string) => Promise<() => Promise<void>>;

@@ -1,3 +1,4 @@
+// Implements `startNode`: checks the options, starts the node's parts with actors and queues, and returns its handle.
 import { expectNode, expectNodeForJobs, ownFile } from '@muster/base/files';
 import type { ClusterError } from '@muster/rexi';
 import type { MetricsSnapshot } from '@muster/metrics';
@@ -88,7 +89,7 @@ export async function startNodeBeside(work: () => void, given: NodeOptions): Pro
     meanwhile: () => import('./extensions.ts').then(work),
   });
   if (options.tls !== undefined) await checkTls(options.tls, tree.identity);
-  // A node can serve without it.
+  // Only a warning: a node can run jobs without the client of its log store.
   await loadLogClient(options.logs?.kind ?? '').catch(({ message }: Error) =>
     tree.log.write('warn', `Durable actors and queues will fail. ${message}`, { code: 'MUSTER_ACTOR' }),
   );

@@ -1,4 +1,5 @@
-// For jobs whose rows are grouped and measured where they are, and for those who reduce them.
+// The entry `muster/reduce`: `partials`, with which a job groups its rows on its node, and the measures (`sum`, `count`
+// and others) that are computed for each group.
 export { partials } from '@muster/worker/jobs';
 export {
   average,

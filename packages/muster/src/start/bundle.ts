@@ -1,3 +1,5 @@
+// Bundles a jobs module with esbuild, for the framework plugins. The project's own files are bundled, installed
+// packages stay external, and paths to assets are corrected.
 import { badOptions, ClusterError, messageOf, orUndefined } from '@muster/base';
 import type * as Esbuild from 'esbuild';
 import { existsSync, readFileSync } from 'node:fs';

@@ -1,10 +1,11 @@
-// A framework loads the service's modules while it builds. Most of them only make a cluster and some handles, and call nothing.
+// A lazy stand-in for the cluster of `Cluster.start` while a framework builds the service. The build loads the
+// service's modules, and most of them only create a cluster and some handles, so no node needs to start.
 import { ClusterError } from '@muster/base';
 import { Cluster } from '../cluster/cluster.ts';
 import type { StartOptions } from './options.ts';
 
 type Members = Record<PropertyKey, unknown>;
-/** A box, since awaiting a bare stream or promise would consume it. */
+/** Resolves with the real value in a wrapper object, since awaiting a bare stream or promise would consume it. */
 type Find = () => Promise<{ readonly value: unknown; readonly owner?: unknown }>;
 
 /** Returns a proxy for a cluster, which starts the real one when a result is first awaited or iterated. */

@@ -47,7 +47,10 @@ export class DevelopmentBundle {
     while (await this.saved((why) => warn('the old jobs still run', { why }), end)) reload();
   }
 
-  /** Waits for other code that compiles. False: `end` came first. After an error it tries at each poll, since any file may mend that. */
+  /**
+   * Waits until the sources have changed and compile. False: `end` came first. After an error it retries at each poll,
+   * since a change to any file may fix it.
+   */
   async saved(report: (why: string) => void, end: AbortSignal = new AbortController().signal): Promise<boolean> {
     let built: string | undefined;
     let trouble: string | undefined;
@@ -80,7 +83,7 @@ function link(path: string, folder: string): void {
   if (orUndefined(() => realpathSync(path)) !== folder) replace(path, (to) => symlinkSync(folder, to, 'junction'));
 }
 
-/** In one step, since the workers of a build or a test runner share these files. */
+/** Replaces a file atomically, since the workers of a build or a test runner share these files. */
 function replace(path: string, make: (draft: string) => void): void {
   const draft = `${path}-${randomUUID()}`;
   mkdirSync(dirname(path), { recursive: true });

@@ -1,12 +1,14 @@
+// A cache of the clusters that `Cluster.start` has opened under a framework, which may load the calling module
+// repeatedly.
 import { isDeepStrictEqual } from 'node:util';
 import type { StartOptions } from './options.ts';
 
 interface Request {
   /** The call site of `Cluster.start`. */
   readonly call: string;
-  /** The load of the module that calls. */
+  /** Identifies one load of the calling module. */
   readonly load: object;
-  /** With all else that makes a cluster differ. */
+  /** The options, and in `inputs` anything else that makes two clusters differ. */
   readonly options: StartOptions & { readonly inputs?: unknown };
   /** Whether a new load replaces the earlier ones, as in development. */
   readonly replaces: boolean;
@@ -15,7 +17,7 @@ interface Request {
 interface Entry<Cluster> {
   readonly call: string;
   readonly options: StartOptions;
-  /** The loads that have got it. */
+  /** The module loads that have received this cluster. */
   readonly loads: WeakSet<object>;
   readonly cluster: Promise<Cluster>;
 }
@@ -41,7 +43,7 @@ export class OpenClusters<Cluster extends { close(): Promise<void> }> {
       return same.cluster;
     }
     const forget = (): void => void this.#entries.delete(entry);
-    // They may hold the lock of the state.
+    // Close replaced clusters first, since they may hold the lock of the state.
     const cluster = this.close(replaces ? earlier : []).then(() => start(forget));
     const entry = { call, options, loads: new WeakSet([load]), cluster };
     this.#entries.add(entry);

@@ -1,3 +1,5 @@
+// Finds installed npm packages, and copies them with their dependencies into a build's output, for the framework
+// plugins.
 import { cpSync, existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 

@@ -1,8 +1,10 @@
-// How the plugins for Vite, Nitro and Next.js work:
+// Rewrites calls of `Cluster.start` so that they carry a plan: which jobs module to bundle, and where the bundle goes.
+// The plugins for Vite, Nitro and Next.js use it like this:
 //
 //   1. The framework compiles a server module. `markCalls` replaces the URL in each `Cluster.start` with a plan.
 //   2. After a build, ship.ts finds the plans in the output, and puts their bundled jobs modules there.
-//   3. `Cluster.start` gets a plan, and takes the shipped bundle. In development it bundles the module itself (start/planned.ts).
+//   3. `Cluster.start` gets a plan, and takes the shipped bundle. In development it bundles the module itself
+//      (start/planned.ts).
 //
 // The plugins remember nothing between the steps, so a framework may cache the first one, or run it in another process.
 import { warn } from '@muster/base';
@@ -51,7 +53,10 @@ export const relativeUrl: string = String.raw`new URL\(\s*["'\x60]([^"'\x60]+)["
 const comments = String.raw`(?:\s|//.*\n|/\*[^]*?\*/)*`;
 const argument = String.raw`(?:${relativeUrl}|(\w+)(?=\s*[,)]))?`;
 
-/** Lines stay where they are, so source maps hold. Undefined: the file has no such call. */
+/**
+ * Replaces the first argument of each `Cluster.start` in the code with a plan. Line numbers do not change, so source
+ * maps stay valid. Undefined: the file has no such call.
+ */
 export function markCalls(code: string, file: string, project: Project): string | undefined {
   if (!/\.[cm]?[jt]sx?$/.test(file) || file.includes('node_modules') || !code.includes('Cluster')) return undefined;
   const name = /import[^;}]*\bCluster as (\w+)/.exec(code)?.[1] ?? 'Cluster';

@@ -1,5 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell finds out where and why its process runs */
-// `Cluster.start` in a service that a plugin has compiled. plan.ts has the whole story.
+// Implements `Cluster.start` in a service that a framework plugin has compiled: it runs the shipped bundle of the jobs
+// module, or builds one in development. See plan.ts for the steps.
 import type { ClusterError } from '@muster/base';
 import { badOptions, holdProcess, messageOf, warn } from '@muster/base';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -48,12 +49,12 @@ export async function startPlanned({ musterPlan, load }: Marked, options: StartO
       reloader.end.addEventListener('abort', ended);
       if (isDevelopment) void bundle.follow(reloader);
     };
-    return isDevelopment ? whenMended(bundle, () => start({ follow })) : start({ follow });
+    return isDevelopment ? whenLoadable(bundle, () => start({ follow })) : start({ follow });
   });
 }
 
 /** A development server would keep the error until the calling module is saved, so a start waits until its jobs module loads. */
-async function whenMended(bundle: DevelopmentBundle, start: () => Promise<Cluster>): Promise<Cluster> {
+async function whenLoadable(bundle: DevelopmentBundle, start: () => Promise<Cluster>): Promise<Cluster> {
   const reports = new Set<string>();
   const report = (why: string): void => {
     if (!reports.has(why)) warn(`Cluster.start waits until you save a correction. ${why}`);
@@ -70,7 +71,10 @@ async function whenMended(bundle: DevelopmentBundle, start: () => Promise<Cluste
   }
 }
 
-/** An output has its own copy of Muster. Undefined: the sources must serve, as under `vite preview`. */
+/**
+ * The path of the bundle in the build's output, which is searched upwards from the output's own copy of Muster.
+ * Undefined: there is none, and the sources are used, as under `vite preview`.
+ */
 function shipped(plan: Plan): string | undefined {
   if (plan.isDevelopment) return undefined;
   const file = join(plan.folder, `${nameOf(plan)}.mjs`);

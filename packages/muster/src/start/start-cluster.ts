@@ -1,3 +1,4 @@
+// The public `Cluster.start`: checks its arguments, then loads the code that starts the node.
 import { badOptions, checkOptions, shown } from '@muster/base';
 import { expectNodeForJobs } from '@muster/base/files';
 import { connectionCode } from '@muster/rexi';

@@ -1,11 +1,11 @@
+// The return type of `Cluster.start`, which makes it a compile error to call a job whose second parameter is not a
+// context. Jobs always get `ctx` as their second argument, so `gross(net, rate = 0.25)` would take it for its rate.
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterJobs, QueuedJobs } from '../cluster/typed.ts';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 import type { MessageContext } from '@muster/actor';
 
-// Types only. Jobs always get `ctx` as their second argument, so `gross(net, rate = 0.25)` would take it for its rate.
-
-/** It fits every type that asks for nothing but members of a context. */
+/** A type that is assignable to any type that requires only members of a context. */
 type AnyContext = Record<keyof MessageContext<unknown>, never>;
 
 /** Whether a context can stand for this parameter. It can for options that are all optional. */
@@ -30,7 +30,10 @@ type IsMisfit<Job> = (Job extends { readonly run: infer Run } ? Run : Job) exten
 
 type Misfits<Jobs> = { [Name in keyof Jobs]: IsMisfit<Jobs[Name]> extends true ? Name : never }[keyof Jobs];
 
-/** The compiler shows the text at each call. It does not compare `this` with a function that declares none, so the handle is still a `Cluster`. */
+/**
+ * The type of such a job. The compiler shows the text as an error at each call. It does not compare `this` with a
+ * function that declares none, so the handle is still a `Cluster`.
+ */
 type Refused = (
   this: 'The second parameter of this job gets ctx. Move that value into the first parameter, or wrap the function.',
   ...given: unknown[]

@@ -1,3 +1,8 @@
+// The message layer of the protocol, between two authenticated peers.
+//
+// `Channel` encodes messages and hands them to `Sender`, which packs them into frames. `Inbox` turns received frames
+// into messages again, and `Liveness` judges the peer's silence at each heartbeat. If the link breaks, `move` continues
+// on a new one and resends the unacked frames. Within one process, messages are passed without frames.
 import { ProtocolError } from '@muster/base';
 import { chance } from '#chance';
 import { tooOld } from '../peer.ts';
@@ -66,7 +71,7 @@ export class Channel {
   readonly peer: Peer;
   /** The most bytes of a message with arguments or a result. @internal */
   readonly largest: number;
-  /** Whether the peer is in this process. Then both stand still together, and silence means nothing. @internal */
+  /** Whether the peer is in this process. Then both are paused together, and silence means nothing. @internal */
   readonly isDirect: boolean;
   #state: 'open' | 'closing' | 'ended' = 'open';
   /** Undefined while the channel waits for another link. */
@@ -201,8 +206,8 @@ export class Channel {
   }
 
   /**
-   * The caller has nothing to add. Unless messages have lately come in bursts, queued messages are sent now, and the peer works
-   * on them while the caller finishes.
+   * Hints that the caller has no more messages for now. Unless messages have lately come in bursts, the queued ones are
+   * sent at once, so that the peer can work on them while the caller finishes.
    */
   hurry(): void {
     this.#sender.hurry();
@@ -418,8 +423,8 @@ function holdPayload(message: Message): Uint8Array | undefined {
 }
 
 /**
- * Body messages of one flow arrive in order. Each job, answer and transfer is one. A client's casts and requests share
- * one, because a worker expects casts in the order of their counters.
+ * Returns the key of a message's flow. Body messages of one flow arrive in order. Each job, answer and transfer has its
+ * own flow. A client's casts and requests share one, because a worker expects casts in the order of their counters.
  */
 export function flowOf(message: Message): number {
   if (message.type === 'reply') return message.counter;

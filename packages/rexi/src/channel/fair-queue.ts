@@ -1,3 +1,4 @@
+// The queue in which a channel's outgoing body messages wait, so that large messages do not delay small ones.
 import { ShortLivedMap } from '@muster/base';
 import { Queue } from './queue.ts';
 
@@ -20,7 +21,7 @@ interface Flow<T> {
   credit: number;
 }
 
-/** In one object, so that test builds can break it. */
+/** The rules of the schedule. They are in one object, so that test builds can break them. */
 export const fairness = {
   /** Whether a flow that had nothing to send goes before those that had. */
   favoursFresh: true,

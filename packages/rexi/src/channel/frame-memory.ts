@@ -1,3 +1,4 @@
+// A pool of frame-sized buffers for the copies of outgoing messages.
 import { spoil } from '#chance';
 import { defaults } from '../constants.ts';
 import { largeMemory } from '../large-memory.ts';
@@ -17,7 +18,7 @@ const maxUnused: number = (defaults.windowBudget / 8 + defaults.inFlightMax) / d
  */
 export class FrameMemory {
   readonly #unused: Buffer[] = [];
-  /** So many of them were not needed since the last `trim`. */
+  /** How many unused buffers were never needed since the last `trim`. */
   #surplus = 0;
 
   /** Whether it keeps memory that `trim` could give back. */
@@ -38,7 +39,7 @@ export class FrameMemory {
     return memory.subarray(0, size);
   }
 
-  /** Nobody needs this copy any more. */
+  /** Returns the memory of a copy to the pool. */
   release(copy: Uint8Array): void {
     if (largeMemory.release(copy) || copy.length < minReused || copy.length > defaults.frame) return;
     const memory = Buffer.from(copy.buffer);
@@ -46,7 +47,7 @@ export class FrameMemory {
     if (this.#unused.length < maxUnused) this.#unused.push(memory);
   }
 
-  /** Called from time to time. What nobody has used since the last call is given back. */
+  /** Frees the buffers that were not needed since the last call. Call it periodically. */
   trim(): void {
     this.#unused.splice(0, this.#surplus);
     this.#surplus = this.#unused.length;

@@ -4,7 +4,7 @@ import { Reader } from '../message/layout.ts';
 import type { Traffic } from '../message/layouts.ts';
 
 /**
- * The layout of a frame:
+ * Reads and writes frames, the units in which a channel sends messages over a link. The layout of a frame:
  *
  *     u8 traffic (bit 0: 0 control, 1 body · bits 1 to 6: lane · bit 7: ack at once) · u48 number · pieces
  *     piece: u8 flags (1 first, 2 last) · u32 length · bytes

@@ -1,3 +1,4 @@
+// Congestion control for a channel: adapts the limit on unacked body bytes to the measured delay of the link.
 import type { Constants } from '../constants.ts';
 import { Queue } from './queue.ts';
 
@@ -13,26 +14,26 @@ interface Sample {
 const smallest = 4_096;
 
 /** Time between two measurements of the delay without a queue, in ms. */
-const pollEvery = 10_000;
+const probeEvery = 10_000;
 
 /**
- * Limits the body bytes that are sent without a session-ack, because nothing can overtake them. They may wait in front
- * of the link for `inFlightTime` and a quarter of the round trip. So the link is always busy, and a short message waits
- * only a moment.
+ * Limits the body bytes that are sent without a session-ack, because nothing can overtake them. The limit lets them
+ * queue for at most `inFlightTime` and a quarter of the round trip. So the link is always busy, and a short message
+ * waits only a moment.
  *
- * A frame's queueing delay is its one-way time minus the shortest one seen, on the peer's clock. So queues in the other direction
- * do not count. Since a busy link always has a queue, the limit is lowered for one round from time to time, to measure the delay
- * without the queue.
+ * A frame's queueing delay is its one-way time minus the shortest one seen, on the peer's clock. So queues in the other
+ * direction do not count. Since a busy link always has a queue, the limit is lowered for one round from time to time,
+ * to measure the delay without the queue.
  */
 export class InFlightLimit {
   readonly #constants: Constants;
   readonly #min: number;
   readonly #samples: Queue<Sample> = new Queue();
   #bytes: number;
-  /** The shortest time from here to the peer, by two clocks that differ. */
-  #way = Infinity;
+  /** The shortest one-way time to the peer. It includes the offset between the two clocks. */
+  #minOneWay = Infinity;
   /** The shortest time there and back. */
-  #roundTrip = Infinity;
+  #minRoundTrip = Infinity;
   /** The last frame that was sent under an earlier limit. */
   #before = 0;
   #last = 0;
@@ -41,9 +42,9 @@ export class InFlightLimit {
   /** How often the limit was lowered in a row, and the queue in ms when that began. */
   #lowered = 0;
   #queueBefore = 0;
-  /** The limit to return to, while the way is measured. */
-  #usual: number | undefined;
-  #lookAt: number | undefined;
+  /** The limit to restore after a probe, which lowers it to measure the delay without a queue. */
+  #limitBeforeProbe: number | undefined;
+  #nextProbeAt: number | undefined;
 
   constructor(constants: Constants) {
     this.#constants = constants;
@@ -73,24 +74,24 @@ export class InFlightLimit {
 
   #measure({ number, bytes, at }: Sample, now: number, way: number): void {
     const roundTrip = Math.max(now - at, 0.01);
-    this.#way = Math.min(this.#way, way);
-    this.#roundTrip = Math.min(this.#roundTrip, roundTrip);
+    this.#minOneWay = Math.min(this.#minOneWay, way);
+    this.#minRoundTrip = Math.min(this.#minRoundTrip, roundTrip);
     if (number <= this.#before || bytes === 0) return;
-    if (this.#usual !== undefined) {
-      this.#way = way;
-      this.#roundTrip = roundTrip;
-      this.#set(this.#usual);
-      this.#usual = undefined;
+    if (this.#limitBeforeProbe !== undefined) {
+      this.#minOneWay = way;
+      this.#minRoundTrip = roundTrip;
+      this.#set(this.#limitBeforeProbe);
+      this.#limitBeforeProbe = undefined;
       return;
     }
-    const max = this.#constants.inFlightTime + this.#roundTrip / 4;
-    const queue = way - this.#way;
+    const max = this.#constants.inFlightTime + this.#minRoundTrip / 4;
+    const queue = way - this.#minOneWay;
     const fitting = (bytes * (roundTrip - queue + max)) / roundTrip;
     if (queue > max) return this.#lower(fitting, queue, way);
     this.#lowered = 0;
     if (this.#isStarting && 2 * bytes >= this.#bytes) this.#set(2 * this.#bytes);
     else if (fitting > this.#bytes) this.#set(Math.min(fitting, 2 * this.#bytes));
-    else if (queue > max / 2) this.#look(now);
+    else if (queue > max / 2) this.#probeIfDue(now);
   }
 
   #lower(fitting: number, queue: number, way: number): void {
@@ -99,17 +100,17 @@ export class InFlightLimit {
     this.#lowered += 1;
     this.#set(Math.max(fitting, this.#bytes / 2));
     if (this.#lowered < 3 || queue * 1.5 < this.#queueBefore) return;
-    // With less in flight it takes as long: the way has become longer, or the peer is busy with something else.
-    this.#way = way;
+    // The delay stays although less is in flight: the path has become slower, or the peer is busy.
+    this.#minOneWay = way;
     this.#isStarting = true;
     this.#lowered = 0;
   }
 
-  #look(now: number): void {
-    this.#lookAt ??= now + pollEvery;
-    if (now < this.#lookAt) return;
-    this.#lookAt = now + pollEvery;
-    this.#usual = this.#bytes;
+  #probeIfDue(now: number): void {
+    this.#nextProbeAt ??= now + probeEvery;
+    if (now < this.#nextProbeAt) return;
+    this.#nextProbeAt = now + probeEvery;
+    this.#limitBeforeProbe = this.#bytes;
     this.#set(this.#bytes / 4);
   }
 

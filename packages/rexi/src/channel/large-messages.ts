@@ -1,3 +1,4 @@
+// The size limits of messages. Only those with a job's arguments or result may exceed the constant `message`.
 import { ClusterError } from '@muster/base';
 import { defaults, largeMessage, type Constants } from '../constants.ts';
 import { tagOf } from '../message/codec.ts';
@@ -10,7 +11,10 @@ const carriers: ReadonlySet<number | undefined> = new Set(
   (['cast', 'cast-args', 'reply', 'last', 'ask'] as const).map((type) => layouts[type].tag),
 );
 
-/** The most bytes of arguments or a result in one message on this link. A `message` that was lowered holds for these too. */
+/**
+ * The most bytes of arguments or a result in one message on this link. If the constant `message` was lowered, it
+ * applies to these too.
+ */
 export function largestWith(peer: Peer, { message }: Constants): number {
   const hasJobs = peer.role === 'coordinator' || peer.role === 'worker';
   const isRaised = hasJobs && message >= defaults.message;

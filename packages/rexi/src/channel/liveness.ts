@@ -1,7 +1,9 @@
+// Failure detection for a channel: `Liveness` judges whether the peer is quiet, suspect or gone, and `HeartbeatTimer`
+// runs the heartbeats.
 import type { Constants } from '../constants.ts';
 import type { Clock, Timer } from '../seams.ts';
 
-/** Heartbeats after whose time without a byte or an ack a peer is quiet. Acks are one interval late. */
+/** A peer is quiet after this many heartbeat intervals without a byte or an ack. Acks are one interval late. */
 const quietAfter = 2;
 
 /** Detects a dead or stalled peer from times and byte counts. */
@@ -12,7 +14,7 @@ export class Liveness {
   #silent = false;
   /** When the peer last acked something new. */
   #acked: number;
-  #deaf = false;
+  #isNotAcking = false;
   /** Since when this process runs without a stop. */
   #awake: number;
   /** When the kernel last accepted a byte, or had none to accept. */
@@ -32,7 +34,7 @@ export class Liveness {
   }
 
   get suspect(): boolean {
-    return this.#silent || this.#deaf;
+    return this.#silent || this.#isNotAcking;
   }
 
   /** Any byte counts as a heartbeat. Returns whether this ended the suspicion. */
@@ -47,7 +49,7 @@ export class Liveness {
   reaches(now: number): boolean {
     const was = this.suspect;
     this.#acked = now;
-    this.#deaf = false;
+    this.#isNotAcking = false;
     return was && !this.suspect;
   }
 
@@ -88,7 +90,7 @@ export class Liveness {
     const was = this.suspect;
     this.#silent ||= now - this.#heard > suspectAfter * heartbeat;
     // A heartbeat is acked together with the peer's next one, so acks are one interval late.
-    this.#deaf ||= this.#acks && now - this.#acked > (suspectAfter + 1) * heartbeat;
+    this.#isNotAcking ||= this.#acks && now - this.#acked > (suspectAfter + 1) * heartbeat;
     return !was && this.suspect;
   }
 }

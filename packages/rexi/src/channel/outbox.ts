@@ -1,3 +1,8 @@
+// The sending side of a channel: turns queued messages into frames, without any I/O.
+//
+// `push` queues a message as control or body traffic, and `next` builds the next frame. A body message that does not
+// fit is split into pieces, and holds one lane of the frame format until its last piece. Sent frames are remembered
+// until `ack`; after a broken link, `rewind` queues them again. `InFlightLimit` bounds the unacked bytes.
 import { defaults, type Constants } from '../constants.ts';
 import type { Traffic } from '../message/layouts.ts';
 import { badState, frameHead, lanes, pieceHead, writeFrameHead } from './frame.ts';

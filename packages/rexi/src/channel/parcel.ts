@@ -4,7 +4,7 @@ import { decodeMessage, encodeMessage } from '../message/codec.ts';
 import type { Message } from '../message/message.ts';
 import { expectFits } from './large-messages.ts';
 
-/** More than the fields around a payload take. */
+/** An upper bound for the bytes of the fields around a payload. */
 const headBytes = 4_096;
 
 /**
@@ -20,7 +20,7 @@ export function parcelOf(message: Message, supports: Supports, limit: number, la
   return decodeMessage(Buffer.concat(parts));
 }
 
-/** Infinity: it is not passed as it is. */
+/** The size of the payload of a message that can be passed without a copy. Infinity: it must be copied. */
 function packedBytesOf(message: Message): number {
   if (message.type === 'ping') return 0;
   if (message.type === 'reply') return message.value.length;

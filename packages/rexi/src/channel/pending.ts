@@ -1,3 +1,4 @@
+// A message that waits in the outbox, and the function that cuts its next piece into a frame.
 import type { FlowItem } from './fair-queue.ts';
 import { firstPiece, lastPiece } from './frame.ts';
 import type { PieceWriter } from './piece-writer.ts';

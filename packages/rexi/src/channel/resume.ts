@@ -1,3 +1,4 @@
+// The client's side of resuming a session over a new link: sends `session-resume`, and waits for the answer.
 import { ProtocolError } from '@muster/base';
 import type { Constants } from '../constants.ts';
 import { checkRole, encodeMessage, trafficOf, readMessage } from '../message/codec.ts';

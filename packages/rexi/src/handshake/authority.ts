@@ -1,3 +1,4 @@
+// Parses and normalises the addresses of nodes, so that both sides of a handshake compare the same `host:port`.
 import { badOptions } from '@muster/base';
 
 /** The transport of a link: plain, or with TLS. */

@@ -5,7 +5,7 @@ import { readBytes, readParams, writeBytes, writeParams } from './header.ts';
 import { fieldBytes, type Side, type Transcript } from './transcript.ts';
 
 /*
- * Each side announces its build in a header:
+ * Writes and reads the header in which each side of a handshake announces its version and capabilities:
  *
  *     Rexi-Build: Rexi version="0.6.0", supports="one another", proof="…"
  *

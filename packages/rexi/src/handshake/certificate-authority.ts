@@ -1,3 +1,4 @@
+// A small certificate authority that issues the TLS certificates of a cluster, for `muster certs` and tests.
 // oxlint-disable-next-line triple-slash-reference -- packages that read this source need these types too
 /// <reference path="./node-forge.d.ts" />
 // oxlint-disable-next-line no-restricted-imports -- keys and serial numbers must never follow from a seed
@@ -43,7 +44,7 @@ export class Authority implements Issued {
     this.key = key;
   }
 
-  /** A new one. Its name is like no other's, so that nobody mistakes one for the other. */
+  /** Creates a new authority. Its name has a random part, so that two authorities are never confused. */
   static create(validity: Validity): Authority {
     const key = newKey();
     const name = [attribute('CN', `Muster test authority ${randomBytes(4).toString('hex')}`)];
@@ -63,7 +64,7 @@ export class Authority implements Issued {
     return pki.certificateFromPem(this.cert).validity.notAfter;
   }
 
-  /** A certificate for `holder`, for `key` or a new one. Only a worker's is fit to listen with. */
+  /** Issues a certificate for `holder`, with `key` or a new key. Only a worker's certificate is valid for a server. */
   issue(holder: Holder, validity: Validity, key: string = newKey()): Issued {
     const own = pki.certificateFromPem(this.cert);
     const certificate = blank(key, validity);
@@ -96,7 +97,7 @@ function blank(key: string, { from, until }: Validity): Certificate {
   const certificate = pki.createCertificate();
   const publicKey = createPublicKey(key).export({ type: 'spki', format: 'pem' }).toString();
   certificate.publicKey = pki.publicKeyFromPem(publicKey);
-  certificate.serialNumber = `01${randomBytes(15).toString('hex')}`; // Positive, and nobody else's.
+  certificate.serialNumber = `01${randomBytes(15).toString('hex')}`; // Positive and unique.
   certificate.validity.notBefore = from;
   certificate.validity.notAfter = until;
   return certificate;

@@ -1,3 +1,4 @@
+// Checks during the handshake that a peer's TLS certificate matches the id and role that the peer claims.
 import { createHash, type KeyObject } from 'node:crypto';
 import type { Role } from '../seams.ts';
 

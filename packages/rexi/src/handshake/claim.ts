@@ -1,3 +1,5 @@
+// Writes and reads the handshake's three headers: the listener's challenge, the client's claim and the listener's
+// proof.
 import type { Identity, Role } from '../seams.ts';
 import { proofBytes, signatureBytes, type Evidence } from './evidence.ts';
 import { readBytes, readParams, readText, writeBytes, writeParams, writeText } from './header.ts';

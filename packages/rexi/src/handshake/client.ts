@@ -1,3 +1,5 @@
+// The client's side of the handshake: answers the listener's challenge, verifies the listener's proof, and turns
+// refusals into errors. It works on headers, without sockets. See `HandshakeAcceptor` for the exchange.
 import { ClusterError } from '@muster/base';
 import { ownBuild } from '../capabilities.ts';
 import { peerOf, whyTooOld } from '../peer.ts';

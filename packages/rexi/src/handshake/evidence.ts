@@ -1,3 +1,5 @@
+// Creates and checks the cryptographic proofs of a handshake: an HMAC with the cluster secret, and a signature with the
+// key of the incarnation.
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Credential, Keys } from '../seams.ts';
 import { incarnationOf } from '../ref.ts';

@@ -3,8 +3,8 @@ import type { Clock, ClusterError, Timer } from '@muster/base';
 type ReportProblem = (why: ClusterError) => void;
 
 /**
- * Polls key and certificate files: calls `look` every `ms` until the returned function is called. Tools that renew keys only
- * write files, and send no signal. `failed` is called once for each distinct error.
+ * Polls key and certificate files: calls `poll` every `ms` until the returned function is called. Tools that renew keys
+ * only write files, and send no signal. `failed` is called once for each distinct error.
  */
 export function followFiles(clock: Clock, ms: number, poll: () => unknown, failed?: ReportProblem): () => void {
   let last: ClusterError | undefined;

@@ -1,3 +1,4 @@
+// The syntax of the handshake's HTTP headers (`Rexi name="value", …`), and the encoding of bytes and text in them.
 import { orUndefined } from '@muster/base';
 
 /** The authentication scheme in `Authorization`, `WWW-Authenticate` and `Rexi-Proof`. */

@@ -1,3 +1,4 @@
+// Creates the identity of a node or coordinator: an Ed25519 key pair, from whose public key the incarnation is derived.
 import { createPrivateKey, createPublicKey, sign, verify, type KeyObject } from 'node:crypto';
 import { badOptions } from '@muster/base';
 import { incarnationOf } from '../ref.ts';
@@ -50,7 +51,7 @@ export function publicKey(raw: Uint8Array): KeyObject {
   return createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' });
 }
 
-/** By the seed of an identity. Parsing a private key takes ten times as long as signing with it. */
+/** Cached private keys, by seed. Parsing a private key takes ten times as long as signing with it. */
 const signers: WeakMap<Uint8Array, KeyObject> = new WeakMap();
 
 function signerOf(seed: Uint8Array): KeyObject {

@@ -1,3 +1,4 @@
+// Holds the cluster secrets of a process, and follows their file, so that the secret can be rotated without a restart.
 import { badOptions, ClusterError, messageOf, shown, systemClock, warn } from '@muster/base';
 import { readSecretFile } from '@muster/base/files';
 import { descriptorIn, isPipe } from '@muster/base/os';
@@ -30,7 +31,9 @@ export function secretBytes(secret: string | Uint8Array | undefined): Uint8Array
   throw bad(`The cluster secret must have at least ${minSecret} bytes; got ${bytes.length}.`);
 }
 
-/** A program may remove its file once it has read it. */
+/**
+ * Warns that the secret file cannot be used. A missing file is no problem: a program may remove it after reading it.
+ */
 export function warnOfSecrets({ message, cause }: Error): void {
   const isRemoved = (cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
   if (!isRemoved) warn(`The secrets stay. ${message}`, { code: 'MUSTER_SECRET' });
@@ -60,7 +63,7 @@ export class Keyring<Key extends Credential = Uint8Array> {
       return (parts.length > 1 ? parts : [given]).map((one) => (parse ?? secretBytes)(one as string) as Key);
     };
     const keyring = new Keyring(keysIn(secret ?? (file && readSecretFile(file))));
-    // These give their text only once.
+    // Standard input, pipes and descriptors can be read only once.
     if (!file || file === '-' || isPipe(file) || descriptorIn(file) !== undefined) return keyring;
     const path = resolve(file);
     keyring.#read = () => keysIn(readSecretFile(path));
@@ -80,12 +83,12 @@ export class Keyring<Key extends Credential = Uint8Array> {
     return this.#all.map((secret) => Buffer.from(secret as Uint8Array).toString('base64'));
   }
 
-  /** Short names of its secrets, which open nothing. */
+  /** Short hashes that identify its secrets without revealing them. */
   get fingerprints(): string[] {
     return this.encoded.map((secret) => createHmac('sha256', secret).update('fingerprint').digest('hex').slice(0, 8));
   }
 
-  /** Looks at the file now. Returns why it is not used, if it is not. */
+  /** Reads the file now. Returns the reason if its secrets are not used. */
   check(): string | undefined {
     try {
       this.#poll();
@@ -117,7 +120,7 @@ export class Keyring<Key extends Credential = Uint8Array> {
     this.set(this.#inFile());
   }
 
-  /** Follows the file until the returned function is called. `complain` hears once of each reason why it cannot. */
+  /** Follows the file until the returned function is called. `complain` is called once for each distinct error. */
   follow(complain?: (error: Error) => void): () => void {
     return this.#read ? followFiles(systemClock, interval, () => this.#poll(), complain) : () => undefined;
   }

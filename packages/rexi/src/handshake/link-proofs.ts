@@ -1,9 +1,10 @@
+// Lets an open link survive a rotation of the cluster secret.
 import type { Credential, Link, LinkHandler } from '../seams.ts';
 import { mac, proofBytes, same } from './evidence.ts';
 import type { Keyring } from './keyring.ts';
 import type { Side, Transcript } from './transcript.ts';
 
-/** No other frame begins like this, neither between nodes nor at an object server. */
+/** The prefix of a frame with proofs. No other frame begins like this, between nodes or at an object server. */
 const mark = Buffer.alloc(8, 0xfe);
 
 /** The handshake of a link, as one side has made it. @internal */

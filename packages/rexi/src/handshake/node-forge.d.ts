@@ -1,4 +1,4 @@
-/** As much of node-forge as is used here. */
+/** Type declarations for the parts of node-forge that certificate-authority.ts uses. */
 declare module 'node-forge' {
   export interface Name {
     readonly shortName: 'CN' | 'OU' | 'O';

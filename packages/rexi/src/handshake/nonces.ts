@@ -1,3 +1,4 @@
+// Issues and checks the nonces of a listener's challenges, so that a handshake cannot be replayed.
 import { createHmac } from 'node:crypto';
 import type { Clock, Entropy } from '../seams.ts';
 import { same } from './evidence.ts';

@@ -1,3 +1,4 @@
+// The reasons for which a listener refuses a handshake, and the error that the dialling side makes of them.
 import { ClusterError, type ErrorCode } from '@muster/base';
 
 /** Reasons for refusing a link (`Rexi-Refused`), with their HTTP status. */

@@ -1,3 +1,5 @@
+// Derives a key for each role from the cluster secret, so that an operator or observer can connect without knowing the
+// secret. Also prints and parses such keys.
 import { hkdfSync } from 'node:crypto';
 import { badOptions, ClusterError } from '@muster/base';
 import type { Credential, Role, RoleKey } from '../seams.ts';

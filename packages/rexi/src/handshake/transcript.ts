@@ -1,3 +1,4 @@
+// The transcript of a handshake: the fields that both sides sign, and their encoding as bytes.
 import type { Role } from '../seams.ts';
 
 /** The WebSocket subprotocol. Every proof covers this version. */

@@ -1,3 +1,4 @@
+// Builds the listener's HTTP answers to a handshake: an acceptance, or a refusal with its explanation.
 import type { Peer } from '../seams.ts';
 import { buildHeader } from './build.ts';
 import type { CertificateFlaw } from './certificate.ts';

@@ -1,3 +1,5 @@
+// Encodes and decodes the protocol's messages by their layouts. Fields that later releases have added travel in a
+// prefix, and only to peers that announce the matching capability.
 import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';

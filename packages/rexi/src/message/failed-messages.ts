@@ -1,3 +1,5 @@
+// The types with which operators list, repeat or discard the failed reminders and messages of durable actors.
+
 /** A reminder, or a message of `ctx.send`, whose handler has failed after it had saved changes. It waits for an operator. */
 export interface FailedMessage {
   /** The actor that has set the reminder, or has sent the message. */

@@ -1,3 +1,6 @@
+// The building blocks of the binary message format. `Reader` and `Writer` move over the bytes of one message. A `Field`
+// writes and reads one value: the simple ones are integers, flags, texts and bytes, and `optional`, `list`, `group` and
+// `added` compose them. layouts.ts builds each message from these.
 import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
@@ -98,7 +101,10 @@ export interface Field<T> {
 
 export type Fields<T> = { readonly [Name in keyof T]-?: Field<T[Name]> };
 
-/** Big-endian. Messages mostly consist of these, and Node's own methods for any size take several times as long. */
+/**
+ * A big-endian unsigned integer of `size` bytes. Messages mostly consist of these, and Node's own methods for any size
+ * take several times as long.
+ */
 function uint(size: number): Field<number> {
   const end = 2 ** (8 * size);
   return {

@@ -1,3 +1,4 @@
+// The table of the protocol's messages: the tag, allowed senders and binary fields of each. message.ts has their types.
 import type { Capability } from '../capabilities.ts';
 import type { Role } from '../seams.ts';
 import type { Fields } from './layout.ts';

@@ -4,9 +4,10 @@
  */
 
 /**
- * `start`: a job was given to its executor. `parked`: a stream continues after it has waited for credit. `end`: nothing of a
- * job is left. `share`: jobs that took less than 100 ms together, where there are too many to tell of each. `clean`: nothing of
- * an ended session is left. `crash`: an actor has crashed. `operator`: somebody has changed something.
+ * `start`: a job was given to its executor. `parked`: a stream continues after it has waited for credit. `end`: nothing
+ * of a job is left. `share`: jobs that took less than 100 ms together, if there are too many to report each one.
+ * `clean`: nothing of an ended session is left. `crash`: an actor has crashed. `operator`: somebody has changed
+ * something.
  */
 export type NodeEventKind = 'start' | 'parked' | 'end' | 'share' | 'clean' | 'crash' | 'operator';
 

@@ -1,6 +1,9 @@
 /**
- * The control operations that a `request` message may name: which roles may use each, and the types of its values. The values are
- * packed like those of users.
+ * The control operations that a `request` message may name: which roles may use each, and the types of its values. The
+ * values are packed like those of users.
+ *
+ * The table `operations` comes first, then the `…Facts` that nodes report, then the types of each operation's arguments
+ * (`OperationTakes`) and answer (`OperationAnswers`).
  */
 import type { Trace } from '@muster/base';
 import type { FailedMessage, FailedMessageCommand } from './failed-messages.ts';
@@ -23,7 +26,7 @@ const coordinators: readonly Role[] = ['coordinator', 'peer'];
 const people: readonly Role[] = ['operator', 'observer'];
 const operator: readonly Role[] = ['operator'];
 
-/** A closed list: a name that is not here is answered with those that the asker may use. */
+/** All operations. A request for any other name is answered with the names that its sender may use. */
 export const operations: Readonly<Record<OperationName, Operation>> = {
   ping: {
     from: [...coordinators, ...people],
@@ -246,7 +249,7 @@ export function operationsOf(role: Role): OperationName[] {
   return (Object.keys(operations) as OperationName[]).filter((name) => operations[name].from.includes(role));
 }
 
-/** How much a node says, from most to least. */
+/** How much a node logs, from most to least. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';
 export const logLevels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error', 'silent'];
 
@@ -258,7 +261,7 @@ export interface NodeFacts {
   readonly labels: Readonly<Record<string, string>>;
   /** Since it began. */
   readonly uptime: number;
-  /** It takes nothing new, and ends when what runs has ended. */
+  /** It takes nothing new, and ends when its running jobs have ended. */
   readonly draining: boolean;
   readonly logLevel: LogLevel;
   /** The version of its build. */
@@ -362,7 +365,7 @@ export interface JobFacts {
   readonly parked?: number | undefined;
   /** Rows and bytes of a stream that were sent but not read. */
   readonly open?: { readonly rows: number; readonly bytes: number } | undefined;
-  /** How many that may be. */
+  /** The limits for `open`: the stream's window. */
   readonly window?: { readonly rows: number; readonly bytes: number } | undefined;
   /** The id of its trace. */
   readonly trace?: string | undefined;

@@ -1,3 +1,4 @@
+// The codec for what a coordinator answers to a job's requests. It keeps Muster's errors whole, and has larger limits.
 import { ClusterError, codes, JobError } from '@muster/base';
 import type { ErrorCode } from '@muster/base';
 import type { ValueLimits } from '../value/limits.ts';

@@ -1,3 +1,5 @@
+// Lets a cluster handle inside a job tell the executor that the job is waiting, so that its slot can be lent out.
+
 /** The executor's hook. It uses the global symbol registry, so that two copies of this package share it. */
 const hookKey = Symbol.for('muster.job-waits');
 

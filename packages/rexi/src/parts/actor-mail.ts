@@ -40,7 +40,7 @@ export interface WakeArgs {
 
 /** How far a subscriber has read. */
 export interface SubscriptionPosition {
-  /** Messages are numbered within it. Empty for a durable actor, whose runs all share one. */
+  /** The series within which messages are numbered. Empty for a durable actor, whose activations all share one. */
   readonly series: string;
   readonly seen: number;
 }

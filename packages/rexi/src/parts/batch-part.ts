@@ -1,8 +1,9 @@
 import { HEADER } from '../value/wire.ts';
 
 /*
- * A batch is one cast of a function that runs it for several items (PROTOCOL.md, section 4.9). Its arguments are the list of the packed
- * items, and its part is one constant, so that a node can tell it without decoding what a peer has sent.
+ * The marker and the reply types of a batch of `map`. A batch is one cast of a function that runs it for several items
+ * (PROTOCOL.md, section 4.9). Its arguments are the list of the packed items, and its part is one constant, so that a
+ * node can recognise it without decoding what a peer has sent.
  */
 
 /** The packed text "batch". */

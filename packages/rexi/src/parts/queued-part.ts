@@ -1,6 +1,7 @@
 /*
- * The part of a job that runs from a queue. All other parts are objects. This one is a list that begins with `alone`, so that a
- * node can tell them apart by its first bytes, without decoding what a peer has sent.
+ * Builds and inspects the part (the per-job data in a cast) of a job that runs from a queue. Other parts are objects or
+ * a string. This one is a list that begins with `alone`, so that a node can recognise it by its first bytes, without
+ * decoding what a peer has sent.
  */
 
 /** The value of `ctx.queued` in a job that runs from a queue. */
@@ -52,7 +53,7 @@ export function isQueuedPart(packed: Uint8Array): boolean {
   return packed.length > 2 && packed[1] === listOfNine;
 }
 
-/** For the packed part of a queued job. */
+/** Whether the packed part of a queued job asks for a process of its own. */
 export function runsAlone(packed: Uint8Array): boolean {
   return packed[2] === yes;
 }

@@ -1,17 +1,18 @@
 /*
- * The part of a cast says what its job works on. A node recognises these forms by their first bytes, and decodes none:
+ * Builds and reads the part of a cast that names a shard. A part says what its job works on. A node recognises these
+ * forms by their first bytes, and decodes none:
  *
  *   { id, term, … }   a shard                     this file
  *   [alone, …]        a job from a queue          queued-part.ts
  *   "batch"           several items of a map      batch-part.ts
  *
- * This file also has the messages with which nodes and coordinators store a shard map and move replicas (PROTOCOL.md, section
- * 4.8).
+ * This file also has the messages with which nodes and coordinators store a shard map and move replicas (PROTOCOL.md,
+ * section 4.8).
  */
 
 /** The detail of `unavailable` if a node does not serve the shard of a cast. */
 export const shardMoved = 'moved';
-/** The same if the job writes, and must wait for the end of a move. */
+/** The detail of `unavailable` if the job writes to a shard that is being moved, and must wait. */
 export const shardMoving = 'moving';
 
 /** A shard map as nodes keep it. Of two, the one with the greater term counts. */
@@ -46,7 +47,7 @@ export type ShardCommand =
   | { readonly do: 'hold' | 'retire' | 'forget' | 'freeze' | 'thaw'; readonly shards: readonly string[] }
   | { readonly do: 'store'; readonly map: Uint8Array };
 
-/** Tells the shard 1 from the shard '1'. */
+/** A shard's id as text, which distinguishes the shard 1 from the shard '1'. */
 export function shardKey(id: number | string): string {
   return JSON.stringify(id);
 }
@@ -56,7 +57,7 @@ export function storedPart(id: number | string, range: unknown, term = 0): objec
   return { id, term, range };
 }
 
-/** The same for the same nodes, in any order. */
+/** A key for a set of nodes that does not depend on their order. */
 export function replicasKey(nodes: readonly string[]): string {
   return JSON.stringify(nodes.toSorted());
 }

@@ -1,3 +1,8 @@
+// The service's side of reverse dialling, for nodes that the service cannot dial, such as those behind NAT.
+//
+// Such nodes connect to this listener. `ReverseListener` checks that each connection knows the secret, and keeps it
+// waiting. When the coordinator dials that node, `open` hands it a waiting connection, over which the usual handshake
+// then runs. Connections of operators are passed on to the node that they ask for.
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { authority, hostAndPort, onAbort } from '@muster/base';
@@ -24,7 +29,7 @@ export interface AcceptOptions {
   /** Whether links over these connections use TLS. */
   readonly secure: boolean;
   readonly limits?: Partial<WsLimits>;
-  /** Another node has dialled, or one has not been there for a while. */
+  /** Called when `nodes` changes: a new node has dialled, or one has been absent for a while. */
   readonly changed: () => void;
   /** Called for each connection that was refused. */
   readonly refused?: (refusal: Refusal) => void;
@@ -47,7 +52,7 @@ export interface NodeListener {
   close(): void;
 }
 
-/** A node stays in the list for so long after its last connection, in ms. It opens the next one when one is used. */
+/** A node stays in the list for this many ms after its last connection. It opens the next one when one is used. */
 const maxAbsence = 10_000;
 
 /**
@@ -218,12 +223,12 @@ class ReverseListener {
         resolve(socket);
       });
       const leave = onAbort(lost, () => fail(lost.reason as Error));
-      const look = (): void => {
+      const checkGrace = (): void => {
         const left = this.#graceOf(name);
         if (left <= 0) fail(Object.assign(new Error('The node has closed its connections.'), { code: 'ECONNREFUSED' }));
-        else check = this.#options.clock.after(left, look);
+        else check = this.#options.clock.after(left, checkGrace);
       };
-      if (urgent) look();
+      if (urgent) checkGrace();
     });
   }
 

@@ -9,7 +9,8 @@ import type { Credential } from '../seams.ts';
 import type { Socket } from 'node:net';
 
 /*
- * The greeting on a connection that a node has opened, before the service uses it as if it had dialled the node:
+ * Writes and reads the text lines of reverse dialling. They are exchanged on a connection that a node has opened,
+ * before the service uses it as if it had dialled the node:
  *
  *     node                                               service
  *       | <- rexi-wait.1 tls NONCE ------------------------ |
@@ -46,7 +47,7 @@ export function writeGreeting({ secure, nonce }: Greeting): string {
   return `${title} ${secure ? 'tls' : 'plain'} ${writeBytes(nonce)}`;
 }
 
-/** Undefined: it is none, or of another version. */
+/** Undefined: the line is not a greeting, or is one of another version. */
 export function readGreeting(line: string): Greeting | undefined {
   const [word, kind, text, ...rest] = line.split(' ');
   const nonce = readBytes(text, nonceBytes);

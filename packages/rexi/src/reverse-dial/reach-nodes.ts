@@ -1,3 +1,4 @@
+// The operator's side of reverse dialling: lists and reaches nodes through the service that they have dialled.
 import type { Socket } from 'node:net';
 import { ClusterError } from '@muster/base';
 import { Keyring } from '../handshake/keyring.ts';

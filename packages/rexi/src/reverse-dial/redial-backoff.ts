@@ -1,3 +1,5 @@
+// The pacing of a node that dials a service: backoff after failures, short pauses while sessions wait, and a rate
+// limit.
 import { backoff } from '../backoff.ts';
 import type { Entropy } from '../seams.ts';
 
@@ -5,7 +7,7 @@ import type { Entropy } from '../seams.ts';
 const maxUses = 8;
 const useWindow = 1_000;
 
-/** A lost connection is probably wanted again for so long, in ms: sessions wait for it, at most for their lease. */
+/** For this many ms after a connection is lost, redialling is urgent: sessions wait for it, at most for their lease. */
 const urgentFor = 10_000;
 
 /** Longest pause meanwhile, in ms. */
@@ -28,7 +30,7 @@ export class RedialBackoff {
     return now < this.#wantedUntil;
   }
 
-  /** Returns the pause before the next attempt in ms, as the next two methods do. */
+  /** An attempt has failed. Returns the pause before the next one, in ms. */
   failed(now: number): number {
     this.#failures += 1;
     const wait = backoff(this.#failures - 1, this.#entropy);
@@ -45,13 +47,14 @@ export class RedialBackoff {
     this.#wantedUntil = now + urgentFor;
   }
 
-  /** A service that accepts connections only to close them is a failure. */
+  /** The waiting connection was lost. Returns the pause in ms. If it was closed at once, the backoff keeps growing. */
   lost(now: number): number {
     this.hurry(now);
     if (now - this.#connectedAt >= useWindow) this.#failures = 0;
     return this.failed(now);
   }
 
+  /** The service has used the connection. Returns the pause before the next one, in ms. */
   used(now: number): number {
     this.#failures = 0;
     this.#uses = this.#uses.filter((at) => now - at < useWindow);

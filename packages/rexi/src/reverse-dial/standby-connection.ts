@@ -1,3 +1,5 @@
+// A node's spare connection to a service that cannot dial it. The node opens it, proves the secret (see greeting.ts),
+// and keeps it idle until the service uses it for a link.
 import type { Socket } from 'node:net';
 import { ClusterError, onAbort } from '@muster/base';
 import { Keyring } from '../handshake/keyring.ts';
@@ -25,7 +27,7 @@ export class StandbyConnection {
   readonly #to: string;
   readonly #options: StandbyConnectionOptions;
   readonly #backoff: RedialBackoff;
-  readonly #over = new AbortController();
+  readonly #closed = new AbortController();
   #waiting: Socket | undefined;
   /** The attempt that runs. */
   #opening: object | undefined;
@@ -50,23 +52,23 @@ export class StandbyConnection {
   }
 
   close(): void {
-    this.#over.abort(new ClusterError('closed', 'The node closes.'));
+    this.#closed.abort(new ClusterError('closed', 'The node closes.'));
     this.#next?.cancel();
     this.#waiting?.destroy();
   }
 
   async #open(): Promise<void> {
-    if (this.#opening !== undefined || this.#over.signal.aborted) return;
+    if (this.#opening !== undefined || this.#closed.signal.aborted) return;
     const own = (this.#opening = {});
     const { clock, timeout, report, secret, keyring = new Keyring<Credential>([secret]) } = this.#options;
     const lost = new AbortController();
     const timer = clock.after(timeout, () => lost.abort(new Error(`no answer within ${timeout} ms`)));
-    const leave = onAbort(this.#over.signal, () => lost.abort(this.#over.signal.reason));
+    const leave = onAbort(this.#closed.signal, () => lost.abort(this.#closed.signal.reason));
     try {
       await keyring.attempt((key) => this.#reach(lost.signal, key));
       report?.({ address: this.#to });
     } catch (error) {
-      if (this.#over.signal.aborted) return;
+      if (this.#closed.signal.aborted) return;
       this.#opening = undefined;
       report?.({ address: this.#to, trouble: troubleOf(this.#to, error as Error) });
       this.#openLater(this.#backoff.failed(clock.now()));
@@ -146,7 +148,7 @@ export class StandbyConnection {
   }
 
   #openLater(wait: number): void {
-    if (this.#over.signal.aborted || this.#waiting !== undefined) return;
+    if (this.#closed.signal.aborted || this.#waiting !== undefined) return;
     this.#next?.cancel();
     if (wait === 0) void this.#open();
     else this.#next = this.#options.clock.after(wait, () => void this.#open());

@@ -1,3 +1,5 @@
+// Matches the idle connections that nodes have opened to a service with the service's requests for a connection.
+
 /** A connection that a node has opened and the service has not used. */
 export interface WaitingConnection {
   /** Asks the node whether it is still there. If it answers, call `answered`. */
@@ -9,7 +11,7 @@ export interface WaitingConnection {
 /** Maximum number of waiting connections per node. One is enough, but a node may reach the service at several addresses. */
 const maxWaiting = 8;
 
-/** Somebody who needs a connection. */
+/** A pending request for a connection. */
 interface ConnectionRequest<Connection> {
   take(connection: Connection): void;
 }

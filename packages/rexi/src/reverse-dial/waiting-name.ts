@@ -1,3 +1,4 @@
+// Synthetic addresses for nodes that dial a service, so that the service can dial them like any other node.
 import { authorityOf, type Scheme } from '../handshake/authority.ts';
 
 /**
@@ -6,7 +7,7 @@ import { authorityOf, type Scheme } from '../handshake/authority.ts';
  */
 const suffix = '.rexi.alt';
 
-/** Ids that are a host name as they are, and are not one of the others. */
+/** Ids that are a host name as they are, and cannot be mistaken for an encoded id. */
 const plainId = /^(?!id-)(?!.*xn--)[a-z0-9]+(?:[.-][a-z0-9]+)*$/;
 
 /** The address under which a service dials a node that has dialled it. */

@@ -1,3 +1,4 @@
+// Test helpers of the protocol: virtual time, seeded entropy, an in-memory network, and the suite for transports.
 export { memoryNetwork, type MemoryNetwork, type MemoryOptions } from '../transport/memory.ts';
 export { Recorder, type Expectation, type LinkBench, type MakeBench, type TestFunctions } from './link-bench.ts';
 export { readFrame } from '../channel/frame.ts';

@@ -1,3 +1,4 @@
+// The harness and helpers of the link suite (link-suite.ts), which tests every transport in the same way.
 import { newIdentity } from '../handshake/identity.ts';
 import type { Underlay } from '../handshake/certificate.ts';
 import type { CredentialHeaders, HandshakeAnswer } from '../handshake/client.ts';

@@ -1,3 +1,4 @@
+// The part of the link suite that tests how links close, abort and report their end.
 import type { Link, LinkEnd } from '../seams.ts';
 import {
   bytes,

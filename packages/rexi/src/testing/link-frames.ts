@@ -1,3 +1,4 @@
+// The part of the link suite that tests the delivery of frames, and backpressure.
 import { bytes, deaf, dial, listen, pair, type MakeBench, type TestFunctions } from './link-bench.ts';
 
 /** Tests that frames arrive as they were sent. */

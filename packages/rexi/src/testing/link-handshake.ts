@@ -1,3 +1,4 @@
+// The part of the link suite that tests authentication: valid, refused and forged handshakes.
 import { authorityOf } from '../handshake/authority.ts';
 import type { Underlay } from '../handshake/certificate.ts';
 import { reply, type Reply } from '../handshake/client.ts';

@@ -1,3 +1,4 @@
+// A seeded generator of random values for soak tests of codecs and other objects that keep state between values.
 import { randomInt } from 'node:crypto';
 
 /** Sizes in bytes around which buffers and formats change. */

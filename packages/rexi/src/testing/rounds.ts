@@ -1,5 +1,6 @@
 /**
- * How often a test repeats something: `count` times `TEST_ROUNDS`. `npm run test:long` runs every file that asks, with more rounds.
+ * How often a test repeats something: `count` times `TEST_ROUNDS`. `npm run test:long` runs every file that calls this,
+ * with more rounds.
  * @param short the rounds of `npm test` and `npm run test:full`
  */
 export function rounds(count: number, short: number = count): number {

@@ -1,3 +1,4 @@
+// A deterministic `Entropy` for tests and simulations, with cached Ed25519 keys and signatures for speed.
 import { createHash, sign, verify } from 'node:crypto';
 import { privateKey, publicKey, publicKeyOf } from '../handshake/identity.ts';
 import type { Entropy, Keys } from '../seams.ts';
@@ -5,7 +6,7 @@ import type { Entropy, Keys } from '../seams.ts';
 const blockBytes = 32;
 const maxKeys = 1_000;
 
-/** Keeps what `read` has made of a key. OpenSSL takes longer to read one than a test takes for the rest of a handshake. */
+/** Memoises `read`. OpenSSL takes longer to parse a key than a test takes for the rest of a handshake. */
 function remembering<T>(read: (key: Uint8Array) => T): (key: Uint8Array) => T {
   const known: Map<string, T> = new Map();
   return (key) => {

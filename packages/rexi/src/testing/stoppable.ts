@@ -1,3 +1,4 @@
+// Simulates a paused process in tests, by wrapping its clock and links and holding their events back.
 import type { Clock, DialOptions, Link, LinkHandler, Timer, Transport } from '../seams.ts';
 
 /** Pending events of a stopped process, in the usual order of an event loop. */

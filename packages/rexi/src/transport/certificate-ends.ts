@@ -1,3 +1,4 @@
+// Finds out when TLS certificates expire, and warns in their last week.
 import { orUndefined, wallClock, type Clock, type Timer } from '@muster/base';
 import { isPipe, pipeText } from '@muster/base/os';
 import { X509Certificate } from 'node:crypto';
@@ -20,10 +21,10 @@ export function certificateEnds(tls: Pick<TlsOptions, 'ca' | 'cert'> | undefined
   return Object.entries(ends).filter(([, end]) => Number.isFinite(end));
 }
 
-/** Tells of each certificate in its last week, at once and then daily, until the returned function is called. */
+/** Warns of each certificate in its last week, at once and then daily, until the returned function is called. */
 export function followEnds(clock: Clock, ends: () => [string, number][], tell: (text: string) => void): () => void {
   let timer: Timer | undefined;
-  const look = (): void => {
+  const check = (): void => {
     const waits = ends().map(([name, end]) => {
       const left = end * 1_000 - wallClock();
       if (left > 7 * day) return left - 7 * day;
@@ -32,9 +33,9 @@ export function followEnds(clock: Clock, ends: () => [string, number][], tell: (
       tell(`a certificate ${left > 0 ? 'ends soon' : 'has expired'} (${name}, ${until}): renew it`);
       return day;
     });
-    if (waits.length > 0) timer = clock.after(Math.min(day, ...waits), look);
+    if (waits.length > 0) timer = clock.after(Math.min(day, ...waits), check);
   };
-  look();
+  check();
   return () => timer?.cancel();
 }
 

@@ -1,3 +1,4 @@
+// Opens a TCP connection to a node, treating the loopback names (IPv4, IPv6 and `localhost`) as one host.
 import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
 import { authority, hostAndPort } from '@muster/base';
 

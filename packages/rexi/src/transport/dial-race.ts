@@ -15,12 +15,12 @@ export function race(
 ): Promise<Link> {
   return new Promise((resolve, reject) => {
     const lost = new AbortController();
-    let over = false;
+    let isSettled = false;
     const first = (): boolean => {
-      if (over) return false;
+      if (isSettled) return false;
       timer.cancel();
       leave?.();
-      return (over = true);
+      return (isSettled = true);
     };
     const lose = (error: ClusterError): void => {
       if (!first()) return;
@@ -31,7 +31,7 @@ export function race(
     const late = (): void => lose(dialTimeout(address, timeout));
     let timer = clock.after(timeout, late);
     const step = (): void => {
-      if (over) return;
+      if (isSettled) return;
       timer.cancel();
       timer = clock.after(timeout, late);
       progress?.();

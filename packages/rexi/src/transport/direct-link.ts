@@ -1,3 +1,4 @@
+// A link between a service and the node inside its process. It passes message objects, without sockets or encoding.
 import { CallerContext } from '@muster/base';
 import { CloseCode } from '../close-code.ts';
 import type { Message } from '../message/message.ts';
@@ -18,7 +19,10 @@ export class DirectLink implements Link {
   #state: 'open' | 'closing' | 'ended' = 'open';
   #isPaused = false;
   #isScheduled = false;
-  /** Otherwise the receiver's timers and processes would belong to the request of whoever has sent first. */
+  /**
+   * Reads in a fixed async context. Otherwise the receiver's timers and processes would belong to the first sender's
+   * request.
+   */
   readonly #read: () => void;
 
   constructor(peer: Peer, later: Later) {

@@ -1,3 +1,4 @@
+// Builds the errors for a failed dial or listen, each with advice for the user.
 import { ClusterError } from '@muster/base';
 import { isWaitingName } from '../reverse-dial/waiting-name.ts';
 

@@ -1,3 +1,5 @@
+// Lays out outgoing frames for a unix socket in as few writes as possible: small ones are copied together, large ones
+// are passed without a copy.
 import { frontBytes, writeFront } from './plain-frame.ts';
 
 /** Frames of up to this size are copied behind each other, because a copy is cheaper than another piece. */

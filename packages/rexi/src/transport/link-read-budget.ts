@@ -15,7 +15,7 @@ export class LinkReadBudget {
   readonly #changed: () => void;
   #began: number | undefined;
   #isOver = false;
-  /** Bytes since the last turn that was watched. */
+  /** Bytes since the last tick that was timed. */
   #bytes = 0;
 
   /** `changed` is called when reading must stop, and when it may continue. */

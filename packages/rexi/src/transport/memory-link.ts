@@ -1,3 +1,4 @@
+// The links of the in-memory network (memory.ts), which imitate sockets under a virtual clock, for tests.
 import { spoil } from '#chance';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts';
 import { Pipe } from './memory-pipe.ts';
@@ -40,7 +41,7 @@ export class MemoryLink implements Link {
   #paused = false;
   /** How the link ends. The first reason counts. */
   #end: LinkEnd | undefined;
-  #told = false;
+  #isEndReported = false;
   #lost = false;
   #closing: Timer | undefined;
 
@@ -69,7 +70,7 @@ export class MemoryLink implements Link {
   handle(handler: LinkHandler): void {
     this.#handler = handler;
     const end = this.#end;
-    if (this.#told && end) this.#options.clock.soon(() => handler.ended(end));
+    if (this.#isEndReported && end) this.#options.clock.soon(() => handler.ended(end));
     this.#partner.#out.wake();
   }
 
@@ -102,8 +103,8 @@ export class MemoryLink implements Link {
   /** The process of this end was killed: its kernel closes the connection. */
   die(): void {
     this.#out.destroy();
-    this.#over({ by: 'self', code: 1006, reason: 'killed' });
-    this.#arrive(() => this.#partner.#over(closed));
+    this.#finish({ by: 'self', code: 1006, reason: 'killed' });
+    this.#arrive(() => this.#partner.#finish(closed));
   }
 
   /** Drops all data without notice, like a broken network. Both ends report `silent` after `ms`. */
@@ -111,7 +112,7 @@ export class MemoryLink implements Link {
     for (const side of [this, this.#partner]) {
       side.#lost = true;
       side.#out.destroy();
-      this.#options.clock.after(ms, () => side.#over({ by: 'silent', code: 1006, reason: 'ETIMEDOUT' }));
+      this.#options.clock.after(ms, () => side.#finish({ by: 'silent', code: 1006, reason: 'ETIMEDOUT' }));
     }
   }
 
@@ -126,17 +127,17 @@ export class MemoryLink implements Link {
   /** The peer's close was read, so both ends are over. */
   #closedBy(code: number, reason: string): void {
     this.#out.destroy();
-    this.#over({ by: 'peer', code, reason });
-    this.#arrive(() => this.#partner.#over(reset));
+    this.#finish({ by: 'peer', code, reason });
+    this.#arrive(() => this.#partner.#finish(reset));
   }
 
   #reset(): void {
-    if (this.#told) return;
+    if (this.#isEndReported) return;
     this.#out.destroy();
-    this.#options.clock.soon(() => this.#over(reset));
+    this.#options.clock.soon(() => this.#finish(reset));
     if (this.#lost) return;
     this.#partner.#out.destroy();
-    this.#arrive(() => this.#partner.#over(reset));
+    this.#arrive(() => this.#partner.#finish(reset));
   }
 
   #arrive(run: () => void): void {
@@ -146,9 +147,9 @@ export class MemoryLink implements Link {
   }
 
   /** Ends the link. A reason that this side gave itself has priority. */
-  #over(learned: LinkEnd): void {
-    if (this.#told) return;
-    this.#told = true;
+  #finish(learned: LinkEnd): void {
+    if (this.#isEndReported) return;
+    this.#isEndReported = true;
     this.#end ??= learned;
     this.#closing?.cancel();
     this.#options.over?.();

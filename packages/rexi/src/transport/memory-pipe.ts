@@ -1,3 +1,4 @@
+// One direction of a `MemoryLink`: a frame queue with simulated latency and a bounded buffer.
 import type { Clock } from '../seams.ts';
 
 /** The close of a link, after its frames. */

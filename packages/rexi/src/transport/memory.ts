@@ -1,3 +1,4 @@
+// A `Transport` without sockets, for tests and simulations. It runs the real handshake.
 import { authority, hostAndPort, refuseUnknown } from '@muster/base';
 import { defaults } from '../constants.ts';
 import { authorityOf, authoritySet } from '../handshake/authority.ts';

@@ -1,3 +1,5 @@
+// Opens the TCP connection of a dial. An urgent dial races further attempts at the last known address, so that a
+// session resumes quickly after a network fault.
 import type { Socket } from 'node:net';
 import { onAbort } from '@muster/base';
 import type { Clock } from '../seams.ts';

@@ -1,5 +1,5 @@
 /*
- * Frames on a unix socket, without a proxy in between that would need WebSocket frames:
+ * Writes and reads the length-prefixed frames of unix sockets, where no proxy requires WebSocket frames:
  *
  *     u32 size           if the highest bit is set, this is the last frame: a u16 close code and a reason
  *     bytes

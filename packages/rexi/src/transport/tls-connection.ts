@@ -1,3 +1,5 @@
+// Opens the connection of a dial, with or without TLS, and extracts from TLS what the handshake checks: the peer's
+// certificate and the channel binding.
 import type { Socket } from 'node:net';
 import { isIP } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';

@@ -8,7 +8,10 @@ import type { Identity } from '../seams.ts';
 import { underlayOf } from './tls-connection.ts';
 import { onlyTls13, type TlsMaterial, type TlsSource } from './tls-source.ts';
 
-/** The TLS part of a listener: its server, its certificates, and the TCP connections below. */
+/**
+ * The TLS part of a listener: creates its HTTPS server, reloads its certificates, and finds the TCP connection under
+ * each TLS socket.
+ */
 export class TlsFront {
   readonly #source: TlsSource;
   readonly #identity: Identity;

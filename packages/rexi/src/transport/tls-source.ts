@@ -1,3 +1,4 @@
+// The option `tls`, and the loading and validation of the certificates that it names.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -12,25 +13,26 @@ import type { Party } from '../seams.ts';
  * or that text itself; files are read again for every link that is dialled, so that new ones count without a restart.
  */
 export interface TlsOptions {
-  /** The authority whose certificates are believed, and no others; several, one behind the other, while one replaces another. */
+  /** The only certificate authority that is trusted. While one replaces another, concatenate both. */
   readonly ca: string;
   /** This side's certificate, whose subject has its id as CN and its role (`worker`, `coordinator`, …) as OU. */
   readonly cert: string;
   /** The key of that certificate; as a file only its owner (and group) may read it. */
   readonly key: string;
   /**
-   * Keys of the other side that are let in, beside what their certificates have to say: `sha256/` and the base64 of the
-   * SHA-256 of the public key (SPKI), as `muster certs` prints them. Default: any key that the authority has certified.
+   * The only keys of the other side that are accepted, in addition to the check of their certificates: `sha256/` and
+   * the base64 of the SHA-256 of the public key (SPKI), as `muster certs` prints them. Default: any key that the
+   * authority has certified.
    */
   readonly pins?: readonly string[];
 }
 
-/** Certificates as they were read at one time, and fit for use. */
+/** Validated certificates, as they were read at one time. */
 export interface TlsMaterial {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
-  /** Whom the own certificate names. */
+  /** The id and roles in this side's certificate. */
   readonly own: Pick<Certificate, 'id' | 'roles'>;
   /** For dialling. */
   readonly context: SecureContext;
@@ -46,7 +48,7 @@ export class TlsSource {
   readonly #options: TlsOptions;
   #last: TlsMaterial | undefined;
 
-  /** @throws ClusterError `bad_options` for a pin that is none. */
+  /** @throws ClusterError `bad_options` for an invalid pin. */
   constructor(options: TlsOptions) {
     this.#options = options;
     for (const pin of options.pins ?? []) checkPin(pin);
@@ -68,15 +70,15 @@ export class TlsSource {
     return (this.#last = found);
   }
 
-  /** The same; while they are being replaced and cannot be used, those that were read last. */
+  /** Like `read`, but falls back to the last valid certificates, since the files may be in the middle of a renewal. */
   current(who: Holder): Promise<TlsMaterial> {
     return this.read(who).catch((error: Error) => this.#last ?? Promise.reject(error));
   }
 }
 
 /**
- * @throws ClusterError `bad_options` if the certificate names somebody else; `unauthorized` for people, since all nodes would
- * refuse them
+ * @throws ClusterError `bad_options` if the certificate names somebody else; `unauthorized` for operators and
+ * observers, since all nodes would refuse them
  */
 function checkOwn({ own }: TlsMaterial, { id, role }: Holder): void {
   const wanted = certifiedRole(role);
@@ -89,7 +91,7 @@ function checkOwn({ own }: TlsMaterial, { id, role }: Holder): void {
     : bad('tlsCert', text);
 }
 
-/** Whom a certificate names. One with several common names names nobody. */
+/** The id and roles in a certificate. With several common names, the id is empty. */
 export function namesOf(certificate: X509Certificate): Pick<Certificate, 'id' | 'roles'> {
   const { CN, OU } = (certificate.toLegacyObject().subject ?? {}) as { CN?: string | string[]; OU?: string | string[] };
   return { id: typeof CN === 'string' ? CN : '', roles: OU === undefined ? [] : [OU].flat() };

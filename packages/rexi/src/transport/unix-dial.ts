@@ -1,3 +1,4 @@
+// Dials a `unix:NAME` address: runs the handshake over a unix socket, and returns a `UnixLink`.
 import { request, type IncomingMessage } from 'node:http';
 import { connect, type ConnectOpts, type IpcSocketConnectOpts, type Socket } from 'node:net';
 import { os } from '@muster/base/os';

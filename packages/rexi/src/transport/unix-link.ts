@@ -1,3 +1,4 @@
+// The `Link` over a unix socket: batches outgoing frames into few writes, and parses incoming ones (plain-frame.ts).
 import type { Socket } from 'node:net';
 import { CloseCode } from '../close-code.ts';
 import type { LinkProofs } from '../handshake/link-proofs.ts';
@@ -51,7 +52,7 @@ export class UnixLink implements Link {
   #needsDrain = false;
   /** How the link ends. The first reason counts. */
   #end: LinkEnd | undefined;
-  #told = false;
+  #isEndReported = false;
   #closing: Timer | undefined;
 
   constructor({ socket, reads, head, peer, proofs, clock, largest, closing }: UnixLinkOptions) {
@@ -68,7 +69,7 @@ export class UnixLink implements Link {
     socket.pause(); // Adding a data listener has started the flow.
     socket.on('end', () => socket.destroy());
     socket.on('error', () => socket.destroy()); // The peer may reset the connection.
-    socket.once('close', () => this.#over());
+    socket.once('close', () => this.#finish());
   }
 
   get queued(): number {
@@ -77,11 +78,11 @@ export class UnixLink implements Link {
 
   handle(handler: LinkHandler): void {
     const isFirst = this.#handler === undefined;
-    this.#handler = this.#told ? handler : (this.#proofs?.around(this, handler) ?? handler);
+    this.#handler = this.#isEndReported ? handler : (this.#proofs?.around(this, handler) ?? handler);
     this.#reader ??= this.#newReader(handler.part !== undefined);
     if (isFirst) this.#begin(handler.borrows === true);
     const end = this.#end;
-    if (this.#told && end) this.#clock.soon(() => handler.ended(end));
+    if (this.#isEndReported && end) this.#clock.soon(() => handler.ended(end));
     this.#flow();
   }
 
@@ -204,12 +205,12 @@ export class UnixLink implements Link {
     if (!this.#holding) {
       this.#holding = true;
       this.#socket.cork();
-      this.#clock.soon(this.#letGo);
+      this.#clock.soon(this.#uncork);
     }
     this.#readBudget.handle(bytes.length, () => this.#reader?.read(bytes));
   }
 
-  readonly #letGo = (): void => {
+  readonly #uncork = (): void => {
     this.#holding = false;
     this.#socket.uncork();
   };
@@ -221,8 +222,8 @@ export class UnixLink implements Link {
     this.#handler?.drained();
   };
 
-  #over(): void {
-    this.#told = true;
+  #finish(): void {
+    this.#isEndReported = true;
     this.#closing?.cancel();
     this.#end ??= { by: 'peer', code: 1006, reason: '' };
     this.#handler?.ended(this.#end);

@@ -1,3 +1,4 @@
+// The first request of a WebSocket dial, which fetches the listener's challenge for the handshake.
 import { request, type IncomingMessage } from 'node:http';
 import { authorityOf } from '../handshake/authority.ts';
 import { refusalOf, type HandshakeAnswer } from '../handshake/client.ts';

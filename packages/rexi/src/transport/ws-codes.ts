@@ -1,3 +1,4 @@
+// Translates between WebSocket close codes and those of this protocol, and shortens close reasons to fit.
 import { CloseCode } from '../close-code.ts';
 
 /** Maximum length of a close reason in bytes (RFC 6455, 5.5). */

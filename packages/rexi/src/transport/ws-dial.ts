@@ -1,3 +1,4 @@
+// The dialling side of the WebSocket transport: connects, runs both requests of the handshake, and returns a `WsLink`.
 import { ClusterError, isLoopback, onAbort } from '@muster/base';
 import { WebSocket } from 'ws';
 import { authorityOf, schemeOf } from '../handshake/authority.ts';

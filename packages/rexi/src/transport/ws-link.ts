@@ -1,3 +1,5 @@
+// The `Link` over a WebSocket. For speed it writes and reads ordinary frames itself (see `fast/`), and leaves control
+// frames and the close to `ws`. It also tells a close from a reset and from silence, for `LinkEnd`.
 import type { Socket } from 'node:net';
 import { WebSocket } from 'ws';
 import { CloseCode } from '../close-code.ts';
@@ -33,7 +35,7 @@ export interface WsLinkOptions extends Pick<UnixLinkOptions, 'peer' | 'proofs' |
  * Milliseconds that a dialler waits for the answer to its close. By then the kernel has everything, so a service can exit although a
  * node is silent.
  */
-const farewell = 500;
+const closeAnswerMs = 500;
 
 /** Kernel errors that mean silence, not a reset. */
 const silences: ReadonlySet<string> = new Set(['ETIMEDOUT', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH', 'ENETDOWN']);
@@ -62,7 +64,7 @@ export class WsLink implements Link {
   #needsDrain = false;
   /** How the link ends. The first reason counts. */
   #end: LinkEnd | undefined;
-  #told = false;
+  #isEndReported = false;
   #fault = '';
   #closing: Timer | undefined;
 
@@ -87,7 +89,7 @@ export class WsLink implements Link {
     if (!dialled) socket.prependListener('end', () => this.#probe());
     ws.on('message', (data, isBinary) => this.#message(data as Buffer, isBinary));
     ws.on('error', (error) => this.#violation(error));
-    ws.once('close', (code, reason) => this.#over(code, reason.toString()));
+    ws.once('close', (code, reason) => this.#finish(code, reason.toString()));
   }
 
   get queued(): number {
@@ -96,9 +98,9 @@ export class WsLink implements Link {
 
   handle(handler: LinkHandler): void {
     if (this.#handler === undefined && handler.borrows === true) this.#divert();
-    this.#handler = this.#told ? handler : (this.#proofs?.around(this, handler) ?? handler);
+    this.#handler = this.#isEndReported ? handler : (this.#proofs?.around(this, handler) ?? handler);
     const end = this.#end;
-    if (this.#told && end) this.#clock.soon(() => handler.ended(end));
+    if (this.#isEndReported && end) this.#clock.soon(() => handler.ended(end));
     this.#flow();
   }
 
@@ -147,7 +149,7 @@ export class WsLink implements Link {
 
   close(code: number, reason: string): void {
     if (this.#end !== undefined) return;
-    this.#ends({ by: 'self', code, reason });
+    this.#beginClose({ by: 'self', code, reason });
     this.#ws.close(code, cutReason(reason));
   }
 
@@ -173,7 +175,10 @@ export class WsLink implements Link {
     else this.#ws.resume();
   }
 
-  /** Takes over from `ws`, which reads what has arrived with the handshake, as soon as that has no incomplete frame. */
+  /**
+   * Takes reading over from `ws`. On a dialled socket, `ws` first reads what arrived with the handshake, up to a frame
+   * boundary.
+   */
   #divert(): void {
     const reads = this.#reads;
     const largest = this.#largest;
@@ -201,17 +206,17 @@ export class WsLink implements Link {
 
   /** `ws` has found a violation and informed the peer. The timeout limits the wait for its answer. */
   #violation(error: Error): void {
-    if (this.#end === undefined) this.#ends({ by: 'self', code: codeOfViolation(error), reason: error.message });
+    if (this.#end === undefined) this.#beginClose({ by: 'self', code: codeOfViolation(error), reason: error.message });
   }
 
   /** Delivers nothing from now on. It continues to read, because the peer's close follows its frames. */
-  #ends(end: LinkEnd): void {
+  #beginClose(end: LinkEnd): void {
     this.#end = end;
     this.#ws.resume();
-    if (!this.#dialled || this.#closeTimeout <= farewell) return this.#resetAfter(this.#closeTimeout);
-    this.#closing = this.#clock.after(farewell, () => {
+    if (!this.#dialled || this.#closeTimeout <= closeAnswerMs) return this.#resetAfter(this.#closeTimeout);
+    this.#closing = this.#clock.after(closeAnswerMs, () => {
       if (this.#ws.bufferedAmount === 0) this.#tcp.destroy();
-      else this.#resetAfter(this.#closeTimeout - farewell);
+      else this.#resetAfter(this.#closeTimeout - closeAnswerMs);
     });
   }
 
@@ -250,8 +255,8 @@ export class WsLink implements Link {
     return this.#fault === 'ECONNRESET' ? { by: 'reset', code: 1006, reason: '' } : undefined;
   }
 
-  #over(code: number, reason: string): void {
-    this.#told = true;
+  #finish(code: number, reason: string): void {
+    this.#isEndReported = true;
     this.#closing?.cancel();
     this.#end ??= this.#cut() ?? { by: 'peer', code: codeFromWire(code), reason };
     this.#handler?.ended(this.#end);

@@ -1,3 +1,5 @@
+// The listening side of the WebSocket and unix transport. `wsListen` binds an HTTP or HTTPS server.
+// `ConnectionAcceptor` passes its upgrade requests to `HandshakeAcceptor`, and turns the accepted ones into links.
 import { once } from 'node:events';
 import { createServer, STATUS_CODES, type IncomingMessage, type Server, type ServerOptions } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';

@@ -1,3 +1,4 @@
+// The `ws` options that dialler and listener share, and the mapping between HTTP headers and the handshake's values.
 import type { ClientOptions, ServerOptions } from 'ws';
 import type { WsLimits } from './ws-limits.ts';
 import type { IncomingMessage } from 'node:http';

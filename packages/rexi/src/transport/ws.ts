@@ -1,3 +1,5 @@
+// The production `Transport`, over WebSockets and unix sockets. It loads the code for dialling, listening and TLS on
+// first use.
 import { ClusterError } from '@muster/base';
 import { withRequire } from '@muster/base/files';
 import { unixName } from '../handshake/authority.ts';
@@ -49,7 +51,10 @@ export async function loadDialling(): Promise<void> {
   await Promise.all([import('./ws-dial.ts'), import('./unix-dial.ts')]);
 }
 
-/** Loads the code for this now, while a process waits for something else. If that fails, the transport says so when it is used. */
+/**
+ * Preloads the code for dialling or listening, while a process waits for something else. If that fails, the transport
+ * says so when it is used.
+ */
 export function prepareTransport(verb: 'dial' | 'listen'): void {
   (verb === 'dial' ? import('./ws-dial.ts').then(prepareTcp) : import('./ws-listen.ts')).catch(() => undefined);
 }

@@ -1,3 +1,5 @@
+// Decides whether an instance of a class in a job's arguments or result can be sent as plain data, and extracts that
+// data. An instance that would lose something, such as private fields, is reported instead.
 import { ClusterError } from '@muster/base';
 import { types } from 'node:util';
 

@@ -1,3 +1,4 @@
+// Takes an `Error` apart into fields for the value codec, and rebuilds it with its class, stack, cause and own fields.
 import { types } from 'node:util';
 import { Realms } from './realms.ts';
 

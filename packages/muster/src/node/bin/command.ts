@@ -1,3 +1,5 @@
+// The `muster-worker` command. It reads the flags, starts the node and reports that it is ready. Then it drains,
+// reloads or closes the node on signals and on commands of a parent (`Cluster.local`), and sets the exit code.
 import { messageOf } from '@muster/base';
 import { privateDirectory } from '@muster/base/files';
 import { ClusterError, constants, ownBuild } from '@muster/rexi';
@@ -162,12 +164,12 @@ interface Running {
   readonly terminal: Terminal;
 }
 
-/** A signal that comes within so many ms after the first is its copy: npm passes on what the terminal or systemd has sent to both. */
+/** A signal within this many ms of the first is a duplicate: npm forwards what the terminal or systemd sent to both. */
 const copyMs = 500;
 
 /**
- * The first SIGTERM or SIGINT drains the node, and the second ends it at once. SIGHUP reloads it, unless its terminal was closed. That and
- * SIGUSR2 only drain it, however often they come.
+ * The first SIGTERM or SIGINT drains the node, and the second ends it at once. SIGHUP reloads it, unless its terminal
+ * was closed. A closed terminal and SIGUSR2 only drain it, however often they come.
  */
 function obeySignals(signals: Signals, { node, output, terminal, options }: Running): void {
   let ends = 0;
@@ -178,7 +180,7 @@ function obeySignals(signals: Signals, { node, output, terminal, options }: Runn
     ends += 1;
     mayBeCopy = ends === 1;
     wasForced ||= isReal && ends > 1;
-    // In two steps: if this process was blocked, it hears between them what has come meanwhile.
+    // In two steps: if this process was blocked, it handles pending signals between them.
     void sleep(copyMs, undefined, { ref: false })
       .then(() => setImmediate())
       .then(() => (mayBeCopy = false));
@@ -245,7 +247,7 @@ function named(error: ClusterError): string {
   return `${option === undefined ? '' : `${option}: `}${error.message}`;
 }
 
-/** `startNode` uses its own spelling of the options. */
+/** The flag that an error concerns. Errors name options as `startNode` spells them. */
 function optionIn({ detail }: ClusterError): string | undefined {
   if (detail !== undefined && Object.hasOwn(spellings, detail)) return spellings[detail];
   // The message names the environment variable.
@@ -265,7 +267,7 @@ const spellings: Readonly<Record<string, string>> = {
 /** When a terminal is closed, the system first signals the process, and removes the terminal some microseconds later. */
 const delay = 20;
 
-/** The terminal in which the node was started. Undefined: none. */
+/** Detects whether the terminal in which the node was started has been closed. */
 class Terminal {
   readonly #streams: readonly number[] = [0, 1, 2].filter((stream) => isatty(stream));
   readonly #hadControl: boolean = hasControl();

@@ -18,7 +18,10 @@ export function defaultDataDir(id: string): Pick<NodeOptions, 'dataDir' | 'tempo
   return { dataDir: standInFor(id), temporary: { refusal, filesRefusal } };
 }
 
-/** The same for each run, so that the next one cleans up after a crash, and a command finds the node. */
+/**
+ * The temporary data directory of a node. It is the same for each run, so that the next one cleans up after a crash,
+ * and a command finds the node.
+ */
 export function standInFor(id: string): string {
   return join(tmpdir(), `muster-node-${hash('sha256', resolve('.muster', id)).slice(0, 16)}`);
 }

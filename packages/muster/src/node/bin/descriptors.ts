@@ -1,3 +1,4 @@
+// Tells whether a write to a file descriptor can block on a slow reader, for the output of `muster-worker`.
 import { fstatSync } from 'node:fs';
 import { isatty } from 'node:tty';
 

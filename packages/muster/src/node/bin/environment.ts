@@ -1,3 +1,4 @@
+// Helpers for the flags `--env-file` and `--node-options` of `muster-worker`.
 import { ClusterError } from '@muster/rexi';
 import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';

@@ -1,10 +1,14 @@
+// Keeps `muster-worker` from hanging at its exit when nobody reads its output.
 import { spawn } from 'node:child_process';
 import { readerOf, standardError } from './descriptors.ts';
 
 /** Time that an exit may take, in ms. */
 const exitMs = 5_000;
 
-/** Its input ends with the process that it watches, so it never kills a later one with the same PID. */
+/**
+ * The script of the killer process. Its stdin closes when this process ends, so it never kills a later one with the
+ * same PID.
+ */
 const watch = `process.stdin.on('close', () => process.exit()).resume();
 setTimeout(() => setImmediate(() => process.kill(${process.pid}, 'SIGKILL')), ${exitMs});`;
 
@@ -13,7 +17,7 @@ let isLimited = false;
 /**
  * Arranges that this process is killed unless it ends soon. Its last output may go to a pipe or terminal that accepts
  * nothing. Node then waits in that write, or for a thread that does, and runs neither timers nor handlers of signals.
- * So it takes another process.
+ * So another process must kill it.
  * @param fd where it writes besides standard error
  */
 export function limitExit(fd: number = standardError): void {

@@ -1,13 +1,16 @@
+// The non-blocking writer for the log and event lines of `muster-worker`.
 import { write, writeSync } from 'node:fs';
 import { limitExit } from './limit-exit.ts';
 
 /** Maximum size of lines that wait for a slow reader, in characters. Further ones are dropped. */
 const max = 4 * 1024 * 1024;
 
-/** A write takes no further line beyond so many characters, so that it soon ends for a slow reader too. */
+/**
+ * Lines are joined into one write only up to this many characters, so that a write ends soon even with a slow reader.
+ */
 const maxAtOnce = 8 * 1024;
 
-/** A write that takes so many ms has a reader that does not read. */
+/** If a write takes this many ms, its reader is considered stuck. */
 const stuckMs = 1_000;
 
 /** The pause before a descriptor that was full is tried again, in ms. */
@@ -60,7 +63,7 @@ export class LineStream {
   }
 
   async #whenWritten(ms: number): Promise<void> {
-    if (this.#isWriting) await new Promise<void>((resolve) => afterLook(ms, (this.#written = resolve)));
+    if (this.#isWriting) await new Promise<void>((resolve) => afterTimeoutAndPoll(ms, (this.#written = resolve)));
   }
 
   #next(): void {
@@ -99,7 +102,7 @@ function isFull(error: unknown): boolean {
   return ['EAGAIN', 'EBUSY'].includes((error as NodeJS.ErrnoException | null)?.code ?? '');
 }
 
-/** In two steps: if this process was blocked, it learns between them of a write that has ended meanwhile. */
-function afterLook(ms: number, then: () => void): void {
+/** Calls `then` after `ms` and one more poll for I/O, so that a blocked process first learns of finished writes. */
+function afterTimeoutAndPoll(ms: number, then: () => void): void {
   setTimeout(() => setImmediate(then), ms);
 }

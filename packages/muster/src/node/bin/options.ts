@@ -1,3 +1,5 @@
+// The flags of `muster-worker`: their table with the help texts, their conversion into `NodeOptions`, and the parsers
+// of their values.
 import { constants, defaults, logLevels } from '@muster/rexi';
 import {
   badUsage,

@@ -1,3 +1,4 @@
+// The output of `muster-worker`: log lines, and events such as `ready`, which form the node's history.
 import { channel } from 'node:diagnostics_channel';
 import { readerOf, standardError, standardOutput } from './descriptors.ts';
 import { LineStream } from './line-stream.ts';
@@ -5,9 +6,9 @@ import type { WorkerOptions } from './options.ts';
 import { now } from './wall-clock.ts';
 
 /** Time in ms to write the remaining lines when the node has ended. */
-const lastWords = 200;
+const flushMs = 200;
 
-/** A chaos lab acts on an event before the node goes on. */
+/** Publishes each event synchronously, so that a chaos test can act on it before the node continues. */
 const history = channel('muster:history');
 
 /** Writes a node's log lines and its history. No reader of either can block the node. */
@@ -30,7 +31,7 @@ export class Output {
 
   readonly log = (line: string): void => this.#log.write(line);
 
-  /** Tells of an event: as JSON if that is wanted, or else as a sentence. */
+  /** Prints an event: as JSON if that is wanted, or else as a sentence. */
   say(event: string, facts: Record<string, unknown>, sentence: string): void {
     if (history.hasSubscribers) history.publish({ event, ...facts });
     const line = this.#options.json ? JSON.stringify({ event, at: now(), ...facts }) : sentence;
@@ -47,6 +48,6 @@ export class Output {
   /** Resolves with whether the process can exit. */
   async close(): Promise<boolean> {
     const streams = new Set([this.#log, this.#history ?? this.#log]);
-    return (await Promise.all([...streams].map((stream) => stream.close(lastWords)))).every(Boolean);
+    return (await Promise.all([...streams].map((stream) => stream.close(flushMs)))).every(Boolean);
   }
 }

@@ -1,8 +1,12 @@
+// Receives the signals of `muster-worker` from the very start of its process.
 import { processes, releaseSignal, reserveSignal } from '@muster/base';
 
 const { end, reload } = processes.signals;
 
-/** Is no signal, and has the effect of SIGTERM: the program around a node emits it where the jobs module must not hear it. */
+/**
+ * An event with the effect of SIGTERM. The program around a node emits it instead of a signal, which the jobs module
+ * would see too.
+ */
 const endEvent = 'muster:end';
 
 const heard: readonly string[] = [...end, reload, 'SIGUSR2', endEvent];

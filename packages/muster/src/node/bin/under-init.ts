@@ -6,8 +6,8 @@ import { writeInit } from '@muster/worker';
 import type { Signals } from './signals.ts';
 
 /**
- * Restarts this command under an init program that waits for all dead processes. The first process of a container must do that, and Node
- * only waits for its own children. Returns false if the program cannot be started.
+ * Restarts this command under an init program that reaps all dead processes. The first process of a container must do
+ * that, and Node only reaps its own children. Returns false if the program cannot be started.
  */
 export function runUnderInit(signals: Signals): boolean {
   const init = writeInit([tmpdir(), dataDir()]);
@@ -22,7 +22,7 @@ export function runUnderInit(signals: Signals): boolean {
   return true;
 }
 
-/** The standard ones, that of `--json-fd`, and those in paths such as `/dev/fd/7`. */
+/** The descriptors to pass on: the standard ones, that of `--json-fd`, and those in paths such as `/dev/fd/7`. */
 function descriptors(): (number | 'ignore')[] {
   const named = [option('json-fd'), ...process.argv.map((word) => descriptorIn(word.replace(/^--[\w-]+=/, '')))];
   const own = [0, 1, 2, ...named.map(Number).filter(wasPassed)];

@@ -1,3 +1,5 @@
+// A wall clock with microseconds, for the timestamps in the output of `muster-worker`.
+
 /** The time in ms since the epoch at which `performance.now()` was 0, according to the machine's current clock. */
 let origin = performance.timeOrigin;
 

@@ -1,3 +1,4 @@
+// Reads the input of `cluster.map` from any iterable, stream or emitter, and closes it when the map ends.
 import { ClusterError, shown } from '@muster/base';
 import { types } from 'node:util';
 

@@ -1,3 +1,5 @@
+// The options of `cluster.map` with their validation rules, and helpers that apply `key`, `onProgress` and `onLog` to
+// one item.
 import type { Rules } from '@muster/base';
 import { anInteger, aSwitch, badOptions, messageOf, shown } from '@muster/base';
 

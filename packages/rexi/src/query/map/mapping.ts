@@ -25,7 +25,7 @@ export type Settled = { readonly value: unknown; readonly error?: undefined } | 
  */
 export interface MapPort {
   readonly clock: Clock;
-  /** The default, which may change. */
+  /** The default concurrency, which may change during the map. */
   concurrency(): number;
   /** How many calls may be under way now, if that differs from the default. */
   window?(): number;
@@ -46,7 +46,7 @@ export interface MapPort {
   readonly closed?: AbortSignal;
   /** Keeps the process alive until the returned function is called. */
   hold?(): () => void;
-  /** Nobody will read these results. */
+  /** Frees results that nobody will read. */
   release?(rows: readonly unknown[]): void;
 }
 
@@ -105,7 +105,7 @@ export class Mapping<Result> implements RowSource<Result> {
   readonly #queue: (readonly Entry[])[] = [];
   #running = 0;
   /** Whether it waits for the source. */
-  #isAsking = false;
+  #awaitsSource = false;
   #wake: (() => void) | undefined;
   #unlisten: (() => void) | undefined;
 
@@ -125,13 +125,13 @@ export class Mapping<Result> implements RowSource<Result> {
   }
 
   async pull(): Promise<readonly Result[] | undefined> {
-    const line = this.#results;
+    const results = this.#results;
     if (this.#state === 'new') this.#begin();
-    line.release();
+    results.release();
     this.#advance();
-    if (!line.hasReady && this.#state !== 'over') await new Promise<void>((resolve) => (this.#wake = resolve));
+    if (!results.hasReady && this.#state !== 'over') await new Promise<void>((resolve) => (this.#wake = resolve));
     // Results count as held until the next pull. If the reader had all, nothing would run while it works.
-    if (line.hasReady) return line.take(Math.ceil(this.#room() / 4)) as Result[];
+    if (results.hasReady) return results.take(Math.ceil(this.#capacity() / 4)) as Result[];
     await this.closed;
     const failure = this.#failure;
     this.end();
@@ -173,27 +173,27 @@ export class Mapping<Result> implements RowSource<Result> {
   }
 
   /** The most items that it may hold. */
-  #room(): number {
+  #capacity(): number {
     const { buffer } = this.#options;
     const calls = this.#concurrency();
     return buffer === undefined ? 4 * Math.max(calls, this.#window()) * this.#batch : calls * this.#batch + buffer;
   }
 
   #advance(): void {
-    const [line, window, room] = [this.#results, this.#window(), this.#room()];
+    const [results, window, room] = [this.#results, this.#window(), this.#capacity()];
     while (this.#state !== 'over' && this.#running < window) {
       const entries = this.#queue.shift();
       if (entries !== undefined) this.#start(entries);
-      else if (this.#state === 'taking' && line.held < room && !this.#isAsking) this.#take();
+      else if (this.#state === 'taking' && results.held < room && !this.#awaitsSource) this.#take();
       else break;
     }
     if (this.#open.length > 0)
       this.#stopWaiting ??= this.#after(this.#options.batchWait ?? 10, () => this.#closeBatch());
-    if (this.#state === 'draining' && line.isComplete) this.#finish(this.#failure);
-    // No call would tell a map that only waits for its source.
-    if (this.#isAsking && this.#state === 'taking' && this.#running === 0 && this.#port.closed?.aborted === true)
+    if (this.#state === 'draining' && results.isComplete) this.#finish(this.#failure);
+    // A map that only waits for its source has no call that would fail when the handle closes.
+    if (this.#awaitsSource && this.#state === 'taking' && this.#running === 0 && this.#port.closed?.aborted === true)
       this.#finish({ error: new ClusterError('closed', 'The cluster handle was closed.', { job: this.job }) });
-    if (line.hasReady) this.#wakeReader();
+    if (results.hasReady) this.#wakeReader();
   }
 
   #take(): void {
@@ -207,13 +207,13 @@ export class Mapping<Result> implements RowSource<Result> {
   }
 
   async #await(step: Promise<IteratorResult<unknown>>): Promise<void> {
-    this.#isAsking = true;
+    this.#awaitsSource = true;
     try {
       this.#add(await step);
     } catch (error) {
       this.#drain({ error });
     }
-    this.#isAsking = false;
+    this.#awaitsSource = false;
     this.#advance();
   }
 
@@ -326,7 +326,10 @@ export class Mapping<Result> implements RowSource<Result> {
     this.#wakeReader();
   }
 
-  /** Returns a function that cancels it, as the end of the map does. Meanwhile, no call may be there to keep the process alive. */
+  /**
+   * Runs `run` after `ms`, and keeps the process alive meanwhile, since no call may be running. The returned function
+   * cancels it, and so does the end of the map.
+   */
   #after(ms: number, run: () => void): () => void {
     const release = this.#port.hold?.();
     const timer = this.#port.clock.after(ms, () => (cancel(), run(), this.#advance()));

@@ -2,7 +2,7 @@
 export class ResultBuffer<Row> {
   /** Items that were taken. It is also the index of the next one. */
   taken = 0;
-  /** The index of the item whose failure ends the line. Infinity: none. */
+  /** The index of the item whose failure ends the map. Infinity: none. */
   endsAt: number = Infinity;
   readonly #isOrdered: boolean;
   /** Results that wait for an earlier one. */

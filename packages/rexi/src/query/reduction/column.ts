@@ -1,3 +1,4 @@
+// Holds one measure of a GROUP BY for all groups, as a column with one cell per group. Sums have a faster column.
 import { nothing } from './exact-sum.ts';
 import type { MeasureKind } from './measures.ts';
 import { checkedTotal, combinerOf, resultOf } from './measures.ts';

@@ -1,3 +1,4 @@
+// Merges the partial groups of a GROUP BY into final ones, in the coordinator or in a reducer.
 import { ClusterError, isObject } from '@muster/base';
 import type { Block, GroupPart } from './group-columns.ts';
 import { fitsBlock, GroupColumns } from './group-columns.ts';
@@ -15,7 +16,10 @@ export const defaultMaxGroups = 100_000;
 interface GroupsLimits {
   readonly combine?: Readonly<Record<string, unknown>>;
   readonly maxGroups?: number;
-  /** The `forms` of all dialects so far. The buckets of one request share them. Equal keys in two forms may be in two buckets, so any difference is then refused. */
+  /**
+   * The forms (data types) of the key columns seen so far, shared by all buckets of one request. Equal keys in two
+   * forms may be in two buckets, so any difference is then refused.
+   */
   readonly forms?: Map<string, string> | undefined;
 }
 
@@ -58,7 +62,7 @@ export class Groups {
     for (const name in row.of) this.#combiner(name, (row.of[name] as Partial).is);
   }
 
-  /** The same for a row that was checked before. */
+  /** Like `add`, for a row that is known to be a partial group. */
   addPart(part: GroupPart): void {
     const partials = Object.values(part.of);
     const groups = this.#columnsFor(
@@ -126,7 +130,7 @@ export class Groups {
     return this.#columns === undefined ? [...this.#groups.values()] : partsOf(this.#columns);
   }
 
-  /** The same in as few rows for `add` as is worthwhile. */
+  /** The partial groups so far as rows for `add`: one block if that is worthwhile. */
   get rows(): unknown[] {
     return this.#columns?.travelsInBlocks === true ? [{ block: this.#columns.asBlock() }] : this.parts;
   }
@@ -163,7 +167,10 @@ export class Groups {
     return selected(finished(this.#groups.values()), like, selection);
   }
 
-  /** The same for a selection without order and limit, `size` at a time, so that their objects die young. */
+  /**
+   * Like `value`, for a selection without order and limit. Yields `size` groups at a time, so that their objects are
+   * short-lived.
+   */
   *portions(size: number, byKey: boolean): Generator<Finished[], void> {
     const [columns, sample] = [this.#columns, this.sample as GroupPart];
     if (columns === undefined) return yield this.value;

@@ -1,3 +1,5 @@
+// Exact arithmetic on decimal numbers that databases return as text: parsing, adding, printing and comparing.
+
 /** A number, a bigint, or the text of a decimal number, as databases return them. */
 export type Numeric = number | bigint | string;
 

@@ -1,3 +1,5 @@
+// Computes the measure `distinct`: a HyperLogLog estimate of the number of different values, which merges across nodes.
+
 /**
  * Bits of a hash that select a register. With 4,096 registers, the typical error is 1.6 %, and hardly ever above 5 %.
  */

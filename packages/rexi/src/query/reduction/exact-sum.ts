@@ -1,3 +1,5 @@
+// Adds floating-point numbers without rounding errors, for the measures `sum`, `average` and `stats`.
+
 /**
  * A sum without rounding errors, as a list of non-overlapping numbers, the smallest first (Shewchuk). Parts answer in
  * any order, and normal addition would give a different result each time.

@@ -10,7 +10,10 @@ import { compareNumeric, compareOrdered, compareTies } from './order.ts';
 /** 1 for a minimum, -1 for a maximum. */
 type Way = 1 | -1;
 
-/** An extreme that looks like a number, and does not tell the whole story. It travels as two partial groups, one for each value. */
+/**
+ * A minimum or maximum that looks like a number, where comparing as text and as number may disagree. It travels as two
+ * partial groups, one for each value.
+ */
 export class Contested {
   readonly value: Ordered;
   /** A value that is no number, which proves that these are texts. If there is none, the extreme by number, which differs. */

@@ -1,3 +1,4 @@
+// Computes the measure `frequent`: the most frequent values of a group, in bounded memory, mergeable across nodes.
 import { plainCopy } from './keep.ts';
 import { compareStrictly, textOfValue } from './order.ts';
 import { portionsOf } from './top.ts';
@@ -22,11 +23,11 @@ export interface Tally {
   readonly max: number;
   /** By the text of the value, or by the hash of a long one. */
   readonly counters: Map<string, Counter>;
-  /** What was taken from each counter to make room. No value has lost more. */
+  /** The weight that evictions have subtracted from each counter. No value has lost more. */
   lost: number;
 }
 
-/** So many counters stay when room is made. Hence `lost` is less than a thousandth of the rows. */
+/** How many counters survive an eviction. Hence `lost` is less than a thousandth of the rows. */
 const kept = 1_000;
 
 /** Older peers read keys of at most 256 bytes, and a character takes up to three. */
@@ -37,19 +38,19 @@ function digestOf(text: string): string {
   return process.getBuiltinModule('node:crypto').createHash('sha256').update(text).digest('base64');
 }
 
-/** Changes `tally`. */
+/** Counts one value. Changes `tally`. */
 export function tallied(tally: Tally, value: unknown): Tally {
   const text = textOfValue(value);
   const key = text.length > longestText ? `#${digestOf(text)}` : text;
   add(tally, key, { value, count: 1, weight: 1 });
-  return withRoom(tally);
+  return evictIfFull(tally);
 }
 
-/** Changes `a`. */
+/** Merges two tallies. Changes `a`. */
 export function tallyOfBoth(a: Tally, b: Tally): Tally {
   for (const [text, counter] of b.counters) add(a, text, counter);
   a.lost += b.lost;
-  return withRoom(a);
+  return evictIfFull(a);
 }
 
 /** Divides a tally into one or more that weigh at most `room` each, and that `tallyOfBoth` combines again. */
@@ -66,7 +67,7 @@ function add({ counters }: Tally, text: string, { value, count, weight }: Counte
   known.weight += weight;
 }
 
-function withRoom(tally: Tally): Tally {
+function evictIfFull(tally: Tally): Tally {
   if (tally.counters.size <= 2 * kept) return tally;
   const all = [...tally.counters].sort(([, a], [, b]) => b.weight - a.weight);
   const taken = all[kept]?.[1].weight ?? 0;

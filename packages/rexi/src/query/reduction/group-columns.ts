@@ -1,3 +1,4 @@
+// Stores the groups of a GROUP BY in columns, and converts them to and from blocks, their compact form in transit.
 import type { Column, Unit } from './column.ts';
 import { columnOf } from './column.ts';
 import { plainCopy } from './keep.ts';
@@ -44,7 +45,7 @@ export type FinishedBlock = Pick<Block, 'names' | 'keys' | 'columns'>;
 
 /** Fewer groups travel one by one, which costs them less. */
 const minBlockGroups = 64;
-/** A block is added without a pause. */
+/** The most groups in a block, since adding one blocks the event loop. */
 const maxBlockGroups = 16_384;
 
 /** Whether a measure can be in a block. The others have states that may need several rows, or that only the caller can combine. */
@@ -148,7 +149,7 @@ export class GroupColumns {
         yield { ...whole, ...piece };
   }
 
-  /** The same with their results in place of states. Each block comes with its indexes. */
+  /** Like `blocks`, with results in place of states. Each block comes with its indexes. */
   finishedBlocks(indexes: readonly number[]): Iterable<[readonly number[], FinishedBlock]> {
     return this.#pieces(indexes, (column, some) => some.map((at) => column.resultAt(at)));
   }

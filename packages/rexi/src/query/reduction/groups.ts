@@ -1,3 +1,4 @@
+// The first step of a GROUP BY: aggregates the rows of one job into partial groups, for `partials`.
 import { refuseUnknown } from '@muster/base';
 import { SumColumn } from './column.ts';
 import { Contested } from './extreme.ts';

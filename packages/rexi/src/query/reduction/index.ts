@@ -1,4 +1,4 @@
-// Queries with `groups`, as far as nodes and coordinators share them. Rows pass these files in order:
+// The GROUP BY code that nodes and coordinators share, for `reduce` and `groups`. Rows pass these files in order:
 //
 //   groups.ts      a job adds its rows to partial groups
 //   shuffle.ts     if the nodes combine them, it cuts them into buckets, and

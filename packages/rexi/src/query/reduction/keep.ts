@@ -1,3 +1,4 @@
+// A deep copy of plain data, for values that a measure or merge keeps after the job has moved on to its next row.
 import { types } from 'node:util';
 
 /** Maximum depth of the copy. Deeper values cannot be sent anyway. */
@@ -13,7 +14,9 @@ export function plainCopy<Value>(value: Value, other?: Other): Value {
   return typeof value === 'object' ? (copyOf(value, 0, new Map(), other) as Value) : value;
 }
 
-/** `copies`: of the objects that were met. Without them, a value that contains itself twice would take for ever. */
+/**
+ * `copies`: the copy of each object seen so far. Without it, a value that contains itself twice would take for ever.
+ */
 function copyOf(value: unknown, depth: number, copies: Map<object, unknown>, other?: Other): unknown {
   if (typeof value !== 'object' || value === null || depth > maxDepth) return value;
   if (copies.has(value)) return copies.get(value);

@@ -1,6 +1,7 @@
+// A hash table that gives each group key a dense index, and the key hash that also assigns groups to shuffle buckets.
 import type { KeyId } from './keys.ts';
 
-/** So many other keys may lie between a key's slot and the one that its hash names. */
+/** The most slots that a lookup probes before it falls back to a Map. */
 const maxProbes = 32;
 
 const bits = new Float64Array(1);
@@ -13,7 +14,7 @@ function lowBitsOf(id: bigint): number {
   return ((halves[1] as number) & 0xf_ff_ff) * 2 ** 32 + (halves[0] as number);
 }
 
-/** 32 bits, with a sign. It is a part of the protocol: nodes that disagreed would return a group twice. */
+/** The signed 32-bit hash of a key. It is a part of the protocol: nodes that disagreed would return a group twice. */
 export function hashOfId(id: KeyId): number {
   let hash = 0x81_1c_9d_c5 | 0;
   if (typeof id === 'string') {

@@ -1,3 +1,4 @@
+// Validates the keys of groups, and turns them into primitive values that can be compared and hashed.
 import { badOptions, shown } from '@muster/base';
 import type { KeyPart } from './order.ts';
 import { isOrdered, textOfValue } from './order.ts';
@@ -28,7 +29,7 @@ export function idOf(key: GroupKey): KeyId {
   return typeof only === 'bigint' || (typeof only === 'number' && !Number.isNaN(only)) ? only : textOf(key);
 }
 
-/** The same for a valid key as a column holds it: without its list, if that has one element that is no object. */
+/** Like `idOf`, for a valid key as a column holds it: without its list, if that has one element that is no object. */
 export function idOfCell(cell: unknown): KeyId {
   if (typeof cell === 'number' || typeof cell === 'bigint') return cell;
   if (typeof cell === 'string' && cell[0] !== '[') return cell;

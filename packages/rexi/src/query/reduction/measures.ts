@@ -1,3 +1,8 @@
+// The measures (aggregate functions) of a GROUP BY: `count`, `sum`, `min`, `top` and others.
+//
+// A job builds a state per group with a measure's `add`. `States` has the type of each kind of state, `combiners`
+// merges the states from different jobs, and `results` turns a state into its final value. The exported functions in
+// the second half create the measures for users. `partialOf` marks states that earlier releases would misread.
 import { badOptions, isInteger, shown, refuseUnknown, type ClusterError } from '@muster/base';
 import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
@@ -38,7 +43,7 @@ interface Counted {
 
 interface StatsState extends Counted {
   readonly squares: Total;
-  /** The rounding error of the squares of numbers. Released nodes do not send it. */
+  /** The rounding error of the squares of numbers. Nodes of earlier releases do not send it. */
   readonly lost: ExactSum | undefined;
   readonly min: Numeric | undefined;
   readonly max: Numeric | undefined;
@@ -86,7 +91,10 @@ export interface States {
 
 export type MeasureKind = keyof States;
 
-/** With a plus, the state has a form that released coordinators would misread. They refuse the name, since they do not know it. */
+/**
+ * With a plus, the state has a form that coordinators of earlier releases would misread. They refuse the name, since
+ * they do not know it.
+ */
 type SentKind = MeasureKind | `${MeasureKind}+`;
 
 /** Combines the states of two sets of rows, in any order. */
@@ -456,7 +464,10 @@ function orderedOf(value: unknown, measure: string, isNumber = false): Ordered |
   );
 }
 
-/** Whether released coordinators read a state correctly, for the kinds that they know and whose states have grown since. */
+/**
+ * Whether coordinators of earlier releases read a state correctly, for the kinds that they know and whose states have
+ * grown since.
+ */
 const isReleased: { readonly [Kind in MeasureKind]?: (state: States[Kind]) => boolean } = {
   sum: Array.isArray,
   stats: ({ sum }) => Array.isArray(sum),

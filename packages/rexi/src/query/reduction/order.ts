@@ -36,7 +36,7 @@ export interface SortField<Field = string> extends Sorting {
 
 type Compare = (a: unknown, b: unknown) => number;
 
-/** The types in their order. Released nodes and coordinators know those up to `list`. `other` has no order. */
+/** The types in their order. Earlier releases know those up to `list`. `other` has no order. */
 const ranks = {
   null: 0,
   boolean: 1,
@@ -177,8 +177,8 @@ export function textOfValue(value: unknown): string {
 }
 
 /**
- * The text that `distinct` hashes. Released nodes answer in the same request, and they hash the JSON of an object. So that stays, unless
- * JSON loses some of the content.
+ * The text that `distinct` hashes. Nodes of earlier releases may answer in the same request, and they hash the JSON of
+ * an object. So that stays, unless JSON loses some of the content.
  */
 export function hashedTextOf(value: unknown): string {
   if (Array.isArray(value)) return `[${Array.from(value, hashedTextOf).join()}]`;
@@ -203,7 +203,7 @@ export function isOrdered(value: unknown): value is Ordered {
   return isContainer(kind) ? itemsOf(value, kind).every(isOrdered) : kind !== 'other';
 }
 
-/** Whether released coordinators can order the value. They would take any two others for equal. */
+/** Whether coordinators of earlier releases can order the value. They treat any two other values as equal. */
 export function hasReleasedOrder(value: unknown): boolean {
   if (!Array.isArray(value)) return ranks[kindOf(value)] < ranks.list;
   return value.every((item) => item !== undefined && hasReleasedOrder(item));

@@ -1,6 +1,8 @@
+// Computes the measure `quantiles` within 1 %, from a sketch that merges across nodes.
+
 /**
- * Counts numbers in buckets whose bounds grow by a constant factor (DDSketch). Counts only add up, so the order of rows and answers does
- * not matter. Numbers from 1 to a billion need about a thousand buckets, and all numbers that there are 150,000.
+ * Counts numbers in buckets whose bounds grow by a constant factor (DDSketch). Counts only add up, so the order of rows
+ * and answers does not matter. Numbers from 1 to a billion need about a thousand buckets, and all doubles 150,000.
  */
 export interface Sketch {
   /** The wanted quantiles, 0 to 1. */
@@ -21,7 +23,7 @@ export function sketchOf(shares: readonly number[]): Sketch {
   return { shares, counts: new Map(), min: Infinity, max: -Infinity };
 }
 
-/** Changes `sketch`. */
+/** Adds a value. Changes `sketch`. */
 export function sketched(sketch: Sketch, value: number): Sketch {
   const bucket = value === 0 ? 0 : Math.sign(value) * (offset + Math.ceil(Math.log(Math.abs(value)) / step));
   sketch.counts.set(bucket, (sketch.counts.get(bucket) ?? 0) + 1);
@@ -30,7 +32,7 @@ export function sketched(sketch: Sketch, value: number): Sketch {
   return sketch;
 }
 
-/** Changes `a`. */
+/** Merges two sketches. Changes `a`. */
 export function sketchOfBoth(a: Sketch, b: Sketch): Sketch {
   for (const [bucket, count] of b.counts) a.counts.set(bucket, (a.counts.get(bucket) ?? 0) + count);
   a.min = Math.min(a.min, b.min);

@@ -1,3 +1,5 @@
+// The reduce side of a GROUP BY across nodes: fetches the partial groups of its hash buckets from all nodes, finishes
+// them, and yields them as pages. shuffle.ts explains buckets, bundles and pages.
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../../value/value-codec.ts';
 import { formless, Groups } from './combined.ts';
@@ -17,7 +19,7 @@ export interface ReducerPort {
   pause(): Promise<void> | undefined;
 }
 
-/** Groups in a page that is sent, and in one that waits for the merge, which unpacks one of each bucket. */
+/** The groups per page: for pages that are sent, and for pages kept for the merge, which unpacks one per bucket. */
 const [sentGroups, keptGroups] = [2_048, 256];
 
 /** Bundles that are fetched at a time. */
@@ -28,7 +30,7 @@ const fetches = 8;
  * on the groups alone, so another reducer can continue at any position.
  */
 export class Reducer {
-  readonly #order: ReducerCommand;
+  readonly #command: ReducerCommand;
   readonly #port: ReducerPort;
   /** The fetched slices of buckets that are still to come. */
   readonly #slices: Map<number, Uint8Array[]> = new Map();
@@ -36,7 +38,7 @@ export class Reducer {
   #fields: readonly GroupField[] | undefined;
 
   constructor(order: ReducerCommand, port: ReducerPort) {
-    this.#order = order;
+    this.#command = order;
     this.#port = port;
   }
 
@@ -45,7 +47,7 @@ export class Reducer {
    * position
    */
   async *pages(): AsyncGenerator<PageRow, void> {
-    const { bundles, from, last, isOrdered, selection } = this.#order;
+    const { bundles, from, last, isOrdered, selection } = this.#command;
     if (isOrdered) return yield* this.#pagesOf(this.batches(), from);
     // Only a coordinator that reads blocks asks for such bundles.
     const inBlocks = !selection.where?.length && bundles.some(({ blocks }) => blocks);
@@ -59,7 +61,7 @@ export class Reducer {
 
   /** The groups without pages and positions, for a reader in this process. */
   async *batches(): AsyncGenerator<readonly Finished[], void> {
-    const { from, last, isOrdered } = this.#order;
+    const { from, last, isOrdered } = this.#command;
     const { codec } = this.#port;
     const runs: Generator<Finished[], void>[] = [];
     for (let bucket = from.bucket; bucket <= last; bucket += 1) {
@@ -71,7 +73,7 @@ export class Reducer {
   }
 
   async #groupsOf(bucket: number): Promise<Groups> {
-    const { bundles, from, selection, isMixed = false } = this.#order;
+    const { bundles, from, selection, isMixed = false } = this.#command;
     const { job, codec } = this.#port;
     const due = bundles.filter(({ first, last }) =>
       isMixed ? bucket === from.bucket : Math.max(first, from.bucket) === bucket && bucket <= last,
@@ -90,7 +92,7 @@ export class Reducer {
   }
 
   async #fetch(bundle: Bundle, from: number): Promise<void> {
-    const { last, isMixed = false } = this.#order;
+    const { last, isMixed = false } = this.#command;
     const fetched = await this.#port.fetch(bundle);
     const slices = isMixed ? await this.#resorted(fetched.flat()) : fetched;
     const first = isMixed ? 0 : bundle.first;
@@ -135,7 +137,7 @@ export class Reducer {
     run: Iterable<readonly Finished[]> | AsyncIterable<readonly Finished[]>,
     from: PagePosition,
   ): AsyncGenerator<PageRow, void> {
-    const { limit = Infinity } = this.#order.selection;
+    const { limit = Infinity } = this.#command.selection;
     let to: PagePosition = { bucket: from.bucket, count: 0, sum: 0 };
     for await (const groups of run) {
       let at = Math.min(groups.length, Math.max(0, from.count - to.count));

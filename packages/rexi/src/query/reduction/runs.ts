@@ -1,3 +1,4 @@
+// A k-way merge of sorted sequences of batches, for the ordered results of a GROUP BY.
 import { Heap } from '@muster/base';
 
 /** Items in order, some at a time. */

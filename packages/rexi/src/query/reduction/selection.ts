@@ -1,3 +1,4 @@
+// Applies `where`, `orderBy` and `limit` to the finished groups of a GROUP BY.
 import { ClusterError, shown } from '@muster/base';
 import type { GroupColumns, GroupPart } from './group-columns.ts';
 import type { GroupKey } from './keys.ts';

@@ -28,13 +28,16 @@ export interface Bundle {
   readonly first: number;
   readonly last: number;
   readonly bytes: number;
-  /** Its slices may be blocks, which released nodes cannot read. */
+  /** Its slices may be blocks, which nodes of earlier releases cannot read. */
   readonly blocks?: boolean;
-  /** Those of its dialect. Released nodes send none. */
+  /** The key forms of the SQL dialect that made it. Nodes of earlier releases omit this. */
   readonly forms?: Dialect['forms'];
 }
 
-/** How far a reducer has come: in the run that begins with `bucket`, behind `count` groups whose hashes add up to `sum`. */
+/**
+ * How far a reducer has come: in the run of buckets that begins with `bucket`, after `count` groups whose hashes add up
+ * to `sum`.
+ */
 export interface PagePosition {
   readonly bucket: number;
   readonly count: number;
@@ -127,7 +130,9 @@ function eachOf<Field>(
   } while (at < cells.length);
 }
 
-/** This many partial groups are packed together, while they are young enough to cost the garbage collector little. */
+/**
+ * This many partial groups are packed together, before they reach the old generation, where collection is expensive.
+ */
 const sliceGroups = 16_384;
 
 /** Sorts partial groups into buckets, as packed slices. */
@@ -230,7 +235,7 @@ export function addSlice(groups: Pick<Groups, 'addBlock' | 'addPart'>, slice: Ui
   );
 }
 
-/** Packs finished groups into pages of at most `most`, each with its number of groups. */
+/** Packs finished groups into pages of at most `max` groups, each with its number of groups. */
 export function* pagesOf(groups: readonly Finished[], max: number, codec: ValueCodec): Generator<[Uint8Array, number]> {
   for (let at = 0; at < groups.length;) {
     const first = groups[at] as Finished;

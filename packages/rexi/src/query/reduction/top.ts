@@ -1,3 +1,5 @@
+// Computes the measure `top`: the best rows of a group. It also estimates the size of values, so that large states can
+// be divided into rows that fit a message.
 import { fitting } from '@muster/base';
 import type { Ordered } from './order.ts';
 import { compareNumeric, compareOrdered } from './order.ts';
@@ -28,7 +30,7 @@ export function best(state: Best, entry: RankedRow, keep: (entry: RankedRow) => 
   return state;
 }
 
-/** Changes `a`. */
+/** Merges two states. Changes `a`. */
 export function bestOf(a: Best, b: Best): Best {
   return b.entries.reduce((state, entry) => best(state, entry), a);
 }
@@ -91,7 +93,10 @@ export function weightOf(value: unknown, above?: Set<object>): number {
   return weight;
 }
 
-/** Nothing of other classes, because inspecting a lazy value would fetch it. */
+/**
+ * The items of a plain container. Instances of other classes count as empty, because inspecting a lazy value would
+ * fetch it.
+ */
 function itemsOf(value: object): Iterable<unknown> {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === null) return Object.values(value);

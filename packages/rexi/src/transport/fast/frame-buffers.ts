@@ -1,3 +1,4 @@
+// A fast path for sending: writes WebSocket frames for the socket without `ws`, with few copies and allocations.
 import { defaults } from '../../constants.ts';
 import { sizeOf } from '../frame-pieces.ts';
 

@@ -1,3 +1,4 @@
+// A fast path for receiving: parses plain binary WebSocket frames from a socket's data, and leaves all others to `ws`.
 import { spoil } from '#chance';
 import { defaults } from '../../constants.ts';
 
