@@ -6,7 +6,6 @@ import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../../../../packages/coordinator/test/disk-scene.ts';
 import { told } from '../../../../../packages/coordinator/test/durable-scene.ts';
 import type { Cluster } from '../../../../../packages/muster/src/cluster/cluster.ts';
-import { DirectCasts } from '../../../../../packages/coordinator/src/children/direct-cast.ts';
 
 /** Some accounts have this balance, and the others are refused. */
 function expectSome(outcomes: readonly unknown[], balance: number, refusal: RegExp): void {
@@ -123,7 +122,7 @@ describe('An array of nodes', () => {
     await scene.start('ab', { uploads: queue() });
     const pause = async (ids: string, isRunner: boolean): Promise<unknown> => {
       const cluster = await scene.array(ids);
-      if (isRunner) void new DirectCasts(cluster);
+      if (isRunner) new RosterAdmin(cluster).allowNewQueues();
       return scene.world.run(cluster.queue('uploads', { timeout: 1_000 }).pause().catch(String));
     };
     expect(await pause('ab', false)).toMatch(/None of these nodes keeps the queue "uploads"/);

@@ -1,7 +1,6 @@
 // Recognises writes in common protocols (PostgreSQL, MySQL, NATS, AMQP), so that the leftover check can tell whether
 // silence after a write is a long query, or a message that nobody answers.
 
-
 const postgresSync = Buffer.from('S\0\0\0\x04');
 
 /** Whether the written data is a request that expects an answer. Undefined: the protocol is unknown. */
