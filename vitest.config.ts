@@ -17,7 +17,7 @@ const setupFiles = ['processor-time', 'empty-tables', 'assertions', 'patience'].
 /** By default `expect.poll` gives up after a second, for which a busy machine may stand still. */
 const expect = { poll: { timeout: 20_000 } };
 
-const built = new RegExp(`^${join(root, 'lib').replaceAll(/\W/g, '\\$&')}`);
+const built = new RegExp(`^${join(root, 'lib/').replaceAll(/\W/g, '\\$&')}`);
 
 /** Tests that start real processes from lib/, which is what ships. Node loads that as it is, and nothing transforms it again. */
 export const endToEnd = {

@@ -8,6 +8,7 @@ import { installMuster } from '../harness/installed.ts';
 import { Lab } from '../harness/lab.ts';
 import { packedIn } from '../harness/packed.ts';
 import { until } from '../harness/wait.ts';
+import { root } from '../harness/root.ts';
 
 const lab = new Lab({ timeouts: 'real' });
 afterAll(() => lab.close());
@@ -31,6 +32,12 @@ const jobs = `
   export async function* keys(_, ctx) {
     yield* partials(ctx, [1, 2, 1], { by: (key) => [key], of: { n: count() } });
   }`;
+
+/** The chunk that has a source, by its path in `lib`. A comment before each module names its source. */
+function chunkWith(source: string): string {
+  const chunks = readdirSync(join(root, 'lib/shared')).map((name) => `shared/${name}`);
+  return chunks.find((chunk) => readFileSync(join(root, 'lib', chunk), 'utf8').includes(`/${source}\n`)) ?? source;
+}
 
 /** A project with Muster in `lib`. In `next`, each file says that it is of another build. */
 function project(name: string, program: string): string {
@@ -121,9 +128,9 @@ it('A service whose first connection finds the code for that missing is told so,
   const node = await lab.node('dialled', { args: ['--spares', '0'] });
   const folder = project(
     'dialling',
-    `import { readFileSync, readdirSync } from 'node:fs';
+    `import { readFileSync } from 'node:fs';
     import { connect } from 'muster';
-    const late = lib + '/' + readdirSync(lib, { recursive: true }).find((file) => /ws-dial.js$/.test(file));
+    const late = lib + '/${chunkWith('transport/ws-dial.ts')}';
     const options = { nodes: ['${node.address}'], secret: readFileSync('${lab.secretFile}') };
     move(late, 'away');
     await connect({ ...options, constants: { connect: 1_000 } }).catch(({ message }) => console.log(message));
@@ -143,7 +150,7 @@ it('A node replaces an executor that has missed the code for groups while the pa
     const shards = [{ id: 0, nodes: ['n1'] }];
     const cluster = await Cluster.local({ jobs: new URL('jobs.mjs', import.meta.url), nodes: 1, spares: 0, shards, output: false });
     const groups = () => cluster.jobs.keys.groups().toArray().then(({ length }) => length, ({ message }) => message);
-    const late = lib + '/shared/shuffle.js';
+    const late = lib + '/${chunkWith('tasks/shuffle.ts')}';
     move(late, 'away');
     console.log(await groups());
     move('away', late);
@@ -200,7 +207,10 @@ it('A reload mends a job that has imported a package while a part of that was aw
   const command = join(folder, 'node_modules/.bin/muster-worker');
   const node = await lab.node('half', { command, jobs: join(folder, 'jobs.mjs'), args: ['--spares', '0'] });
   const cluster = await lab.cluster([node.address]);
-  const [part, away] = [join(folder, 'node_modules/muster/lib/shared/stream-consumer.js'), join(folder, 'away')];
+  const [part, away] = [
+    join(folder, 'node_modules/muster/lib', chunkWith('consumer/stream-consumer.ts')),
+    join(folder, 'away'),
+  ];
   renameSync(part, away);
   await expect(cluster.call('imports')).rejects.toThrow('Cannot find module');
   renameSync(away, part);

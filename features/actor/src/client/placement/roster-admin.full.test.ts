@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../../../../packages/coordinator/test/disk-scene.ts';
 import { told } from '../../../../../packages/coordinator/test/durable-scene.ts';
 import type { Cluster } from '../../../../../packages/muster/src/cluster/cluster.ts';
+import { RosterAdmin } from './roster-admin.ts';
 
 /** Some accounts have this balance, and the others are refused. */
 function expectSome(outcomes: readonly unknown[], balance: number, refusal: RegExp): void {
