@@ -127,14 +127,14 @@ export const parts = new Map(
     .map((folder) => [folder, readJson(`${folder}/package.json`)]),
 );
 
-/** The entries by which parts and tests import a part. One with a `default` is built, so that other processes can load it. */
+/** The entries by which parts and tests import a part. One whose `default` is its file in `lib/` is built, so that other processes can load it. */
 export const partEntries = [...parts].flatMap(([folder, { name, exports }]) =>
   Object.entries(exports)
     .filter(([, to]) => to['@muster/source'] !== undefined)
     .map(([path, to]) => ({
       id: name + path.slice(1),
       source: posix.join(folder, to['@muster/source']),
-      isBuilt: to.default !== undefined,
+      isBuilt: to.default === builtFrom(posix.join(folder, to['@muster/source'])),
     })),
 );
 

@@ -44,7 +44,7 @@ async function sweep(only: string, more: NodeJS.ProcessEnv = {}, ...flags: strin
     only,
   ];
   if (!only.includes('cut-off')) usual.push(`--node-arg=${longLease}`);
-  const words = [join(lib, 'muster/bin/muster.js'), 'chaos', ...usual, ...flags, '--', 'node', 'server.mjs'];
+  const words = [join(lib, 'cli/bin/muster.js'), 'chaos', ...usual, ...flags, '--', 'node', 'server.mjs'];
   const command = spawnNode(words, { cwd, env });
   commands.push(command);
   const { code } = await command.ended;
@@ -55,8 +55,9 @@ async function sweep(only: string, more: NodeJS.ProcessEnv = {}, ...flags: strin
 
 /** Changes the installed coordinator until the test ends. */
 function plant(changes: Readonly<Record<string, string>>): void {
+  const chunks = filesBelow(lib).filter((each) => readFileSync(each, 'utf8').includes('// packages/coordinator/'));
   for (const [from, to] of Object.entries(changes)) {
-    const file = filesBelow(join(lib, 'coordinator')).find((each) => readFileSync(each, 'utf8').includes(from));
+    const file = chunks.find((each) => readFileSync(each, 'utf8').includes(from));
     if (file === undefined) throw new Error(`The built coordinator no longer has: ${from}`);
     const code = readFileSync(file, 'utf8');
     writeFileSync(file, code.replace(from, to));

@@ -32,7 +32,7 @@ export interface LogErrorContext {
   readonly log?: string | undefined;
   /** The name of the store. */
   readonly store?: string | undefined;
-  /** The exact finding. */
+  /** What exactly went wrong. It is added to the message. */
   readonly detail?: string | undefined;
   readonly cause?: unknown;
 }

@@ -1,10 +1,12 @@
 /** The defaults that `Cluster.start`, `Cluster.local`, `connect`, `startNode` and the commands share. */
 export const startDefaults = {
-  /** Where jobs work: in the directory of their node. */
+  /** The working directory of jobs: that of their node. */
   directory: '.',
   leftovers: 'keep',
+  /** Idle executors that are kept ready. */
   spares: 1,
-  /** If copies of a service share a database. */
+  /** Copies of a service that share a database run each non-durable actor in only one of them. */
   plainActors: 'shared',
+  /** An error of a job keeps its HTTP `status`. */
   httpErrors: true,
 } as const;

@@ -3,7 +3,7 @@ import type { Clock, QueuedPart, ToRunner } from '@muster/rexi';
 import { queuedOf, ValueCodec, whenToAsk } from '@muster/rexi';
 import { isHandedOver, type Gate, type Job } from '@muster/worker/extension';
 
-/** A job that finds no executor within one or two of these intervals must ask again. */
+/** A job that has no executor after one or two of these intervals is held until its queue permits it to begin. */
 const pollMs = 50;
 const codec = new ValueCodec();
 

@@ -7,7 +7,7 @@ import { newerLog, type Table } from './table.ts';
 
 type StoredHistory = Omit<JobHistory, 'result'> & { readonly result: Value | undefined };
 
-/** `args`: their key, or their length in the bytes of the piece. */
+/** One job. `args` is the key of arguments that are stored elsewhere, or else their length in the piece's `bytes`. */
 type Row = readonly [
   id: string,
   name: string,

@@ -91,7 +91,7 @@ async function expand(table: string, path: string, format: FileKind | undefined,
   };
 }
 
-/** A pattern may match only the data files, and a path may name a partition. */
+/** Finds a table format's log in this folder or above a partition or `data` folder, which a pattern may miss. */
 function logAbove(folder: string): string | undefined {
   const logs = logFolders.map((name) => join(folder, name)).filter(existsSync);
   const log = logs.find(
@@ -103,13 +103,13 @@ function logAbove(folder: string): string | undefined {
   return log ?? (/=|^data$/.test(basename(folder)) ? logAbove(dirname(folder)) : undefined);
 }
 
-/** For a file whose name does not tell. */
+/** Guesses the format from the first bytes, for a file whose name does not show it. */
 export function kindIn(path: string): FileKind {
   const start = textAt(path, 0, 64);
   return start.startsWith('PAR1') ? 'parquet' : /^(\xEF\xBB\xBF)?\s*(\[\s*)?\{/.test(start) ? 'json' : 'csv';
 }
 
-/** In a folder of plain files, their names decide what matches. To read those is far cheaper than to ask DuckDB. */
+/** Expands a pattern with DuckDB. For a folder of only plain files, the result is cached until their names change. */
 async function glob(root: string, pattern: string, session: Session): Promise<readonly string[]> {
   const before = plainNamesIn(root);
   const key = `${pattern}\0${before}`;

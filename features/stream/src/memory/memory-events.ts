@@ -30,7 +30,7 @@ export interface MemoryEventsOptions {
 
 /** The size limit of a message, in bytes. Nothing is copied, so the limit only catches mistakes. */
 const largest = 2 ** 30;
-/** Publishes after which the loop yields to timers and signals. A sender of full batches waits for nothing else. */
+/** `publish` yields to the event loop once in this many calls, or a fast producer would starve timers and signals. */
 const inARow = 64;
 
 /**

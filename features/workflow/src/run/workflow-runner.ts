@@ -1,6 +1,6 @@
 /**
- * Executes a workflow: starts and commits the steps that `Execution` chooses, and keeps the owner of the run up to
- * date.
+ * Executes a workflow: starts and commits the steps (checkpoints) that `Execution` chooses, and reports to the run's
+ * owner, the durable actor that stores it.
  *
  * `run` first rolls back as the plan says (`Compensation`). Then `#take` passes each event to `Execution`, and
  * `#perform` carries out its effects: `#start` runs an attempt through `JobCalls`, and `#commit` stores its result with
@@ -81,13 +81,13 @@ export class WorkflowRunner {
   readonly #cancel: AbortController = new AbortController();
   /** Ends the delays between attempts: nothing may start any more. */
   readonly #stopDelays: AbortController = new AbortController();
-  /** Commands that wait until the run has gone back. `undefined`: it has. */
+  /** Commands that arrived before the rollback ended. `undefined` after the rollback. */
   #early: ExecutionEvent[] | undefined = [];
   readonly #outcomes: Map<string, Outcome> = new Map();
   /** Until when a job may still run on a node that does not answer. */
   #mayRunUntil: number;
   #timer: Timer | undefined;
-  /** A checkpoint in the middle has outdated completed ones. */
+  /** The error that `run` throws if a checkpoint has invalidated others that were already completed. */
   #refusal: EngineError | undefined;
   #hasFailure: boolean = false;
   #hasListenerFailed: boolean = false;
@@ -95,7 +95,7 @@ export class WorkflowRunner {
   #resolve: (result: RunResult) => void = () => undefined;
   #reject: (error: unknown) => void = () => undefined;
 
-  /** @throws EngineError `bad_options` if something is missing that going back needs */
+  /** @throws EngineError `bad_options` if something is missing that the rollback needs */
   constructor(options: WorkflowRunnerOptions) {
     const { plan, checkpoints, clock, cluster, owner, taken, stopOnError, concurrency } = options;
     this.#options = options;

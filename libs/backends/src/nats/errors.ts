@@ -21,7 +21,7 @@ const meanings = {
   tooManyPending: [10_121],
 } as const;
 
-/** It has the same number as the answer that a message is gone already. */
+/** Recognized by its text, since JetStream gives this error the same number as "the message is already gone". */
 const deleteDenied = 'message delete not permitted';
 const accountFull = 10_002;
 const uncounted = 'nats-server 2.9.10 counts trimmed logs and evicted objects until it restarts';
@@ -29,7 +29,7 @@ const uncounted = 'nats-server 2.9.10 counts trimmed logs and evicted objects un
 const full: ReadonlySet<number> = new Set([10_023, 10_028, 10_047, 10_122]);
 /** The store has failed: it is full, unless it only stops or changes its leader. */
 const [storeFailed] = meanings.notStored;
-/** No servers for a new stream; a stream or consumer is offline; an earlier write is still being replicated. */
+/** Transient errors: no servers for a new stream; a stream or consumer is offline; a write is still replicating. */
 const passing: ReadonlySet<number> = new Set([10_005, 10_118, 10_119, 10_158, 10_164]);
 /** Advice for permanent errors. */
 const advice: Readonly<Record<number, string>> = {

@@ -31,7 +31,7 @@ export interface LogSeams {
 
 export interface BackedLogsOptions extends LogSeams, Pick<LogStore, 'name' | 'reach'> {
   readonly backend: LogBackend;
-  /** Milliseconds of a call. Default: no bound, for backends that cannot be silent. */
+  /** The time limit of a call in ms. Default: none, for backends that always answer. */
   readonly timeout?: number | undefined;
   /** Default 1,000,000, which every bundled store can take. */
   readonly maxBytes?: number | undefined;
@@ -44,7 +44,7 @@ export function logErrorOf(cause: BackendError, store: string, log?: string): Lo
   return new LogError(cause.code === 'full' ? 'full' : 'unavailable', { log, store, detail: cause.detail, cause });
 }
 
-/** Milliseconds after which a waiting follower is checked for being all that keeps a finished script from exiting. */
+/** Milliseconds between checks whether only a waiting follower keeps the process alive, which causes a warning. */
 const aloneMs = 5_000;
 
 /** Implements a store of logs on top of a `LogBackend`. */

@@ -14,7 +14,7 @@ const rules: Rules<FileSourceOptions> = { every: anInterval };
 
 /**
  * Reads the list of nodes from a file that another program updates. Each line contains one node, with spaces between
- * its addresses and comments after `#`. It can also contain JSON like the option `nodes`. The file is read repeatedly
+ * its addresses and comments after `#`. Or the file is a JSON array like the option `nodes`. It is read repeatedly
  * instead of watched, because Kubernetes replaces it by changing symbolic links.
  *
  *     connect({ nodes: nodesFromFile('/etc/muster/nodes'), secret });

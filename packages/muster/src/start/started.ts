@@ -8,7 +8,7 @@ import type { MessageContext } from '@muster/actor';
 /** A type that is assignable to any type that requires only members of a context. */
 type AnyContext = Record<keyof MessageContext<unknown>, never>;
 
-/** Whether a context can stand for this parameter. It can for options that are all optional. */
+/** Whether `ctx` can be passed as this parameter. Also true for an object whose properties are all optional. */
 type TakesContext<Second> = Second extends unknown
   ? AnyContext extends Second
     ? true

@@ -10,8 +10,9 @@ import { wsDefaults } from './ws-limits.ts';
 const host = '127.0.0.1';
 
 /**
- * The transport of one node and the coordinators in its process, which need neither sockets nor proofs. For commands, the node
- * also listens on a free port of loopback, whose code is loaded with the first connection. It does not keep the process alive.
+ * Links one node to the coordinators in its own process, without sockets or authentication. For the `muster` command,
+ * the node also listens on a free loopback port. The WebSocket code is loaded at the first connection to that port.
+ * The listener does not keep the process alive.
  */
 export function directTransport(tools: { readonly clock: Clock; readonly entropy: Entropy }): Transport {
   let node: (ListenOptions & Pick<Listener, 'address'>) | undefined;

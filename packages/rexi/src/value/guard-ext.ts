@@ -20,7 +20,7 @@ export function keyText(bytes: Buffer, start: number, end: number): string | und
   return isUtf8(bytes.subarray(start, end)) ? text : undefined;
 }
 
-/** The weight of an extension with a payload. Undefined: it is not allowed. */
+/** How many extra items an extension counts towards the limit `items`. Undefined: it is not allowed. */
 export function extWeight(type: number, payload: Buffer): number | undefined {
   switch (type) {
     case Ext.big:

@@ -6,9 +6,9 @@ const maxPollMs = 0.2;
 const maxSkipped = 255;
 
 /**
- * Polls for a fast answer instead of sleeping, because on many machines waking up takes longer than the rest of a call.
- * After an unsuccessful attempt, it skips the next calls, with increasing numbers, so that polling does not slow down a
- * busy process, or the other side on the same processor.
+ * Keeps the event loop spinning briefly after a call, so that the answer is read without the process going to sleep: on
+ * many machines waking up takes longer than the rest of a call. If no answer comes in time, the next 1, 3, 7, … calls
+ * do not spin, so that this does not slow down a busy process, or the other side on the same processor.
  *
  * Without it, a small get takes about 50 % longer on an idle machine: `npm run bench -- store --only server/get`.
  */

@@ -17,7 +17,7 @@ const tickMs = 100;
  */
 const maxTickMs = 10_000;
 
-/** An event loop that is busy for this part of the time is starved. */
+/** If the event loop is busy for more than this fraction of the time, a job may be starved. */
 const starved = 0.8;
 
 /** The jobs of an executor. */
@@ -35,8 +35,8 @@ export interface Crowd {
 }
 
 /**
- * Tells the agent that an executor is busy, not blocked. Many short steps can make a tick of the event loop so long that an abort is not
- * read in time, and the agent would kill all jobs here.
+ * Sends heartbeats that tell the agent that an executor is busy, not blocked. Many short callbacks (steps) can make one
+ * turn of the event loop so long that an abort is not read in time, and the agent would kill all jobs here.
  *
  * An async hook reports the steps. It slows promises down, and is only enabled while jobs share the process.
  */

@@ -54,7 +54,10 @@ interface ScratchName extends Resident {
  */
 const killTimeoutMs = 5_000;
 
-/** A file in the scratch directory of a node that SIGHUP does not reload. Only a `muster-worker` listens for `muster:end`. */
+/**
+ * The name of a marker file in the scratch directory: SIGHUP does not reload this node. It is written if the process
+ * ignores signals, or is no `muster-worker` (only that listens for `muster:end`).
+ */
 const embeddedMark = 'embedded';
 
 /** How often a node checks whether a rival for its directory has given way, 50 ms apart. */

@@ -48,7 +48,7 @@ class DrainingSocket extends Socket {
   }
 }
 
-/** More than a socket holds. An executor that writes without end must not block its agent. */
+/** The most reads of one `drain`: enough to empty a socket, but an endless writer cannot block the agent. */
 const maxDrainReads = 64;
 
 const tokenSize = 16;
@@ -88,7 +88,7 @@ export class SocketPairs {
     const callback = (size: number): boolean => {
       const chunk = this.#memory.subarray(0, size);
       pair?.take(chunk);
-      spoil(chunk);
+      spoil(chunk); // Test builds overwrite it, to catch a reader that has kept no copy.
       return true;
     };
     const path = os.sockets.pathOf(this.#name);

@@ -275,7 +275,7 @@ export class SupervisorCore {
     this.#enter(child, { is: 'stopping', run: phase.run, by: 'kill', until: now + this.#killTimeOf(child), failure });
   }
 
-  /** A supervisor first gives its own children this time, and then reports. */
+  /** How long a kill may take, in ms. A child supervisor gets twice as long, since it first waits for its children. */
   #killTimeOf({ spec }: Child): number {
     const { killMs = 5_000 } = this.#rules;
     return spec.kind === 'supervisor' ? 2 * killMs : killMs;

@@ -53,7 +53,7 @@ export const bugsOfLeases: readonly Planted[] = [
   },
   {
     name: 'vouching-without-bound',
-    breaks: 'A guardian renews the leases of a stalled coordinator for at most V.',
+    breaks: 'A guardian renews the leases of a stalled coordinator for at most `vouch` ms.',
     plant: () =>
       all(
         swap(GuardianCore.prototype, 'tick', () => () => []),
@@ -75,7 +75,7 @@ export const bugsOfLeases: readonly Planted[] = [
   },
   {
     name: 'no-vouching',
-    breaks: 'A guardian renews the leases of a coordinator that stalls for less than V.',
+    breaks: 'A guardian renews the leases of a coordinator that stalls for less than `vouch` ms.',
     plant: () => guardianDeafTo('heartbeat'),
   },
   {

@@ -34,10 +34,10 @@ export class FunctionTask extends RunningTask {
     return (this.#timers ??= new HandlerTimers(name.slice(actor.kind.length + 1)));
   }
 
-  /** A function only gets the signal. It ends when its promise settles. */
+  /** Does nothing: a function cannot be interrupted. It gets the abort signal, and ends when its promise settles. */
   protected unwind(): void {}
 
-  /** An async function around the job that checked its value would cost two more promises. */
+  /** Checks the returned value and replies. A callback, since an async wrapper would cost two more promises. */
   readonly #done = (value: unknown): void => {
     try {
       if (this.resident === undefined) checkValue(this.job, value);

@@ -14,6 +14,7 @@ import { carrierFrom } from './task-span.ts';
  */
 export class TaskCluster {
   readonly cluster: JobCluster;
+  /** Aborted shortly before a drain kills the job. */
   readonly drained: AbortController = new AbortController();
   /**
    * Objects that the job owns or borrowed through its requests. They are released at its end, unless it passed them on.
@@ -75,7 +76,7 @@ export class TaskCluster {
 
   close(): void {
     this.#detachMessages();
-    // Late work would otherwise wait for them until its time is up.
+    // Reject the open requests, or code that runs on after the job would wait for them until its time limit.
     if (this.#task.hasLatePromises && !this.#task.isOver) for (const reject of this.#open) reject(ended(this.#task));
     for (const escort of this.#pins) escort.close();
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();

@@ -87,7 +87,7 @@ const slack = 1 / 8;
  */
 export class Schedule {
   readonly #options: ScheduleOptions;
-  /** The time of this activation's mark, which is never later than the pending work. */
+  /** The time of this activation's mark (its wake-up entry in `DueIndex`). Never later than the pending work. */
   #markedAt = Infinity;
   /** Resolves when that mark is durable. */
   #marking: Promise<unknown> | undefined;
@@ -206,7 +206,7 @@ export class Schedule {
     this.#reportFailed(failed);
   }
 
-  /** Finds the reminders whose handlers have ended silently, as in a crash. */
+  /** Records as failed the reminders whose handlers saved changes but never returned, as in a crash. */
   #keepInterrupted(): void {
     const { pendingWork, isErased } = this.#options.journal;
     if (isErased) return;
@@ -339,7 +339,10 @@ export class Schedule {
       this.#keepReminder(run.kept, why);
   }
 
-  /** Makes the index exact, after it has named the actor. @throws LogError, ClusterError */
+  /**
+   * After a wake-up with nothing due: replaces the actor's marks with its real next due time, and erases the actor if
+   * it is finished. @throws LogError, ClusterError
+   */
   async #settle(erase: () => void): Promise<void> {
     const { journal, index, key, expireMs } = this.#options;
     await index.refresh();
