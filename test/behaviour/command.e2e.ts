@@ -242,7 +242,7 @@ describe('muster-worker with a wrong option', () => {
     const never = open('never.mjs', 'await new Promise(() => undefined); export const one = async () => 1;', 0o644);
     const script = open(
       'embeds.mjs',
-      `import { startNode } from ${JSON.stringify(join(command, '../../index.js'))};
+      `import { startNode } from ${JSON.stringify(join(command, '../../../index.js'))};
        const node = { id: 'e', listen: 'ws://127.0.0.1:0', secret: Buffer.alloc(32, 1), pool: { loadTimeout: 500 } };
        const error = await startNode({ ...node, jobs: ${JSON.stringify(never)}, dataDir: ${JSON.stringify(join(lab.dir, 'data-e'))} }).catch((e) => e);
        console.log(error.code);`,
