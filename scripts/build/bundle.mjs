@@ -104,6 +104,11 @@ async function bundleParts() {
   const files = new Map(output.map(({ fileName, code }) => [`./lib/${fileName}`, code]));
   directLateImports(files, [...entries].map(builtFrom));
   for (const [file, code] of files) files.set(file, rewriteImports(withPlaces(code, file), file));
+  // The bundler drops the first line, by which a shell knows to run a command with Node.
+  for (const source of Object.values(commands)) {
+    const [shebang] = readFileSync(join(root, source), 'utf8').split('\n');
+    files.set(builtFrom(source), `${shebang}\n${files.get(builtFrom(source))}`);
+  }
   markBuild(files, [...Object.values(published), ...partSources].map(builtFrom));
   addTracedFiles(files, inProduction());
   return files;

@@ -1,6 +1,15 @@
 import { ownBuild } from '@muster/rexi';
 import { build as esbuild, stop as stopEsbuild } from 'esbuild';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -219,12 +228,14 @@ describe('The package that people install', () => {
     expect(names.filter((name) => !(name in { ...dependencies, ...peerDependencies }))).toEqual([]);
   });
 
-  it('has the commands', async () => {
+  it('has the commands, which a shell can start', async () => {
     const { bin, version } = packageOf() as { bin: Record<string, string>; version: string };
     const worker = join(modules, 'muster', bin['muster-worker'] ?? '');
     expect(await outputOf(process.execPath, [worker, '--version'])).toBe(`${version}\n`);
     for (const [name, file] of Object.entries(bin)) {
-      expect(await outputOf(process.execPath, [join(modules, 'muster', file), '--help'])).toContain(name);
+      const command = join(modules, 'muster', file);
+      chmodSync(command, 0o755); // npm does that when it installs.
+      expect(await outputOf(command, ['--help'])).toMatch(new RegExp(`${name}[^]*--help`));
     }
   });
 });
