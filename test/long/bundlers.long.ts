@@ -18,7 +18,7 @@ it('The package runs the first programs where pnpm has installed it, behind a li
   const folder = mkdtempSync(join(lab.dir, 'pnpm-'));
   const store = join(folder, 'node_modules/.pnpm/muster/node_modules');
   cpSync(join(modules, 'muster'), join(store, 'muster'), { recursive: true });
-  linkDependencies(store);
+  linkDependencies(store, 'lmdb');
   symlinkSync('.pnpm/muster/node_modules/muster', join(folder, 'node_modules/muster'));
   for (const { page, file, prints } of firstPrograms()) {
     copyPrograms(page, folder);

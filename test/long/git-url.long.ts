@@ -31,7 +31,7 @@ it('A project that has installed Muster from its Git URL, without a compiler, ru
     expect(status, stderr).toBe(0);
     return stdout;
   };
-  run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL(root).href}`);
+  run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL(root).href}`, 'lmdb');
   for (const { page, file, prints } of firstPrograms()) {
     copyPrograms(page, project);
     expect(run(process.execPath, file)).toBe(`${prints.join('\n')}\n`);

@@ -4,8 +4,8 @@
 /** The folder with the `node_modules` of a kept build. Executors recognise by its name that they run from one. */
 export const keptFolder = 'muster-kept-build';
 
-/** Otherwise this executor runs from the installed build. */
-const runsKept: boolean = import.meta.url.includes(`/${keptFolder}/node_modules/muster/`);
+/** Otherwise this executor runs from the installed build. A CommonJS bundle has no URL, and `test` accepts that. */
+const runsKept: boolean = new RegExp(`/${keptFolder}/node_modules/muster/`).test(import.meta.url);
 
 /** Names that must resolve to the build of this process are resolved from here. */
 export const insideOwn: string = import.meta.url;
