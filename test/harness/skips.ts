@@ -86,6 +86,12 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ],
   ['packages/store/src/connectors/file.full.test.ts', 'few open files', both, proc],
   ['features/actor/src/node/agent/snapshots/snapshots.test.ts', 'a directory that the system does not', both, proc],
+  [
+    'packages/worker/src/executor/direct-sink.full.test.ts',
+    '',
+    windows,
+    'Windows has no mkfifo, and executors have no such sink there',
+  ],
   ['packages/worker/src/executor/leftovers/process-state.test.ts', 'other rights', windows, modes],
   [
     'packages/worker/src/executor/leftovers/process-state.test.ts',

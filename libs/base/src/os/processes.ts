@@ -122,6 +122,8 @@ export interface Processes {
   readonly leading: { readonly detached: boolean; readonly windowsHide: boolean };
   /** Variables that a process needs to look at others. */
   readonly variables: Readonly<Record<string, string>>;
+  /** Whether `writeSync` may be used on the descriptor of a socket that is also read. */
+  readonly writesDirectly: boolean;
   /** Whether a child may inherit a socket that this process has used. */
   readonly handsOnSockets: boolean;
   /**

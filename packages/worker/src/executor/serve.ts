@@ -18,6 +18,7 @@ import { addon } from '../native/load-addon.ts';
 import { flushTime } from '../contract/flush-time.ts';
 import { Backlog } from './backlog.ts';
 import { collectYoung } from './collect-young.ts';
+import { DirectSink } from './direct-sink.ts';
 import { Exit } from './exit.ts';
 import { described } from './tasks/failure.ts';
 import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
@@ -63,7 +64,11 @@ const onread = { buffer: memory, callback: read };
 const options = { fd: agentPipe, readable: true, writable: true, onread };
 const socket = new Socket(options).pause();
 const tick = new TickScheduler(systemClock);
-const outbox = new Outbox(socket, tick.flush, maxUnusedSlabs);
+const outbox = new Outbox(
+  processes.writesDirectly ? new DirectSink(socket, agentPipe) : socket,
+  tick.flush,
+  maxUnusedSlabs,
+);
 const tree = ownTree();
 const leftovers = new LeftoverCheck({
   clock: systemClock,

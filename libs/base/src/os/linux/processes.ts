@@ -28,6 +28,7 @@ export function linuxProcesses(): Processes {
     }),
     leading: { detached: true, windowsHide: false },
     variables: {},
+    writesDirectly: true,
     handsOnSockets: true,
     adopt({ pid }, marker) {
       setOomScore(pid, maxOomScore);

@@ -29,6 +29,7 @@ export function macosProcesses(): Processes {
     }),
     leading: { detached: true, windowsHide: false },
     variables: { PATH: ps.path },
+    writesDirectly: true,
     handsOnSockets: true,
     adopt: ({ pid }, marker, scratch) => treeOf(pid, marker, scratch),
     ownTree: (marker, scratch) => treeOf(process.pid, marker, scratch),

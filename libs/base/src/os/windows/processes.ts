@@ -52,6 +52,8 @@ class WindowsProcesses implements Processes {
   readonly leading: Processes['leading'] = { detached: false, windowsHide: true };
   // No extra environment variables: libuv adds those that Windows needs.
   readonly variables: Processes['variables'] = {};
+  // The pipe is overlapped, and a plain write may take the end of a read for its own.
+  readonly writesDirectly = false;
   // A socket passed to a child would stay bound to our completion port, and the child would have to wait for each write
   // in a thread pool.
   readonly handsOnSockets = false;
