@@ -41,6 +41,7 @@ const entries = {
   executors: ['the pool of a node alone', [connect, '/busy-machine']],
   fairness: [connect],
   gather: [connect],
+  guides: [start],
   kill: [connect],
   ordinary: [start, [local, '/local']],
   queries: [connect, [start, '/files', '/one-node']],

@@ -23,7 +23,7 @@ export function summary(values) {
  * Calls `work` again and again for `ms` milliseconds, `inFlight` at a time, and at most `most` times.
  * @param {number} ms
  * @param {number} inFlight
- * @param {() => Promise<unknown>} work
+ * @param {(caller: number) => Promise<unknown>} work
  * @param {number} [most]
  * @returns {Promise<{ count: number, rate: number, p50: number, p99: number }>} how many there were, per second, and milliseconds
  */
@@ -32,15 +32,15 @@ export async function repeat(ms, inFlight, work, most = Infinity) {
   const times = [];
   const began = performance.now();
   const end = began + ms;
-  const loop = async () => {
+  const loop = async (/** @type {number} */ caller) => {
     for (let now = performance.now(); now < end && times.length < most;) {
-      await work();
+      await work(caller);
       const then = performance.now();
       times.push(then - now);
       now = then;
     }
   };
-  await Promise.all(Array.from({ length: inFlight }, loop));
+  await Promise.all(Array.from({ length: inFlight }, (_, caller) => loop(caller)));
   const seconds = (performance.now() - began) / 1000;
   return { count: times.length, rate: times.length / seconds, p50: quantile(times, 0.5), p99: quantile(times, 0.99) };
 }
