@@ -34,6 +34,8 @@ interface Query extends Request {
   readonly isGivenUp?: (() => boolean) | undefined;
   /** It takes the reserved connection, or else the next one that is free. */
   readonly isUrgent?: boolean;
+  /** If the server answers with an error, the caller tries another way. So that is no outage. */
+  readonly isTentative?: boolean;
 }
 
 interface Pool {
@@ -127,7 +129,8 @@ export class PostgresConnection {
       this.#outage?.worked();
       return rows;
     } catch (error) {
-      if (!this.#isClosed && !isLeft(query)) this.#outage?.failed(error as BackendError);
+      const isExpected = query.isTentative === true && stateOf(error) !== '';
+      if (!this.#isClosed && !isLeft(query) && !isExpected) this.#outage?.failed(error as BackendError);
       throw error;
     }
   }

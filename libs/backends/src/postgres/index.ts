@@ -1,8 +1,8 @@
 /** The entry point of the PostgreSQL backend: the connection, its options, and helpers for writing statements. */
 
 export { loadClient, PostgresConnection } from './connection.ts';
-export { lacksRight } from './errors.ts';
+export { lacksRight, stateOf } from './errors.ts';
 export { postgresRules } from './options.ts';
 export type { PostgresOptions } from './options.ts';
-export { bytesOf, reading, sqlOf, writing } from './sql.ts';
+export { bytesOf, reading, sqlOf, sqlOfAll, writing } from './sql.ts';
 export type { Row, Table } from './sql.ts';

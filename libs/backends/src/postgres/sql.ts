@@ -34,7 +34,17 @@ export const writing = 'set transaction isolation level read committed; set loca
 
 /** Formats bytes as an SQL expression. It has no quote and no backslash, so no setting changes its meaning. */
 export function sqlOf(bytes: Uint8Array): string {
-  return `decode('${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')}', 'base64')`;
+  return `decode('${base64Of(bytes)}', 'base64')`;
+}
+
+/** Like `sqlOf`, as an expression for a select list that gives a row for each value. PostgreSQL parses it as one constant. */
+export function sqlOfAll(values: readonly (Uint8Array | undefined)[]): string {
+  const items = values.map((bytes) => (bytes === undefined ? 'null' : `"${base64Of(bytes)}"`));
+  return `decode(unnest('{${items.join()}}'::text[]), 'base64')`;
+}
+
+function base64Of(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 }
 
 /** The bytes of a value that was selected with `encode(…, 'base64')`. */

@@ -183,7 +183,10 @@ export class Appends {
     let isOver = false;
     const wanted = { isGivenUp: () => isOver, ...span };
     return retryWhileUnavailable(
-      async (attempt) => (await backend.append(log, record, wanted)) || (attempt > 0 && this.#isThere(id, span.first)),
+      async (attempt) => {
+        if (attempt === 0) return backend.append(log, record, wanted);
+        return (await backend.append(log, record, { ...wanted, isRetry: true })) || this.#isThere(id, span.first);
+      },
       // A backend that counts answers may have to read before it appends.
       { clock, timeout, errorOf, answers: backend.answers },
     ).finally(() => (isOver = true));

@@ -12,6 +12,8 @@ export interface Span {
   readonly behind?: Uint8Array | undefined;
   /** Whether the writer has been told that the append has failed. A backend that has not sent the record by then keeps it back. */
   readonly isGivenUp?: () => boolean;
+  /** Whether an attempt to store this record has failed. A backend that joins appends sends this one alone. */
+  readonly isRetry?: boolean;
 }
 
 /**

@@ -31,9 +31,9 @@ export class Notices {
     if (isOwn(log)) this.#listener ??= this.#connection.listen((topic) => this.#heard(topic));
   }
 
-  /** Returns the SQL expression that sends the notice within the transaction of an append. */
-  of(log: string, id: Uint8Array): string {
-    if (!isOwn(log) || !this.#watchers.logs.includes(log)) return '1';
+  /** Returns the SQL expression that sends the notice within the transaction of an append, if it needs one. */
+  of(log: string, id: Uint8Array): string | undefined {
+    if (!isOwn(log) || !this.#watchers.logs.includes(log)) return undefined;
     const parts = [log, id].map((part) => Buffer.from(part).toString('hex'));
     return this.#connection.notifying([this.#self, ...parts].join('_'));
   }

@@ -1,6 +1,6 @@
 import { closing } from '@muster/rigs/cleanup';
 import { once } from 'node:events';
-import { connect, createServer, type AddressInfo } from 'node:net';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { PostgresConnection } from '@muster/backends/postgres';
@@ -9,6 +9,7 @@ import { holdPort } from '@muster/rigs/held-port';
 import { FaultyProxy, virtualClock } from '@muster/base/testing';
 import { holding, lacksPgBouncer, sql, startPgBouncer, startPostgres, untilWaiting } from '@muster/rigs/postgres';
 import { openSockets, type TestServer } from '@muster/rigs/servers';
+import type { LogError } from '../errors.ts';
 import type { Log, LogStore } from '../log.ts';
 import { bundledSuite, sharesSlowLink } from '../../test/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
@@ -151,6 +152,127 @@ describe.skipIf(lacksPgBouncer())('On a real PostgreSQL', () => {
     onTestFinished(() => spy.mockRestore());
     await log.append(one, { after: 1 });
     expect(spy).toHaveBeenCalledOnce();
+  });
+
+  describe('with appends of many logs at once', () => {
+    const names = Array.from({ length: 20 }, (_, n) => `log ${n}`);
+    const allStored = names.map(() => 1);
+
+    async function crowded(options: Partial<PostgresLogsOptions> = {}) {
+      const schema = newSchema();
+      const reports: string[] = [];
+      const store = await opened({ url, schema, report: (text) => reports.push(text), ...options });
+      const outcomeOf = (name: string, values = one, after = 0): Promise<unknown> =>
+        store
+          .open(name)
+          .append(values, { after })
+          .catch(({ code }: LogError) => code);
+      return {
+        store,
+        schema,
+        reports,
+        outcomeOf,
+        neighbours: () => Promise.all(names.map((name) => outcomeOf(name))),
+        transactions: async () => (await sql(server, `select distinct xmin::text from ${schema}.records`)).length,
+      };
+    }
+
+    it('stores them in one transaction, whatever their names are', async () => {
+      const { outcomeOf, transactions, store } = await crowded();
+      const odd = ['"a,b"', "{'\\}", '\ud800', 'x'.repeat(200), 'null'];
+      expect(await Promise.all(odd.map((name) => outcomeOf(name)))).toEqual([1, 1, 1, 1, 1]);
+      expect(await transactions()).toBe(1);
+      expect((await store.list?.(''))?.toSorted()).toEqual(odd.toSorted());
+    });
+
+    it('refuses only those whose logs end elsewhere', async () => {
+      const { outcomeOf, neighbours } = await crowded();
+      const all = [outcomeOf('ahead', one, 7), outcomeOf('twice'), neighbours(), outcomeOf('twice', [...one, ...one])];
+      const [ahead, first, others, second] = await Promise.all(all);
+      expect([ahead, others]).toEqual(['conflict', allStored]);
+      expect([first, second].filter((outcome) => outcome === 'conflict')).toHaveLength(1);
+    });
+
+    it.each([
+      ['check_violation', 'unavailable'],
+      ['insufficient_privilege', 'unavailable'],
+      ['disk_full', 'full'],
+    ])('fails only the one for which the server says %s', async (condition, code) => {
+      const { outcomeOf, neighbours, schema } = await crowded();
+      await sql(
+        server,
+        `create function ${schema}.fail() returns trigger language plpgsql as 'begin raise ${condition}; end';
+        create trigger fail before insert on ${schema}.records for each row when (new.log = 'bad') execute function ${schema}.fail()`,
+      );
+      expect(await Promise.all([outcomeOf('bad'), neighbours()])).toEqual([code, allStored]);
+    });
+
+    it('sends a huge one alone, and reads its end beside the others', async () => {
+      const { outcomeOf, neighbours, transactions, store } = await crowded();
+      const all = [outcomeOf('huge', [Buffer.alloc(900_000), ...one]), outcomeOf('more', [Buffer.alloc(2e6)])];
+      expect(await Promise.all([...all, neighbours()])).toEqual([2, 'too_large', allStored]);
+      expect(await transactions()).toBe(2);
+      const spy = vi.spyOn(PostgresConnection.prototype, 'query');
+      onTestFinished(() => spy.mockRestore());
+      const ends = ['none', 'huge', ...names].map((name) => store.open(name).end());
+      expect(await Promise.all(ends)).toEqual([0, 2, ...allStored]);
+      expect(spy).toHaveBeenCalledTimes(2);
+    });
+
+    it.each([
+      ['its log', (table: string) => `select pg_advisory_xact_lock(hashtextextended('${table}' || '6c', 0))`],
+      ['its newest row', (table: string) => `select from ${table} for update`],
+    ])('stores the others while one waits for a lock on %s, and reports no outage', async (_, lockOf) => {
+      const { outcomeOf, neighbours, schema, reports } = await crowded({ timeout: 60_000 });
+      await outcomeOf('l');
+      const release = await holding(server, lockOf(`"${schema}".records`));
+      const locked = outcomeOf('l', one, 1);
+      expect(await neighbours()).toEqual(allStored);
+      expect(await Promise.race([locked, Promise.resolve('waits')])).toBe('waits');
+      await release();
+      expect([await locked, reports]).toEqual([2, []]);
+    });
+
+    /** Passes on statements. From the first insert on, it drops all answers, until `recover`. */
+    async function losingAnswers(): Promise<{ url: string; recover: () => void }> {
+      const muted = new Set<Socket>();
+      let state: 'well' | 'losing' | 'recovered' = 'well';
+      const proxy = createServer((near) => {
+        const far = connect(server.port, '127.0.0.1').on('error', () => {});
+        near.on('error', () => {}).on('close', () => far.destroy());
+        near.on('data', (bytes) => {
+          if (state === 'well' && bytes.includes('insert into')) state = 'losing';
+          far.write(bytes);
+        });
+        far.on('data', (bytes) => (state === 'losing' ? muted.add(near) : near.write(bytes)));
+      });
+      await once(proxy.listen(0, '127.0.0.1'), 'listening');
+      onTestFinished(() => void proxy.close());
+      const recover = (): void => {
+        state = 'recovered';
+        for (const socket of muted) socket.destroy();
+      };
+      return { url: at((proxy.address() as AddressInfo).port), recover };
+    }
+
+    it('finds out for each whether it was stored, if the answer is lost', async () => {
+      const proxy = await losingAnswers();
+      const { outcomeOf, neighbours, transactions } = await crowded({ url: proxy.url });
+      const all = Promise.all([outcomeOf('ahead', one, 7), neighbours()]);
+      await expect.poll(transactions).toBe(1);
+      proxy.recover();
+      expect(await all).toEqual(['conflict', allStored]);
+      expect(await transactions()).toBe(1);
+    });
+
+    it('leaves the outcome of each unknown, if no answer comes any more', async () => {
+      const proxy = await losingAnswers();
+      const { outcomeOf, neighbours, transactions } = await crowded({ url: proxy.url, timeout: 1_500 });
+      const outcomes = await Promise.all([outcomeOf('ahead', one, 7), neighbours()]);
+      expect(new Set(outcomes.flat())).toEqual(new Set(['unavailable']));
+      expect(await transactions()).toBe(1);
+      proxy.recover();
+    });
   });
 
   it('lets one of two writers win whose appends overlap and end at different positions', async () => {

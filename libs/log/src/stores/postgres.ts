@@ -1,5 +1,9 @@
-// The log store on PostgreSQL: one table with a row for each record. An append is one transaction under an advisory
-// lock for its log. Followers are woken by one poll for all logs, and for internal logs also by `Notices`.
+// The log store on PostgreSQL: one table with a row for each record. An append holds an advisory lock for its log.
+// Followers are woken by one poll for all logs, and for internal logs also by `Notices`.
+//
+// Group commit: small appends of different logs share a transaction, in which each is stored or refused by itself. If
+// the transaction fails, each append is retried alone, and so meets only its own error and its own locks. As after any
+// failure, a retry finds out by the record's id whether it is stored already.
 import { BackendError } from '@muster/backends';
 import {
   bytesOf,
@@ -7,6 +11,8 @@ import {
   postgresRules,
   reading,
   sqlOf,
+  sqlOfAll,
+  stateOf,
   writing,
   type PostgresOptions,
   type Row,
@@ -23,6 +29,7 @@ import {
 } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import { BackedLogs, logErrorOf, type LogSeams } from '../backend/backed-logs.ts';
+import { Batcher } from '../backend/batcher.ts';
 import { idOf, readRecord } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
 import { LogError } from '../errors.ts';
@@ -51,6 +58,11 @@ const table: Table = {
 
 /** A page ends at this many records, or with the one that reaches this many bytes. */
 const page = { records: 512, bytes: 256 * 1024 };
+/**
+ * The limits of a statement that logs share: their number, which is the share of a transaction in PostgreSQL's table of
+ * locks; the bytes of each record; and the milliseconds for which one log's lock may hold up the others.
+ */
+const sharing = { logs: 64, bytes: 16 * 1024, lockMs: 200 };
 /** Rows that one statement trims or lists. */
 const rowsAtOnce = 2_000;
 /** Milliseconds between two polls of the followed logs: short after a change, then longer. */
@@ -68,13 +80,25 @@ const noticedMs = 5_000;
  */
 export async function postgresLogs(options: PostgresLogsOptions): Promise<LogStore> {
   checkStore('postgres', options ?? {}, rules, 'url');
-  const { name = 'postgres', timeout = 10_000, clock = systemClock, report } = options;
+  const { name = 'postgres', timeout = 10_000, connections = 4, clock = systemClock, report } = options;
   const user = { kind: `log store "${name}"`, table, clock, report };
   const connection = await PostgresConnection.open(options, user).catch((error: unknown) => {
     throw error instanceof BackendError ? logErrorOf(error, name) : error;
   });
-  const backend = new PostgresBackend(connection, clock);
+  const backend = new PostgresBackend(connection, { clock, timeout, connections });
   return new BackedLogs({ ...options, name, reach: 'network', timeout, backend });
+}
+
+interface Append {
+  readonly log: string;
+  readonly record: Uint8Array;
+  readonly span: Span;
+}
+
+interface BackendOptions {
+  readonly clock: Clock;
+  readonly timeout: number;
+  readonly connections: number;
 }
 
 class PostgresBackend implements LogBackend {
@@ -84,6 +108,8 @@ class PostgresBackend implements LogBackend {
   readonly #clock: Clock;
   readonly #watchers = new Watchers();
   readonly #notices: Notices;
+  readonly #appends: Batcher<Append, boolean>;
+  readonly #reads: Batcher<string, Row>;
   /** The id of the newest record of each followed log at the last poll. */
   #polled = new Map<string, Row[number] | undefined>();
   /** The next poll, or the one that is under way. */
@@ -91,37 +117,87 @@ class PostgresBackend implements LogBackend {
   #isPolling = false;
   #isClosed = false;
 
-  constructor(connection: PostgresConnection, clock: Clock) {
+  constructor(connection: PostgresConnection, { clock, timeout, connections }: BackendOptions) {
     this.answers = connection.answers;
     this.#connection = connection;
     this.#table = connection.table;
     this.#clock = clock;
     this.#notices = new Notices(connection, this.#watchers, () => this.#pollSoon());
+    // The other connections are for reads, large records and retries.
+    const batches = { clock, atOnce: Math.ceil(connections / 2), size: sharing.logs };
+    const lockMs = Math.ceil(Math.min(sharing.lockMs, timeout / 10));
+    this.#appends = new Batcher({ ...batches, keyOf: ({ log }) => log, send: (all) => this.#appendAll(all, lockMs) });
+    this.#reads = new Batcher({ ...batches, send: (logs) => this.#newestOfAll(logs) });
   }
 
-  /**
-   * An earlier attempt may have stored the record without a standby's confirmation. Locking the newest row is a write, so a refusal too
-   * waits for the standbys.
-   */
-  async append(log: string, record: Uint8Array, { first, last, behind, isGivenUp }: Span): Promise<boolean> {
-    const key = keyOf(log);
-    const text = `${writing} ${this.#lock(key)}
-      with newest as (${this.#newest('last, id', key)} for key share)
-      insert into ${this.#table} select ${key}, ${last}, ${sqlOf(idOf(record))}, id, ${sqlOf(record)}
-      from (select) as one left join newest on true
-      where coalesce(last, 0) = ${first - 1} ${behind ? `and id = ${sqlOf(behind)}` : ''} returning ${this.#notices.of(log, idOf(record))}`;
-    const isUrgent = isLease(log);
-    // A node that cannot do its work must lose its leases, however well their own connection does.
-    if (isUrgent && this.#connection.isStalled) await this.#connection.query({ text: 'select 1', isGivenUp });
-    const isStored = (await this.#connection.query({ text, isGivenUp, isUrgent })).length > 0;
+  async append(log: string, record: Uint8Array, span: Span): Promise<boolean> {
+    const append = { log, record, span };
+    const notice = this.#notices.of(log, idOf(record));
+    const isShared = !span.isRetry && record.length <= sharing.bytes && !isLease(log) && notice === undefined;
+    const isStored = await (isShared ? this.#appends.add(append) : this.#appendAlone(append, notice));
     if (isStored) this.#watchers.wake(log);
     return isStored;
   }
 
+  async #appendAlone(append: Append, notice = '1'): Promise<boolean> {
+    const { isGivenUp } = append.span;
+    const isUrgent = isLease(append.log);
+    // A node that cannot do its work must lose its leases, however well their own connection does.
+    if (isUrgent && this.#connection.isStalled) await this.#connection.query({ text: 'select 1', isGivenUp });
+    const text = `${writing} ${this.#insert([append])} returning ${notice}`;
+    return (await this.#connection.query({ text, isGivenUp, isUrgent })).length > 0;
+  }
+
+  async #appendAll(appends: readonly Append[], lockMs: number): Promise<boolean[]> {
+    const text = `${writing} set local lock_timeout = ${lockMs}; ${this.#insert(appends)} returning encode(log, 'hex')`;
+    const isGivenUp = (): boolean => appends.some(({ span }) => span.isGivenUp?.());
+    const rows = await this.#connection.query({ text, isGivenUp, isTentative: true }).catch((cause: BackendError) => {
+      // The server's error may be about one append only, so it must not be final for any.
+      throw stateOf(cause) === '' ? cause : new BackendError('unreachable', cause.detail, { cause });
+    });
+    const stored = new Set(rows.map(([key]) => key));
+    return appends.map(({ log }) => stored.has(bytesOfName(log).toString('hex')));
+  }
+
+  /**
+   * Stores each record whose log ends right before it. An earlier attempt may have stored it without a standby's
+   * confirmation. Locking the newest row is a write, so a refusal too waits for the standbys.
+   */
+  #insert(appends: readonly Append[]): string {
+    const keys = sqlOfAll(appends.map(({ log }) => bytesOfName(log)));
+    const columns = [
+      keys,
+      `unnest('{${appends.map(({ span }) => span.first).join()}}'::bigint[])`,
+      `unnest('{${appends.map(({ span }) => span.last).join()}}'::bigint[])`,
+      sqlOfAll(appends.map(({ record }) => idOf(record))),
+      sqlOfAll(appends.map(({ span }) => span.behind)),
+      sqlOfAll(appends.map(({ record }) => record)),
+    ];
+    return `${this.#lock(keys)}
+      insert into ${this.#table} select key, new.last, new.id, newest.id, record
+      from (select ${columns.join()}) as new (key, first, last, id, behind, record)
+      left join lateral (${this.#newest('last, id', 'key')} for key share) as newest on true
+      where coalesce(newest.last, 0) = first - 1 and (behind is null or behind = newest.id)`;
+  }
+
   async newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    if (!isLease(log)) {
+      const [length, record] = await this.#reads.add(log);
+      if (length === null) return undefined;
+      if (record !== null) return bytesOf(record);
+    }
     const text = `${reading} select encode(record, 'base64') from (${this.#newest('record', keyOf(log))}) as newest`;
     const [row] = await this.#connection.query({ text, signal, isUrgent: isLease(log) });
     return row && bytesOf(row[0]);
+  }
+
+  /** For each log, the length of its newest record, and the record if it is small. */
+  #newestOfAll(logs: readonly string[]): Promise<Row[]> {
+    const text = `${reading}
+      select length(record), case when length(record) <= ${sharing.bytes} then encode(record, 'base64') end
+      from (select ${sqlOfAll(logs.map(bytesOfName))}, generate_series(1, ${logs.length})) as asked (key, n)
+      left join lateral (${this.#newest('record', 'key')}) as newest on true order by n`;
+    return this.#connection.query({ text });
   }
 
   async *read(
@@ -254,9 +330,13 @@ class PostgresBackend implements LogBackend {
     this.#watchers.wake(log);
   }
 
-  /** Serializes the appends and removals of one log. The lock ends with the transaction. */
-  #lock(key: string): string {
-    return `select pg_advisory_xact_lock(hashtextextended('${this.#table}' || encode(${key}, 'hex'), 0));`;
+  /**
+   * Serializes the appends and removals of each log, until the transaction ends. All take their locks in the same order,
+   * so there is no deadlock.
+   */
+  #lock(keys: string): string {
+    return `select count(pg_advisory_xact_lock(hash)) from (
+      select hashtextextended('${this.#table}' || encode(${keys}, 'hex'), 0) as hash order by hash) as locks;`;
   }
 
   #newest(columns: string, key: string): string {
@@ -272,13 +352,14 @@ function isLease(log: string): boolean {
   return log === '/copies' || log.startsWith('/owner/');
 }
 
-/**
- * A log's name as an SQL expression. A name that UTF-8 would change is stored as UTF-16, after a byte that no text has.
- */
+/** A log's name as it is stored. One that UTF-8 would change is stored as UTF-16, after a byte that no text has. */
+function bytesOfName(log: string): Buffer {
+  return hasLoneSurrogate(log) ? Buffer.concat([Buffer.of(0xff), Buffer.from(log, 'utf16le')]) : Buffer.from(log);
+}
+
+/** A log's name as an SQL expression. */
 function keyOf(log: string): string {
-  return sqlOf(
-    hasLoneSurrogate(log) ? Buffer.concat([Buffer.of(0xff), Buffer.from(log, 'utf16le')]) : Buffer.from(log),
-  );
+  return sqlOf(bytesOfName(log));
 }
 
 /** Whether the first row from a position on fits the record that a reader has seen there. A gap is for the reader to find. */
