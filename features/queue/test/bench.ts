@@ -113,7 +113,7 @@ export class Bench {
     const { id, of } = message as { id: string; of: string };
     const job = this.table.find(id);
     const answer = await (handler === 'value'
-      ? valueOf(of === 'args' ? job!.args : job!.history!.result!)
+      ? valueOf((of === 'args' ? job!.args : job!.history!.result) as string)
       : this.owner[handler as 'add' | 'ask' | 'watch'](message));
     if (this.link === 'one way') throw new ClusterError('down', 'The session is lost.');
     return copy(answer);

@@ -11,7 +11,7 @@ type Handler<State> = (state: State, args: never, ctx: never) => unknown;
 /** The options of a durable actor. Options that are not listed here reach the node unchanged. */
 interface OwnActorOptions<State, Context, Name extends string> {
   readonly init: (key: string, ctx: Context) => State;
-  readonly restore: (key: string, snapshot: never, ctx: Context) => State;
+  readonly restore: (key: string, snapshot: never, ctx: Context) => State | Promise<State>;
   readonly apply: (state: State, event: never) => void;
   readonly handlers: Readonly<Record<Name, Handler<State>>>;
   /** The handlers that need a weaker check than `LogCheck.strict`. */
@@ -52,7 +52,10 @@ export function ownActor<State extends object, Context extends LifeContext, Name
     mailbox: { size: 100_000 },
     ...rest,
     init: (key: string, ctx: Context) => begin(init(key, ctx), ctx),
-    restore: (key: string, snapshot: never, ctx: Context) => begin(restore(key, snapshot, ctx), ctx),
+    restore(key: string, snapshot: never, ctx: Context): State | Promise<State> {
+      const state = restore(key, snapshot, ctx);
+      return state instanceof Promise ? state.then((made: State) => begin(made, ctx)) : begin(state, ctx);
+    },
     apply(state: State, event: never): void {
       apply(state, event);
       checkOf(state).wrote();

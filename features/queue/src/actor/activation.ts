@@ -1,5 +1,6 @@
 // Sets up one lifetime of a queue's actor: wires `QueueOwner` to its surroundings, and logs failed jobs and jobs that
 // no node has.
+import type { LoggedValues } from '@muster/actor/builtin';
 import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base';
 import { temporaryMark } from '@muster/rexi';
 import { existsSync } from 'node:fs';
@@ -13,12 +14,13 @@ import type {
   Handlers,
   QueueStats,
   Refusal,
+  Start,
   WorkAnswer,
   WorkMessage,
 } from '../protocol.ts';
+import { inlineBytes } from '../protocol.ts';
 import { QueueOwner, type InboxJob } from '../state/queue-owner.ts';
 import type { Fact } from '../state/facts.ts';
-import { valueOf } from '../state/job.ts';
 import type { Settings } from '../state/settings.ts';
 import type { Table } from '../state/table.ts';
 import type { QueueOptions } from './declaration.ts';
@@ -31,6 +33,8 @@ export interface ActorContext {
   readonly key: string;
   readonly dataDir?: string;
   readonly signal: AbortSignal;
+  /** Absent on a node of 0.6, where all values are in memory. */
+  readonly logged?: LoggedValues;
   after(ms: number, run: () => unknown): Timer;
   record(event: readonly Fact[]): void;
   saved(): Promise<void>;
@@ -52,6 +56,7 @@ export interface Declared {
 const sweepMs = 1_000;
 /** Longer than runners take to find a new activation of the queue. */
 const orphansMs = 5_000;
+const leftoversMs = 5_000;
 const warnMs = 60_000;
 const maxReasonLength = 1_000;
 /**
@@ -106,6 +111,7 @@ export class QueueActivation {
     const warn = (text: string): void => this.#warn(text);
     this.#values = new LargeValues({ store: options.store, table, owner, saved: () => ctx.saved(), warn });
     if (options.store !== undefined) this.#sweep();
+    this.#dropLeftovers();
     this.handover = new Handover(table, owner, this.#values, systemClock);
     const { inbox } = options;
     this.#inbox =
@@ -159,7 +165,16 @@ export class QueueActivation {
   }
 
   async work(message: WorkMessage, signal: AbortSignal): Promise<WorkAnswer> {
-    return this.#withHealth(await this.owner.work(this.handover.admit(message), signal));
+    const answer = this.#withHealth(await this.owner.work(this.handover.admit(message), signal));
+    if (answer.start.every(({ args }) => args !== true)) return answer;
+    return { ...answer, start: await Promise.all(answer.start.map((start) => this.#withSmallArgs(start))) };
+  }
+
+  /** Saves the runner a message for each job whose arguments are small, but only in the log. */
+  async #withSmallArgs(start: Start): Promise<Start> {
+    const kept = this.#table.find(start.id)?.args;
+    const args = typeof kept === 'object' && kept.length <= inlineBytes ? await this.#values.read(kept) : undefined;
+    return args instanceof Uint8Array ? { ...start, args } : start;
   }
 
   #withHealth<Answer>(answer: Answer): Answer {
@@ -189,7 +204,7 @@ export class QueueActivation {
     const job = this.#table.find(id);
     const value = of === 'args' ? job?.args : job?.history?.result;
     if (value === undefined) return { refused: 'not_found', detail: 'it has just been removed' };
-    return this.#values.read(valueOf(value));
+    return this.#values.read(value);
   }
 
   async close(): Promise<void> {
@@ -201,6 +216,23 @@ export class QueueActivation {
     // A timer of the actor must not wait for the store. If the log fails, the actor has crashed already.
     const next = (isMore: boolean): void => void (this.#ctx.signal.aborted || this.#sweep(isMore ? 0 : sweepMs));
     this.#ctx.after(ms, () => void this.#values.sweep().then(next, () => undefined));
+  }
+
+  /**
+   * Only a snapshot takes values out of the log. One that is not worth its cost is taken all the same for the values of removed
+   * jobs, after a millisecond for each job of its weight: an hour for a gigabyte.
+   */
+  #dropLeftovers(waitedMs = 0): void {
+    this.#ctx.after(leftoversMs, () => {
+      const table = this.#table;
+      const isDue = table.hasLeftovers && waitedMs + leftoversMs >= table.weight;
+      if (isDue) {
+        table.logged = Infinity;
+        // An actor that has recorded nothing is not asked for a snapshot.
+        this.owner.note(['evicted', []]);
+      }
+      this.#dropLeftovers(table.hasLeftovers && !isDue ? waitedMs + leftoversMs : 0);
+    });
   }
 
   #reportOrphans(told: readonly string[], seen: readonly string[] = []): void {

@@ -28,7 +28,7 @@ export interface QueueOptions extends Retrying {
   readonly keep?: { readonly completed?: Partial<Keeping>; readonly failed?: Partial<Keeping> } | undefined;
   /** The queue is full when this many jobs are unfinished. Default 1,000,000. */
   readonly maxJobs?: number | undefined;
-  /** The same for the bytes of their arguments, at most 1 GiB. Default 256 MiB. */
+  /** The same for the bytes of their arguments, at most 16 GiB. Default 1 GiB. */
   readonly maxBytes?: number | undefined;
   /**
    * Milliseconds for which jobs run on while their node cannot reach the queue, 1,000 to 600,000. The jobs of a lost node return that much later.
@@ -36,8 +36,8 @@ export interface QueueOptions extends Retrying {
    */
   readonly lease?: number | undefined;
   /**
-   * Where arguments and results of more than 64 KiB are kept: a connector that all nodes reach. Default: in the queue's memory and log.
-   * While it fails, new values stay in memory, and jobs whose arguments it has wait. Change it only when no job needs its values.
+   * Where arguments and results of more than 64 KiB are kept: a connector that all nodes reach. Default: in the queue's log.
+   * While it fails, new values stay in the log, and jobs whose arguments it has wait. Change it only when no job needs its values.
    * @example
    * store: { kind: 's3', endpoint: 'https://s3.amazonaws.com', bucket: 'uploads', accessKeyId, secretAccessKey }
    */
@@ -82,7 +82,7 @@ const rules: Rules<QueueOptions> = {
   perKey: anObject,
   keep: anObject,
   maxJobs: anInteger(1, 10_000_000),
-  maxBytes: anInteger(1, 2 ** 30),
+  maxBytes: anInteger(1, 2 ** 34),
   lease: milliseconds(1_000, 600_000),
   store: {
     holds: (value) => isObject(value) && 'kind' in value,
@@ -121,7 +121,7 @@ export function settingsOf(options: QueueOptions): Settings {
       failed: keepingOf(keep?.failed, 'keep.failed.', 30 * dayMs),
     },
     maxJobs: options.maxJobs ?? 1_000_000,
-    maxBytes: options.maxBytes ?? 256 * 2 ** 20,
+    maxBytes: options.maxBytes ?? 2 ** 30,
     lease: options.lease ?? 20_000,
     schedules: new Map(
       Object.entries(schedules).map(([name, schedule]) => [

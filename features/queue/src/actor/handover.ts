@@ -1,7 +1,7 @@
 // The old queue's side of a rename (`renamedFrom`): hands its jobs over to the new queue.
 import type { Clock } from '@muster/base';
 import { messageBytes, type GiveAnswer, type GiveQuestion, type WorkMessage } from '../protocol.ts';
-import { isTimed, valueOf, type Job } from '../state/job.ts';
+import { isTimed, type Job } from '../state/job.ts';
 import type { InboxJob, QueueOwner } from '../state/queue-owner.ts';
 import type { Table } from '../state/table.ts';
 import { packValue } from '../values.ts';
@@ -56,7 +56,7 @@ export class Handover {
   /** Returns the job for the new queue. Undefined: the store of its arguments is unavailable. */
   async #moved(job: Job): Promise<InboxJob | undefined> {
     const { id, name, key, priority, retrying, unique, runAt, history, carrier } = job;
-    const args = await this.#values.read(valueOf(job.args));
+    const args = await this.#values.read(job.args);
     if ('refused' in args)
       return args.refused === 'lost'
         ? { id, job: name, key, args: packValue(undefined, 'args'), problem: 'The store has lost its arguments.' }

@@ -5,6 +5,7 @@ import { openConnector } from '@muster/store';
 import { inlineBytes, type Refusal } from '../protocol.ts';
 import type { QueueOwner } from '../state/queue-owner.ts';
 import type { Value } from '../state/facts.ts';
+import { valueOf, type Kept } from '../state/job.ts';
 import type { Table } from '../state/table.ts';
 
 export interface LargeValuesOptions {
@@ -59,14 +60,16 @@ export class LargeValues {
     try {
       return await (await this.#open()).put(bytes, { timeout, announce });
     } catch (error) {
-      warn(`A large value stays in the queue's memory, because its store fails: ${(error as Error).message}`);
+      warn(`A large value stays in the queue's log, because its store fails: ${(error as Error).message}`);
       return bytes;
     }
   }
 
-  async read(value: Value): Promise<Uint8Array | Refusal> {
-    if (typeof value !== 'string') return value;
+  /** Reads a value from memory, from the log or from the store. */
+  async read(kept: Kept): Promise<Uint8Array | Refusal> {
     try {
+      const value = typeof kept === 'string' ? valueOf(kept) : await kept.read();
+      if (typeof value !== 'string') return value;
       const bytes = await (await this.#open()).get(value, { timeout });
       return bytes ?? { refused: 'lost', detail: value };
     } catch (error) {

@@ -1,7 +1,7 @@
 // `queue()`, which declares a queue in a jobs module. It builds the durable actor whose state is the queue's `Table`,
 // and whose handlers pass messages to `QueueActivation`.
 import { badOptions, shown } from '@muster/base';
-import { ownActor } from '@muster/actor/builtin';
+import { loggedFields, ownActor } from '@muster/actor/builtin';
 import {
   actorKey,
   giveHandler,
@@ -16,6 +16,7 @@ import { restoreInto, snapshotOf, type Snapshot } from '../state/snapshot.ts';
 import { Table } from '../state/table.ts';
 import { settingsOf, type QueueOptions } from './declaration.ts';
 import { QueueActivation, type ActorContext, type Declared } from './activation.ts';
+import { loadSmall, unload } from './memory.ts';
 
 /** A queue, exported from a jobs module. `cluster.queue(NAME)` reaches it. */
 export interface QueueDeclaration {
@@ -47,12 +48,15 @@ class State {
   /** Each decision builds on the one before, so the table has new facts before they are recorded. */
   apply(facts: readonly Fact[]): void {
     if (!this.#isReplayed) for (const fact of facts) this.table.apply(fact);
+    if (this.#ctx.logged !== undefined) unload(this.table, facts, this.#ctx.logged);
   }
 
   snapshot(): Snapshot | undefined {
     if (!this.table.isWorthSnapshot) return undefined;
     this.table.logged = 0;
-    return snapshotOf(this.table);
+    this.table.hasLeftovers = false;
+    const { logged } = this.#ctx;
+    return snapshotOf(this.table, logged && ((parts) => logged.join(parts)));
   }
 
   async close(): Promise<void> {
@@ -117,9 +121,10 @@ function declare(options: QueueOptions, renamedTo: string | undefined): QueueDec
     init: (_: string, ctx: ActorContext) => new State(declared, ctx),
     apply: (state: State, facts: readonly Fact[]) => state.apply(facts),
     snapshot: (state: State) => state.snapshot(),
-    restore(_: string, snapshot: Snapshot, ctx: ActorContext) {
+    [loggedFields]: ['bytes', 'result'],
+    async restore(_: string, snapshot: Snapshot, ctx: ActorContext) {
       const state = new State(declared, ctx);
-      restoreInto(state.table, snapshot);
+      restoreInto(state.table, await loadSmall(snapshot));
       return state;
     },
     terminate: (state: State) => state.close(),

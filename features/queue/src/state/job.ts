@@ -1,21 +1,22 @@
 // A job as the queue holds it in memory.
+import type { LoggedBytes } from '@muster/actor/builtin';
 import type { Carrier } from '@muster/base';
 import type { Attempt, AttemptError, Retrying } from '../protocol.ts';
 import type { Finished, Value } from './facts.ts';
 
 /**
  * A value in memory: its packed bytes as a one-byte string, which takes 200 bytes less than a Buffer; or its key in the store. A packed
- * value begins with a control character, and a key does not.
+ * value begins with a control character, and a key does not. A large value is only its place in the log.
  */
-export type Kept = string;
+export type Kept = string | LoggedBytes;
 
-export function kept(value: Value): Kept {
-  if (typeof value === 'string') return value;
+export function kept(value: Value | LoggedBytes): Kept {
+  if (typeof value === 'string' || 'read' in value) return value;
   return Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1');
 }
 
-export const isStored = (value: Kept): boolean => value.charCodeAt(0) > 32;
-export const valueOf = (value: Kept): Value => (isStored(value) ? value : Buffer.from(value, 'latin1'));
+export const isStored = (value: Kept): boolean => typeof value === 'string' && value.charCodeAt(0) > 32;
+export const valueOf = (value: string): Value => (isStored(value) ? value : Buffer.from(value, 'latin1'));
 
 /** The attempt that is running. */
 export interface Run {
@@ -48,7 +49,7 @@ export interface Job {
   readonly addedAt: number;
   /** When it came due, or will. This decides its position, so it stays if an attempt ends through no fault of the job. */
   runAt: number;
-  readonly args: Kept;
+  args: Kept;
   readonly retrying: Retrying | undefined;
   readonly unique: string | undefined;
   readonly carrier?: Carrier | undefined;

@@ -1,11 +1,13 @@
 // Turns the table of a queue into a snapshot and back, so that an activation need not replay the whole log.
+import type { LoggedBytes, LoggedValues } from '@muster/actor/builtin';
 import type { Carrier } from '@muster/base';
 import type { Retrying } from '../protocol.ts';
 import type { Fact, Value } from './facts.ts';
-import { isStored, kept, valueOf, type Job, type JobHistory } from './job.ts';
+import { isStored, kept, type Job, type JobHistory, type Kept } from './job.ts';
 import { newerLog, type Table } from './table.ts';
 
-type StoredHistory = Omit<JobHistory, 'result'> & { readonly result: Value | undefined };
+type StoredHistory = Omit<JobHistory, 'result'> & { readonly result: Value | LoggedBytes | undefined };
+type Join = LoggedValues['join'];
 
 /** One job. `args` is the key of arguments that are stored elsewhere, or else their length in the piece's `bytes`. */
 type Row = readonly [
@@ -24,9 +26,9 @@ type Row = readonly [
 ];
 
 /** Some jobs. Their arguments share one binary, since a million Buffers would take seconds and much memory. */
-interface Piece {
+export interface Piece {
   readonly rows: readonly Row[];
-  readonly bytes: Uint8Array;
+  readonly bytes: Uint8Array | LoggedBytes;
 }
 
 export interface Snapshot {
@@ -42,7 +44,10 @@ export interface Snapshot {
 
 const pieceBytes = 2 ** 20;
 
-export function snapshotOf(table: Table): Snapshot {
+/** For a table that has all values in memory. */
+const joinInMemory: Join = (parts) => Buffer.from((parts as readonly string[]).join(''), 'latin1');
+
+export function snapshotOf(table: Table, join: Join = joinInMemory): Snapshot {
   const { serial, fence, starts, keyStarts } = table;
   return {
     version: 1,
@@ -51,7 +56,7 @@ export function snapshotOf(table: Table): Snapshot {
     facts: [...factsOf(table)],
     starts: [...starts.times.values()],
     keyStarts: [...keyStarts.times],
-    pieces: [...piecesOf(table)],
+    pieces: [...piecesOf(table, join)],
   };
 }
 
@@ -67,33 +72,27 @@ function* factsOf(table: Table): Generator<Fact> {
   for (const key of table.loose) yield ['storing', key];
 }
 
-function* piecesOf(table: Table): Generator<Piece> {
-  let [rows, text]: [Row[], string] = [[], ''];
+function* piecesOf(table: Table, join: Join): Generator<Piece> {
+  const rows: Row[] = [];
+  const parts: Kept[] = [];
+  let bytes = 0;
   for (const list of table.lists)
     for (const job of list.values()) {
-      rows.push(rowOf(job));
-      if (!isStored(job.args)) text += job.args;
-      if (text.length < pieceBytes) continue;
-      yield { rows, bytes: Buffer.from(text, 'latin1') };
-      [rows, text] = [[], ''];
+      rows.push(rowOf(job, join));
+      if (!isStored(job.args)) parts.push(job.args);
+      bytes += job.args.length;
+      if (bytes < pieceBytes) continue;
+      yield { rows: rows.splice(0), bytes: join(parts.splice(0)) };
+      bytes = 0;
     }
-  yield { rows, bytes: Buffer.from(text, 'latin1') };
+  yield { rows, bytes: join(parts) };
 }
 
-function rowOf({
-  id,
-  name,
-  key,
-  priority,
-  addedAt,
-  runAt,
-  args,
-  retrying,
-  unique,
-  serial,
-  history,
-  carrier,
-}: Job): Row {
+function rowOf(
+  { id, name, key, priority, addedAt, runAt, args, retrying, unique, serial, history, carrier }: Job,
+  join: Join,
+): Row {
+  const valueOf = (value: Kept): Value => (isStored(value) ? (value as string) : join([value]));
   const stored = history && { ...history, result: history.result === undefined ? undefined : valueOf(history.result) };
   const row = [
     id,
@@ -102,7 +101,7 @@ function rowOf({
     priority,
     addedAt,
     runAt,
-    isStored(args) ? args : args.length,
+    isStored(args) ? (args as string) : args.length,
     retrying,
     unique,
     serial,
@@ -122,11 +121,14 @@ export function restoreInto(table: Table, snapshot: Snapshot): void {
 }
 
 function restorePiece(table: Table, { rows, bytes }: Piece): void {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const source = 'read' in bytes ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const cut = (start: number, end: number): Kept =>
+    'read' in source ? source.slice(start, end) : source.toString('latin1', start, end);
   let at = 0;
   for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, history, carrier] of rows) {
-    const args = typeof size === 'string' ? size : buffer.toString('latin1', at, (at += size));
-    const job = table.made(['add', id, name, key, priority, addedAt, runAt, args, retrying, unique, carrier]);
+    const args = typeof size === 'string' ? size : cut(at, (at += size));
+    const job = table.made(['add', id, name, key, priority, addedAt, runAt, '', retrying, unique, carrier]);
+    job.args = args;
     job.history = history && { ...history, result: history.result === undefined ? undefined : kept(history.result) };
     table.put(job, serial);
     if (history?.run === undefined) continue;

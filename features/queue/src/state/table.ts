@@ -1,7 +1,7 @@
 // The in-memory state of a queue, and how each kind of fact changes it (`Table.apply`). It makes no decisions: `Core`
 // does.
 import { ClusterError } from '@muster/base';
-import type { AddAnswer, Attempt, ScheduleSpec } from '../protocol.ts';
+import { inlineBytes, type AddAnswer, type Attempt, type ScheduleSpec } from '../protocol.ts';
 import type { Fact, Finished, Gates } from './facts.ts';
 import { bytesOf, isStored, kept, historyOf, type Job, type Kept, type Run } from './job.ts';
 import type { Settings } from './settings.ts';
@@ -57,8 +57,10 @@ export class Table {
   readonly loose: Set<string> = new Set();
   readonly starts: RateWindow;
   readonly keyStarts: RateWindow;
-  /** How much work the facts since the last snapshot are for a replay, in jobs. */
+  /** How much work of a replay a snapshot would save, in jobs: the facts since the last one, and the values of removed jobs. */
   logged = 0;
+  /** Whether the log still has a large value of a removed job. */
+  hasLeftovers = false;
   readonly #texts: Map<string, string> = new Map();
 
   constructor({ rate, perKey }: Pick<Settings, 'rate' | 'perKey'>) {
@@ -70,10 +72,19 @@ export class Table {
     return [this.open, this.completed, this.failed];
   }
 
+  /** Of all arguments and results. */
+  get bytes(): number {
+    return this.open.bytes + this.completed.bytes + this.failed.bytes;
+  }
+
+  /** How much work a snapshot is, in jobs. */
+  get weight(): number {
+    return this.lists.reduce((sum, { size }) => sum + size, this.bytes / bytesPerJob);
+  }
+
   /** Whether a snapshot would save a replay more than it costs. A large queue would otherwise write itself out for each renewed lease. */
   get isWorthSnapshot(): boolean {
-    const size = this.lists.reduce((sum, { size: jobs, bytes }) => sum + jobs + bytes / bytesPerJob, 0);
-    return this.logged > Math.max(1_000, size);
+    return this.logged > Math.max(1_000, this.weight);
   }
 
   find(id: string): Job | undefined {
@@ -190,8 +201,7 @@ export class Table {
   }
 
   #taken(value: Kept): Kept {
-    if (isStored(value)) this.loose.delete(value);
-    this.logged += value.length / bytesPerJob;
+    if (isStored(value)) this.loose.delete(value as string);
     return value;
   }
 
@@ -301,8 +311,10 @@ export class Table {
 
   #remove(job: Job): void {
     this.#takeOff(job);
+    this.logged += bytesOf(job) / bytesPerJob;
+    this.hasLeftovers ||= bytesOf(job) > inlineBytes;
     for (const value of [job.args, job.history?.result])
-      if (value !== undefined && isStored(value)) this.loose.add(value);
+      if (typeof value === 'string' && isStored(value)) this.loose.add(value);
   }
 }
 

@@ -6,7 +6,7 @@ import type { Table } from './table.ts';
 
 /** A small value itself. `true`: it is fetched by a message of its own. */
 export function inline(value: Kept): Uint8Array | true {
-  return isStored(value) || value.length > inlineBytes || Buffer.from(value, 'latin1');
+  return typeof value !== 'string' || isStored(value) || value.length > inlineBytes || Buffer.from(value, 'latin1');
 }
 
 export function stateOf(job: Job, now: number): JobState {

@@ -217,7 +217,9 @@ class SimulatedActivation {
   #value({ id, of }: Parameters<Handlers['value']>[0]): unknown {
     const job = this.#table.find(id);
     const value = of === 'args' ? job?.args : job?.history?.result;
-    return value === undefined ? { refused: 'not_found', detail: 'it has just been removed' } : valueOf(value);
+    return value === undefined
+      ? { refused: 'not_found', detail: 'it has just been removed' }
+      : valueOf(value as string);
   }
 
   #added(message: AddMessage): AddMessage {

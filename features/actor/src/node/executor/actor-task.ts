@@ -45,6 +45,8 @@ interface ActorArgs {
   readonly timers?: boolean;
   /** Whether it knows the request `check`. */
   readonly checks?: boolean;
+  /** Whether it knows the requests `position` and `entries`. */
+  readonly reads?: boolean;
 }
 
 /** The job of one handler. */
@@ -144,7 +146,7 @@ export class ActorTask extends RunningTask implements HostedActor {
     const { key, snapshot } = this.args as ActorArgs;
     this.key = key;
     const ctx = this.#actorContext(key);
-    if (this.#durable !== undefined) return this.#durable.make(key, ctx, (this.args as ActorArgs).handles === true);
+    if (this.#durable !== undefined) return this.#durable.make(key, ctx, this.args as ActorArgs);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);
     return restore(key, unpackState(this.host.snapshotCodec, snapshot, 'snapshot', this.#options) as never, ctx);
   }

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { orUndefined, shown } from '@muster/base';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
+import { loggedFields } from '../../logged-bytes.ts';
 import type { InitContext, ActorOptions } from '../define/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../agent/journal/journal-entry.ts';
 import { asFirstState, isFirstState, readStored, withLinks, withVersion } from '../agent/journal/state-version.ts';
@@ -13,6 +14,7 @@ import { ApplyCheck, NextStateError } from './apply-check.ts';
 import type { HostedTask } from '@muster/worker/extension';
 import type { HostedActor } from './hosted-actor.ts';
 import { KeyedMessages } from './keyed-messages.ts';
+import { ValuesInLog } from './logged-values.ts';
 import { Replay, type StateFactory } from './replay.ts';
 import { StoredState } from './stored-state.ts';
 import { storingCodec } from './storing-codec.ts';
@@ -119,6 +121,8 @@ export class DurableState {
   /** Whether the log had nothing of the actor at its start. */
   isNew = false;
   #tellsHandled = false;
+  /** Only for a built-in kind that keeps binaries in its log. */
+  #logged: ValuesInLog | undefined;
   readonly #check: ApplyCheck;
   readonly #actor: HostedActor;
   readonly #options: ActorOptions<unknown, unknown>;
@@ -158,13 +162,18 @@ export class DurableState {
     this.#options = options;
   }
 
-  /** Restores the state from the log. `tellsHandled`: the agent knows the request `handled`. */
-  async make(key: string, ctx: InitContext, tellsHandled: boolean): Promise<unknown> {
-    this.#tellsHandled = tellsHandled;
+  /** Restores the state from the log. `agent`: the requests that it knows. */
+  async make(key: string, ctx: InitContext, agent: { handles?: boolean; reads?: boolean }): Promise<unknown> {
+    this.#tellsHandled = agent.handles === true;
+    const fields = (this.#options as { [loggedFields]?: readonly string[] })[loggedFields];
+    if (fields !== undefined && agent.reads === true) {
+      this.#logged = new ValuesInLog(this.#actor, fields);
+      Object.assign(ctx, { logged: this.#logged });
+    }
     const { host } = this.#actor;
     const { stored } = this;
     const first = new FirstState({ kind: this.#options, key, ctx, clock: host.clock });
-    const replay = new Replay({
+    const factory: StateFactory = {
       ...(stored === undefined ? this.#fromEvents(key, ctx, first) : this.#fromChanges(stored)),
       deleted: () => this.keyed.clear(),
       keyed: (entry, isMade) => {
@@ -172,7 +181,8 @@ export class DurableState {
         if (lists?.length === 0) this.replied();
         return lists ?? [];
       },
-    });
+    };
+    const replay = new Replay(factory, this.#logged);
     for (;;) {
       const page = await host.ask(this.#actor, 'replay', empty);
       if (page.length === 0) break;
@@ -253,6 +263,7 @@ export class DurableState {
             'The log of the actor starts with a snapshot, so its kind needs the option "restore".',
           );
         const saved = unpackState(snapshotCodec, snapshot, 'snapshot in the log', this.#options);
+        await this.#logged?.resolve(saved);
         const state = await restore(key, saved as never, ctx);
         if (!this.#isOwn) this.#restored = new RestoredFields(state);
         return state;
@@ -366,7 +377,8 @@ export class DurableState {
       this.#prepareUndo(by);
       this.#apply(packed);
     };
-    if (this.guard === undefined) apply();
+    if (this.#logged !== undefined) this.#logged.applying(packed, 'next', apply);
+    else if (this.guard === undefined) apply();
     else this.guard.allow(apply);
     this.#recorded += 1;
     if (this.keyed.record(by, packed)) return;
@@ -464,8 +476,10 @@ export class DurableState {
   /** Each piece waits for the previous one, so that the log does not fall behind. */
   async #write(bytes: Uint8Array): Promise<void> {
     if (this.#mayWrite) this.#writing = 'yes';
-    for (let at = 0; at < bytes.length && this.#mayWrite; at += pieceBytes)
-      await this.#ask(packEntry(entryKinds.snapshotPiece, bytes.subarray(at, at + pieceBytes)));
+    if (this.#logged !== undefined) await this.#logged.write(bytes, () => this.#mayWrite);
+    else
+      for (let at = 0; at < bytes.length && this.#mayWrite; at += pieceBytes)
+        await this.#ask(packEntry(entryKinds.snapshotPiece, bytes.subarray(at, at + pieceBytes)));
     for (const record of this.keyed.records()) if (this.#mayWrite) await this.#save(record);
     if (this.#mayWrite) await this.#ask(packEntry(entryKinds.snapshotEnd));
     if (this.#mayWrite) this.#writing = 'no';

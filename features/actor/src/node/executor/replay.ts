@@ -1,10 +1,12 @@
 // Rebuilds the state of a durable actor from the entries of its log, in the executor.
 
 import { ClusterError } from '@muster/rexi';
+import type { LoggedBytes } from '../../logged-bytes.ts';
 import type { EntryKind, JournalEntry } from '../agent/journal/journal-entry.ts';
 import { entryKinds, readEntry } from '../agent/journal/journal-entry.ts';
 import { readChange } from '../agent/reminders/pending-work.ts';
 import { isFailedName } from '../agent/reminders/failed.ts';
+import type { ValuesInLog } from './logged-values.ts';
 
 /** How a kind of actors creates and changes its state. */
 export interface StateFactory {
@@ -19,9 +21,9 @@ export interface StateFactory {
 }
 
 interface FoundSnapshot {
-  readonly pieces: Uint8Array[];
+  readonly pieces: ReturnType<ValuesInLog['filter']>;
   /** Event lists that were recorded while the snapshot was being written. */
-  readonly events: Uint8Array[];
+  readonly events: [list: Uint8Array | LoggedBytes, position: number | undefined][];
 }
 
 /**
@@ -30,6 +32,7 @@ interface FoundSnapshot {
  */
 export class Replay {
   readonly #factory: StateFactory;
+  readonly #logged: ValuesInLog | undefined;
   #state: unknown;
   #isMade = false;
   #isBegun = false;
@@ -41,7 +44,8 @@ export class Replay {
   #pieces: Uint8Array[] = [];
   #snapshot: FoundSnapshot | undefined;
 
-  constructor(factory: StateFactory) {
+  constructor(factory: StateFactory, logged?: ValuesInLog) {
+    this.#logged = logged;
     this.#factory = factory;
   }
 
@@ -50,7 +54,7 @@ export class Replay {
     if (!this.#isBegun && first === 1 && values[0]?.[0] !== entryKinds.trimmed && values[0]?.[0] !== entryKinds.deleted)
       await this.#setState(this.#factory.init());
     this.#isBegun = true;
-    for (const value of values) {
+    for (const [at, value] of values.entries()) {
       const entry = readEntry(value);
       if (entry === undefined)
         throw new ClusterError(
@@ -61,7 +65,7 @@ export class Replay {
       this.isNew = entry.kind === entryKinds.deleted || (this.isNew && outlivesActor(entry));
       if (entry.kind === entryKinds.snapshotEnd) await this.#restore();
       else if (entry.kind === entryKinds.deleted) await this.#beginAnew();
-      else this.#handle(entry.kind, entry.bytes);
+      else this.#handle(entry.kind, entry.bytes, first + at);
     }
   }
 
@@ -74,13 +78,15 @@ export class Replay {
     );
   }
 
-  #handle(kind: EntryKind, bytes: Uint8Array): void {
-    if (kind === entryKinds.snapshotBegin) this.#snapshot = this.#isMade ? undefined : { pieces: [], events: [] };
-    else if (kind === entryKinds.snapshotPiece) this.#snapshot?.pieces.push(bytes);
+  #handle(kind: EntryKind, bytes: Uint8Array, position: number): void {
+    const start = position - this.#pieces.length;
+    if (kind === entryKinds.snapshotBegin)
+      this.#snapshot = this.#isMade ? undefined : { pieces: this.#logged?.filter() ?? wholePieces(), events: [] };
+    else if (kind === entryKinds.snapshotPiece) this.#snapshot?.pieces.add(bytes, position);
     else if (kind === entryKinds.eventsPiece) this.#pieces.push(bytes);
     // A previous owner that ended within a list has left incomplete pieces.
     else if (kind === entryKinds.life) this.#pieces = [];
-    else if (kind === entryKinds.events) this.#events(concat(this.#pieces.splice(0), bytes));
+    else if (kind === entryKinds.events) this.#events(concat(this.#pieces.splice(0), bytes), start);
     else if (kind === entryKinds.keyed || kind === entryKinds.step) this.#keyed(concat(this.#pieces.splice(0), bytes));
   }
 
@@ -90,9 +96,13 @@ export class Replay {
     for (const events of this.#factory.keyed?.(entry, this.#isMade) ?? []) this.#events(events);
   }
 
-  #events(events: Uint8Array): void {
-    if (this.#isMade) this.#factory.apply(this.#state, events);
-    else this.#snapshot?.events.push(events);
+  /** `position`: of its first piece. Undefined: it is inside another entry. */
+  #events(list: Uint8Array, position?: number): void {
+    const logged = position === undefined ? undefined : this.#logged;
+    const apply = (): void => this.#factory.apply(this.#state, list);
+    if (!this.#isMade) this.#snapshot?.events.push([logged?.listAt(position as number, list.length) ?? list, position]);
+    else if (logged === undefined) apply();
+    else logged.applying(list, position as number, apply);
   }
 
   async #beginAnew(): Promise<void> {
@@ -105,8 +115,8 @@ export class Replay {
     const found = this.#snapshot;
     this.#snapshot = undefined;
     if (this.#isMade || found === undefined) return;
-    await this.#setState(this.#factory.restore(concat(found.pieces)));
-    for (const events of found.events) this.#factory.apply(this.#state, events);
+    await this.#setState(this.#factory.restore(found.pieces.end()));
+    for (const [list, position] of found.events) this.#events('read' in list ? await list.read() : list, position);
   }
 
   async #setState(state: unknown): Promise<void> {
@@ -120,6 +130,11 @@ function outlivesActor({ kind, bytes }: JournalEntry): boolean {
   if (kind !== entryKinds.pendingWork) return kind === entryKinds.life || kind === entryKinds.outbox;
   const { name, removed = name } = readChange(bytes) as { readonly name?: string; readonly removed?: string };
   return removed === '' || (removed !== undefined && isFailedName(removed));
+}
+
+function wholePieces(): FoundSnapshot['pieces'] {
+  const pieces: Uint8Array[] = [];
+  return { add: (piece) => void pieces.push(piece), end: () => concat(pieces) };
 }
 
 function concat(pieces: readonly Uint8Array[], last?: Uint8Array): Uint8Array {

@@ -139,3 +139,12 @@ export function readPage(from: Uint8Array): { readonly first: number; readonly v
   }
   return { first: page.readUIntBE(0, 6), values };
 }
+
+/** Asks for the entries from a position on, until they have this many bytes. */
+export function packRange(first: number, bytes: number): Uint8Array {
+  return Buffer.from(`${first} ${bytes}`);
+}
+
+export function readRange(range: Uint8Array): [first: number, bytes: number] {
+  return Buffer.from(range).toString().split(' ').map(Number) as [number, number];
+}

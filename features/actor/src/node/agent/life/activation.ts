@@ -64,7 +64,15 @@ export const maxOwedMs = 300_000;
 const maxLineLength = 1_024;
 
 /** The log operations. */
-const logOperations: ReadonlySet<string> = new Set(['replay', 'record', 'append', 'saved', 'remind']);
+const logOperations: ReadonlySet<string> = new Set([
+  'replay',
+  'record',
+  'append',
+  'saved',
+  'remind',
+  'position',
+  'entries',
+]);
 
 const codec = new ValueCodec();
 const empty = new Uint8Array(0);
