@@ -111,7 +111,8 @@ const mayImport = {
   rexi: {
     failpoint: [],
     handshake: [],
-    value: [],
+    flow: [],
+    value: ['flow'],
     parts: ['value'],
     query: ['type value'],
     message: ['value'],

@@ -42,6 +42,7 @@ export const capabilities: Readonly<
     | 'second-secret'
     | 'late-work'
     | 'over-shards'
+    | 'attachments'
     | 'deep-values',
     string
   >
@@ -85,6 +86,8 @@ export const capabilities: Readonly<
   'start-defaults': 'Says, or reads, whether a node has `--defaults start`: `defaults` in `session-accepted`.',
   'large-casts': 'Reads a `cast` above `message` also if it has added fields (section 3).',
   'late-work': 'Says, or reads, whether work goes on after the replies of a session: `late-work`.',
+  attachments:
+    'Reads values with a Uint8Array, a blob or a stream, and carries the bytes of streams (sections 4.10 and 5).',
   'over-shards': 'Says, or reads, which casts belong to a request over several shards: `overShards` in `cast`.',
 };
 

@@ -67,6 +67,8 @@ export interface ChildBegin {
   readonly holds?: HeldActor | undefined;
   /** The texts of the owned and borrowed objects in the arguments. Absent: they have none. */
   readonly carries?: readonly string[] | undefined;
+  /** The number of streams in the arguments. Absent: the job knows no attachments. */
+  readonly streams?: number | undefined;
   /** The span that makes the request. It wins over the span in the option `trace`. Absent: no tracer has made one. */
   readonly carrier?: Carrier | undefined;
   /** A message that the actor gets if the coordinator closes while the job runs. It replaces the job's earlier one with this `id`. */
@@ -75,8 +77,20 @@ export interface ChildBegin {
   readonly keepsFiles?: boolean | undefined;
 }
 
+/** About a byte stream in the arguments or the result of a request. Request 0 is the one that the job itself runs for. */
+export type StreamAsk =
+  /** The job's result follows. It has streams, so the job goes on until they have ended. */
+  | { readonly do: 'open'; readonly request: 0 }
+  /** Asks for the next bytes. */
+  | { readonly do: 'read'; readonly request: number; readonly stream: number }
+  /** The job reads no more. */
+  | { readonly do: 'release'; readonly request: number; readonly stream: number }
+  /** The next bytes follow, as a packed binary. Answered with `piece` when there is room for more, or with `left`. */
+  | { readonly do: 'write'; readonly request: number; readonly stream: number; readonly isLast: boolean };
+
 export type ChildAsk =
   | ChildBegin
+  | StreamAsk
   /** The job has read the rows and wants more. */
   | { readonly do: 'more'; readonly request: number }
   /** Answered when there are notices, or the request has ended. */
@@ -118,7 +132,7 @@ export type ChildAnswer = Noticed &
     /** The answer is too large for a message. Its head and body have this many bytes, and wait under this number. */
     | { readonly is: 'large'; readonly answer: number; readonly head: number; readonly body: number }
     /** A piece was taken, or the fetched bytes follow the head. */
-    | { readonly is: 'piece' }
+    | { readonly is: 'piece'; readonly isLast?: boolean }
     /** `hasEnded`: nothing of the request's jobs runs any more. Absent: that is not known. */
     | { readonly is: 'left'; readonly hasEnded?: boolean }
   );

@@ -12,6 +12,8 @@ export type View = Pick<ArrayBufferView, 'buffer' | 'byteLength'>;
 interface FormWalk {
   special: boolean;
   escapes: boolean;
+  attaches: boolean;
+  readonly attachments: object | undefined;
   plain(value: unknown): boolean;
   convert(value: unknown, step: Step, depth: number): unknown;
   weigh(items: number, bytes: number, depth: number): void;
@@ -38,7 +40,7 @@ export const forms: ReadonlyMap<object, Form> = new Map<object, Form>([
   [Map.prototype, mapForm],
   [Set.prototype, setForm],
   [Buffer.prototype, bytesForm],
-  [Uint8Array.prototype, bytesForm],
+  [Uint8Array.prototype, uint8Form],
   [ArrayBuffer.prototype, bufferForm],
   ...[Int8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array].map(typedForm),
   ...[Float32Array, Float64Array, BigInt64Array, BigUint64Array].map(typedForm),
@@ -92,6 +94,13 @@ function bytesForm(walk: FormWalk, value: Uint8Array, depth: number): Buffer {
   walk.weigh(HEAVY - 1, value.byteLength, depth);
   const view = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return walk.share(view, depth) ? view : Buffer.from(view);
+}
+
+function uint8Form(walk: FormWalk, value: Uint8Array, depth: number): Uint8Array {
+  const bytes = bytesForm(walk, value, depth);
+  if (walk.attachments === undefined) return bytes;
+  walk.attaches = true;
+  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 function bufferForm(walk: FormWalk, value: ArrayBuffer, depth: number): ArrayBuffer {

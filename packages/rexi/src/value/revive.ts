@@ -1,5 +1,6 @@
 import { ProtocolError } from '@muster/base';
 import { CloseCode } from '../close-code.ts';
+import { reviveBlob, reviveStream } from './attachments.ts';
 import { rebuildError } from './error-form.ts';
 import type { RefHook } from './snapshot.ts';
 import { MARK, escapeKey } from './wire.ts';
@@ -46,6 +47,12 @@ function unmark(kind: unknown, fields: Fields, refs: RefHook | undefined): unkno
       return textOf(only(fields, 'bytes'));
     case '-0':
       return fields.size === 0 ? -0 : malformed('a negative zero with fields');
+    case 'blob':
+      return reviveBlob(Object.fromEntries(fields as Map<string, unknown>)) ?? malformed('a blob with wrong fields');
+    case 'stream':
+      return (
+        reviveStream(Object.fromEntries(fields as Map<string, unknown>)) ?? malformed('a stream with wrong fields')
+      );
     default:
       return malformed('a marked map of an unknown kind');
   }

@@ -32,6 +32,8 @@ export interface Snapshot {
   readonly special: boolean;
   /** Whether it contains escaped keys. */
   readonly escapes: boolean;
+  /** Whether it contains a Uint8Array that keeps its type, a blob or a stream. */
+  readonly attaches: boolean;
   /** Whether it shares large binaries with the user's value. Then it must be packed before user code runs again. */
   readonly shares: boolean;
   /** Number of items, as the limit counts them. */

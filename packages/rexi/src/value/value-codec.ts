@@ -20,7 +20,7 @@ import { spill } from './shape-overflow.ts';
 import { ValueWriter } from './fast/value-writer.ts';
 import { Walk } from './walk.ts';
 import type { RefHook, Snapshot, WalkContext } from './snapshot.ts';
-import { ESCAPED, HEADER, MARKED, MAX_RECORDS } from './wire.ts';
+import { ATTACHED, ESCAPED, HEADER, MARKED, MAX_RECORDS } from './wire.ts';
 
 export interface ValueCodecOptions {
   readonly limits?: Partial<ValueLimits>;
@@ -36,6 +36,7 @@ interface Packable {
   readonly tree: unknown;
   special: boolean;
   escapes: boolean;
+  attaches: boolean;
   items: number;
   /** Its minimum size, if it goes into `largeMemory`. Otherwise 0. */
   bytes: number;
@@ -45,7 +46,7 @@ interface Packable {
 
 /**
  * Packs and unpacks users' values. Each packed value is self-contained. Only own enumerable properties are sent, with
- * their values. A hole in an array becomes undefined, and a Uint8Array arrives as a Buffer.
+ * their values. A hole in an array becomes undefined. Without `Attachments`, a Uint8Array becomes a Buffer.
  */
 export class ValueCodec {
   readonly limits: ValueLimits;
@@ -110,9 +111,9 @@ export class ValueCodec {
 
   /** @throws ClusterError `not_serializable` if the packed form exceeds a limit */
   packSnapshot(snapshot: Snapshot): Buffer {
-    const { tree, special, escapes, items, shapes } = snapshot;
+    const { tree, special, escapes, attaches, items, shapes } = snapshot;
     const bytes = this.#largeWriter === undefined ? 0 : snapshot.bytes;
-    return this.#encode({ tree, special, escapes, items, bytes, records: shapes.length });
+    return this.#encode({ tree, special, escapes, attaches, items, bytes, records: shapes.length });
   }
 
   /**
@@ -162,17 +163,19 @@ export class ValueCodec {
       tree: snapshots.map(({ tree }) => tree),
       special: false,
       escapes: false,
+      attaches: false,
       items: 1,
       bytes: 0,
       records: 0,
     };
     const id = this.#context.shapes.begin();
     let last: readonly Shape[] | undefined;
-    for (const { items, bytes, special, escapes, shapes } of snapshots) {
+    for (const { items, bytes, special, escapes, attaches, shapes } of snapshots) {
       if (bytes >= minLarge) rows.bytes += bytes;
       rows.items += items;
       rows.special ||= special;
       rows.escapes ||= escapes;
+      rows.attaches ||= attaches;
       if (shapes !== last) rows.records += countNew(shapes, id);
       last = shapes;
     }
@@ -184,7 +187,7 @@ export class ValueCodec {
     if (packable.items > this.limits.items) refuse(`more than ${this.limits.items} items`);
     if (items > this.limits.items) refuseShapes(items, this.limits.items);
     const bytes = packable.bytes < minLarge ? this.#write(tree) : this.#writeLarge(tree, packable.bytes + 8 * items);
-    bytes[0] = HEADER | (special ? MARKED : 0) | (packable.escapes ? ESCAPED : 0);
+    bytes[0] = HEADER | (special ? MARKED : 0) | (packable.escapes ? ESCAPED : 0) | (packable.attaches ? ATTACHED : 0);
     return bytes.length <= this.limits.bytes ? bytes : refuse(excess(this.limits, 'bytes'));
   }
 
@@ -208,9 +211,9 @@ export class ValueCodec {
     }
   }
 
-  #spill({ tree, escapes, items, bytes, records }: Packable): Packable {
-    const spilled = spill(tree, this.#context.shapes);
-    return { tree: spilled.tree, items: items + spilled.items, special: true, escapes, bytes, records };
+  #spill(packable: Packable): Packable {
+    const spilled = spill(packable.tree, this.#context.shapes);
+    return { ...packable, tree: spilled.tree, items: packable.items + spilled.items, special: true };
   }
 
   #decode(bytes: Uint8Array): unknown {
@@ -221,7 +224,7 @@ export class ValueCodec {
       const value: unknown = this.#unpackr.unpack(body);
       // The decoder keeps a view of its last input, and small values never reach it.
       if (bytes.length > valueLimits.bytes) this.#unpackr.unpack(Buffer.alloc(1));
-      return bytes[0] === HEADER ? value : revive(value, this.#context.refs);
+      return (bytes[0]! & MARKED) === 0 ? value : revive(value, this.#context.refs);
     } catch (error) {
       if (error instanceof ProtocolError) throw error;
       throw new ProtocolError(CloseCode.badValue, `A value cannot be decoded: ${String(error)}`);

@@ -4,6 +4,8 @@
 // that a rejection names the offending field.
 
 import { types } from 'node:util';
+import type { Attachments } from './attachments.ts';
+import { currentAttachments, isAttachment, misplaced } from './attachments.ts';
 import { dataOf, flawOf, hasJsonForm, isConverting } from './conversion.ts';
 import { errorClass, errorFields, ownFields, withOwn } from './error-form.ts';
 import { SHARED_BYTES, fitsBig, forms, isInt64, realms, type View } from './forms.ts';
@@ -61,6 +63,7 @@ export class Walk implements Snapshot {
   tree: unknown = undefined;
   special = false;
   escapes = false;
+  attaches = false;
   shares = false;
   items = 1;
   bytes = 1;
@@ -308,6 +311,7 @@ export class Walk implements Snapshot {
     if (own === Array.prototype && Array.isArray(value)) return this.#array(value, depth);
     const form = own && forms.get(own);
     if (form !== undefined) return form(this, value as never, depth);
+    if (isAttachment(value)) return this.#attached(this.attachments?.formOf(value) ?? misplaced, depth);
     if (this.#converts) return this.#asData(value, prototype, depth);
     return this.refuse(`${describe(value)} cannot be sent`, undefined, depth);
   }
@@ -318,6 +322,22 @@ export class Walk implements Snapshot {
    */
   get #converts(): boolean {
     return isConverting() && this.#errorFieldPath.length === 0;
+  }
+
+  /** Undefined: the value is stored, or its reader takes none. */
+  get attachments(): Attachments | undefined {
+    return this.#converts ? currentAttachments() : undefined;
+  }
+
+  #attached(form: ReturnType<Attachments['formOf']>, depth: number): unknown {
+    if (typeof form === 'string') return this.refuse(form, undefined, depth);
+    this.attaches = true;
+    this.weigh(HEAVY - 1, form.bytes, depth);
+    const fields = form.fields.map(
+      ([name, item]) =>
+        [name, Buffer.isBuffer(item) || this.plain(item) ? item : this.convert(item, name, depth)] as const,
+    );
+    return this.marked(form.kind, fields, depth);
   }
 
   /** Sends an instance as the plain data that it stands for. */

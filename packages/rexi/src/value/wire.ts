@@ -3,6 +3,7 @@
  *
  *     packed  = header msgpack-value                nothing may follow
  *     header  = 0x10 | 0x11 | 0x13                  version 1; 0x11: marked maps may be inside; 0x13: and escaped keys
+ *                                                   0x04 is added if it has a Uint8Array, a blob or a stream
  *
  * msgpack, with these meanings:
  *
@@ -12,7 +13,7 @@
  *                               first record: the values follow. A plain object is always a record or marked
  *     map                       a Map: scalar keys (string, number, boolean, nil, undefined, integer of 64 bits)
  *     int64, uint64             a bigint; all other numbers are integers below 2^32 or doubles
- *     bin                       bytes
+ *     bin                       a Buffer
  *     d4 00 00                  undefined
  *     d4 73 00 array            a Set
  *     ext 0x42                  a bigint beyond 64 bits: big-endian two's complement, at most 1024 bytes
@@ -30,6 +31,8 @@
  *     'ref'     key: a string that the hook turns back into its object
  *     'utf16'   bytes: a string as UTF-16, little-endian, because UTF-8 or its decoders would change it
  *     '-0'      negative zero
+ *     'blob'    type, bytes, and for a File name and lastModified
+ *     'stream'  isWeb, and either bytes, or number and salt (see attachments.ts)
  *
  * So that nothing else begins like that: in a Map whose first key starts with U+0000, and in a marked object or Map, one
  * more U+0000 is put in front of each string key that starts with it.
@@ -42,21 +45,28 @@
 export const HEADER = 0x10;
 export const MARKED = 0x01;
 export const ESCAPED = 0x02;
+export const ATTACHED = 0x04;
 
 export function isHeader(byte: number | undefined): boolean {
-  return byte === HEADER || byte === (HEADER | MARKED) || byte === (HEADER | MARKED | ESCAPED);
+  const plain = (byte ?? 0) & ~ATTACHED;
+  return plain === HEADER || plain === (HEADER | MARKED) || plain === (HEADER | MARKED | ESCAPED);
+}
+
+/** Whether a packed value or batch may only go to peers with the capability `attachments`. */
+export function hasAttachments(packed: Uint8Array): boolean {
+  return ((packed[0] ?? 0) & ATTACHED) !== 0;
 }
 
 /** Whether a packed value or batch may only go to peers with the capability `escaped-keys`. */
 export function hasEscapedKeys(packed: Uint8Array): boolean {
-  return packed[0] === (HEADER | MARKED | ESCAPED);
+  return ((packed[0] ?? 0) & ESCAPED) !== 0;
 }
 
 /** The first key of a marked map. */
 export const MARK = '\0';
 
 /** The value that a marked map represents. */
-export type Kind = 'object' | 'map' | 'error' | 'ref' | 'utf16' | '-0';
+export type Kind = 'object' | 'map' | 'error' | 'ref' | 'utf16' | '-0' | 'blob' | 'stream';
 
 /** Maximum number of records in a message, and of keys in a record. A decoder may compile code for each. */
 export const MAX_RECORDS = 64;
@@ -74,9 +84,10 @@ export const BIG_BYTES = 1024;
 
 export const Ext = { undefined: 0x00, big: 0x42, record: 0x72, set: 0x73, typed: 0x74, date: 0xff } as const;
 
-/** Size of an element in bytes, by type code. Code 1 would be Uint8Array, which is sent as bin. */
+/** Size of an element in bytes, by type code. */
 export const elementBytes: ReadonlyMap<number, number> = new Map([
   [0, 1], // Int8Array
+  [1, 1], // Uint8Array
   [2, 1], // Uint8ClampedArray
   [3, 2], // Int16Array
   [4, 2], // Uint16Array

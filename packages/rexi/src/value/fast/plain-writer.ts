@@ -140,7 +140,7 @@ export abstract class PlainWriter extends ScalarWriter {
       return this.#record(value as Record<string, unknown>, depth, last, place);
     if (prototype === Array.prototype) return Array.isArray(value) && this.#list(value, depth, last, place);
     // Shared memory is left to `Walk`, which rejects it in arguments.
-    if (prototype === Buffer.prototype || prototype === Uint8Array.prototype)
+    if (prototype === Buffer.prototype)
       return !((value as Uint8Array).buffer instanceof SharedArrayBuffer) && this.binary(value as Uint8Array);
     return prototype === Date.prototype && this.date(value as Date);
   }
