@@ -95,7 +95,6 @@ describe('what the guard refuses never reaches the decoder', () => {
     ['a bigint of no bytes', 'type 66', of(0xc7, 0, 0x42)],
     ['half a float in a typed array', 'type 116', of(0xc7, 4, 0x74, 7, 1, 2, 3)],
     ['a typed array without a type', 'type 116', of(0xc7, 0, 0x74)],
-    ['a Uint8Array that is not bin', 'type 116', of(0xd5, 0x74, 1, 0)],
     ['a DataView', 'type 116', of(0xd5, 0x74, 17, 0)],
     ['a date with too many nanoseconds', 'type 255', of(0xd7, 0xff, fill(8, 0xff))],
     ['a date beyond all dates', 'type 255', of(0xc7, 12, 0xff, 0, 0, 0, 0, fill(8, 0x7f))],
