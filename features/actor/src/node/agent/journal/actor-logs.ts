@@ -88,6 +88,11 @@ export class ActorLogs {
     this.#entropy = entropy;
   }
 
+  /** Whether reads of one turn share a request to the store. */
+  get joinsReads(): boolean {
+    return 'kind' in this.#config && this.#config.kind === 'postgres';
+  }
+
   /** Whether the node has never had a store. */
   get isUnused(): boolean {
     return this.#store === undefined && this.#memory?.isUnused() === true;

@@ -108,7 +108,12 @@ export class DurableLifecycle {
       lost(loss);
     };
     const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
-    const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
+    // PostgreSQL answers this read in one statement with those that check the store. A new actor then needs no other.
+    const [log, end] = await Promise.all([
+      logs.of(actor),
+      logs.joinsReads ? endOfLog().catch(() => undefined) : undefined,
+    ]);
+    const journal = new Journal({ log, node: logs.node, lost: noted, endOfLog, keepsLog: isOwn, isEmpty: end === 0 });
     const note = (event: string, facts: object): void => this.#options.note(event, { actor, ...facts });
     const [{ expireMs }, dueNotifier] = [rules, this.#dueNotifier];
     return {

@@ -130,12 +130,9 @@ export class Journal {
     return this.#erasure !== undefined;
   }
 
-  /**
-   * Called when a message begins. An activation that has written nothing has fenced no other, so it must check whether
-   * one has written.
-   */
-  confirmBlank(): void {
-    if (this.#opening !== undefined && this.#held.at(-1)?.after !== Infinity) this.whenOwned(() => undefined);
+  /** An activation that has written nothing has fenced no other, so its output must check whether one has written. */
+  get isUnwritten(): boolean {
+    return this.#opening !== undefined;
   }
 
   /** Deletes the actor, after all recorded events. Output waits until its data has left the store. */

@@ -136,6 +136,7 @@ export class OutputGate implements ExecutorEvents {
     if (operation === 'handled') return this.#options.life?.handled();
     if (operation === 'repeats') return void (this.#isRepetition = true);
     if (operation === 'saved') return this.#confirm(request);
+    if (journal.isUnwritten) this.#checkOwnership();
     const leaves = operation === 'ask';
     const isForCluster = leaves || operation === 'ask-aside';
     // The bytes belong to the socket's buffer.
@@ -192,12 +193,12 @@ export class OutputGate implements ExecutorEvents {
   }
 
   /**
-   * Checks once per message that no other copy has taken the log. Output waits for that. It is free while a write is
+   * Checks once per message that no other activation has taken the log. Output waits for that. It is free while a write is
    * under way.
    */
   #checkOwnership(): void {
     const { journal, isContested = false } = this.#options;
-    if (isContested && !this.#hasAsked) journal.whenOwned(() => undefined);
+    if ((isContested || journal.isUnwritten) && !this.#hasAsked) journal.whenOwned(() => undefined);
     this.#hasAsked = true;
   }
 

@@ -10,6 +10,8 @@ export interface TakeOptions {
   readonly node: string;
   /** Whether the log of a deleted actor keeps its last entry, because `EmptyLogSweeper` removes it. Default: no. */
   readonly keepsLog?: boolean;
+  /** Whether the log was empty a moment ago. Default: it is read. */
+  readonly isEmpty?: boolean;
 }
 
 export interface TakenLog {
@@ -45,10 +47,10 @@ export async function takeLog(options: TakeOptions): Promise<TakenLog> {
  * An activation never writes after a `deleted` entry whose log may be removed: it finishes that deletion, and tries
  * again.
  */
-async function tryToTake({ log, node, keepsLog = false }: TakeOptions): Promise<TakenLog | undefined> {
+async function tryToTake({ log, node, keepsLog = false, isEmpty = false }: TakeOptions): Promise<TakenLog | undefined> {
   const fence = log.fence?.();
   const remover = keepsLog ? undefined : fence;
-  const newest = await (fence?.newest() ?? newestOf(log));
+  const newest = isEmpty ? undefined : await (fence?.newest() ?? newestOf(log));
   if (newest === undefined) return { end: 0, isBegun: false, remover };
   const { position: after, value } = newest;
   if (value[0] !== entryKinds.deleted)

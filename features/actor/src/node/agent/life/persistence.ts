@@ -151,7 +151,6 @@ export class Persistence {
     // call.
     if (isReminder && due === undefined)
       return this.#options.clock.soon(() => this.#options.answer(message.job, { reason: 'none' }));
-    life?.journal.confirmBlank();
     life?.schedule?.use();
     message.hasStarted = true;
     if (life === undefined || journal === undefined) return message.turn(turn);
