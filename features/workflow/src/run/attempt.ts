@@ -148,8 +148,9 @@ export async function perform(
     reportFailure(ctx, failure, args, spool.forms);
   };
   ctx.onUncaught = (error) => tellNode(textOf(error, spool.forms));
-  const cluster: unknown = ctx.cluster; // `muster/jobs` gives it its methods
-  const port = new OwnerClient(cluster as WithActors, attempt.run);
+  // The handle is made on first use, and many steps ask nothing. `muster/jobs` gives it its methods.
+  const actor: WithActors['actor'] = (kind, key) => (ctx.cluster as unknown as WithActors).actor(kind, key);
+  const port = new OwnerClient({ actor }, attempt.run);
   let isUsed = false;
   const onUse = (): void => void (isUsed = true);
   const asked = new Set<Promise<unknown>>();
@@ -202,7 +203,8 @@ export async function perform(
     if (output !== undefined) await nextTurn();
     signal.throwIfAborted();
     const ends = [run(args, context), ...(output ? [refuseInput(anyWork, returned.signal)] : [])];
-    const value = await Promise.race(ends).finally(() => returned.abort());
+    // Without a reason, each abort would make an error with its stack.
+    const value = await Promise.race(ends).finally(() => returned.abort('returned'));
     if (types.isGeneratorObject(value))
       throw new EngineError('bad_options', {
         detail: 'a checkpoint cannot be a generator; make it an async function, and report with `ctx.progress`',

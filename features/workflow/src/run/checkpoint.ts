@@ -37,6 +37,8 @@ export type CheckpointRequest = DescribeRequest | RunRequest | LinesRequest;
 
 export interface Description extends CodePrint {
   readonly problems: readonly (string | undefined)[];
+  /** It has no `check`, so the description holds for any arguments. Nodes of 0.6 do not say. */
+  readonly isUnchecked?: boolean;
 }
 
 /** A checkpoint as its module exports it. */
@@ -120,6 +122,7 @@ export function checkpoint(
           parsed: await parsed(),
           version: stated,
           problems,
+          isUnchecked: check === undefined,
         } satisfies Description;
       }
       // This process may have other code than the one that has described the checkpoint.

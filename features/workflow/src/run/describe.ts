@@ -17,11 +17,29 @@ import type { ResourceOptions } from './records.ts';
 /** Milliseconds that a further node has to describe a job. */
 const timeoutMs = 30_000;
 
+/** By job. */
+export type DescriptionCache = Map<string, Description>;
+
+const cachesOfHandles: WeakMap<EngineCluster, { release: string; cache: DescriptionCache }> = new WeakMap();
+/** Shared by the jobs of an executor, which takes no more of them once its node has other code. */
+const cacheOfJobs: DescriptionCache = new Map();
+
+/** The descriptions of the code that the nodes have now. Undefined: their releases differ, or are unknown. */
+export function cacheOf(cluster: EngineCluster, isInJob: boolean): DescriptionCache | undefined {
+  if (isInJob) return cacheOfJobs;
+  const releases = new Set(cluster.nodes?.().flatMap((node) => (node.state === 'up' ? [node.release] : [])));
+  const [release] = releases;
+  if (release === undefined || releases.size > 1) return undefined;
+  if (cachesOfHandles.get(cluster)?.release !== release) cachesOfHandles.set(cluster, { release, cache: new Map() });
+  return cachesOfHandles.get(cluster)?.cache;
+}
+
 export interface Describing {
   readonly cluster: EngineCluster;
   readonly checkpoints: readonly Checkpoint[];
   readonly resources: ReadonlyMap<string, ResourceOptions>;
-  readonly facts: Facts;
+  readonly facts: Pick<Facts, 'completed' | 'leftovers'>;
+  readonly cache?: DescriptionCache | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -33,7 +51,7 @@ export interface Described {
 
 /** @throws EngineError `bad_options` for a job that is no checkpoint, and for wrong arguments; then nothing runs */
 export async function describe(options: Describing): Promise<Described> {
-  const { checkpoints, resources, facts } = options;
+  const { checkpoints, resources, facts, cache } = options;
   /** The checkpoint or resource that needs each job. */
   const needs = new Map<string, string>();
   const users = new Map<string, Checkpoint[]>();
@@ -52,11 +70,12 @@ export async function describe(options: Describing): Promise<Described> {
   // One at a time: each process that answers has to parse the jobs module.
   for (const job of jobs) {
     const own = users.get(job) ?? [];
-    const description = await descriptionOf(
-      options,
-      job,
-      own.map(({ args }) => args),
-    );
+    const args = own.map((checkpoint) => checkpoint.args);
+    // Only a comparison with completed steps needs the very latest code: a step records the code that has run it.
+    const cached = facts.completed.length + begun.length === 0 ? cache?.get(job) : undefined;
+    const isEnough = cached?.isUnchecked === true && cached.parsed !== undefined;
+    const description = isEnough ? cached : await descriptionOf(options, job, args);
+    if (description !== undefined) cache?.set(job, { ...description, problems: [] });
     if (description === undefined && needs.has(job))
       throw bad(
         `"${job}", ${needs.get(job)}, is no checkpoint: make it with checkpoint(), and export it from the jobs module`,

@@ -30,8 +30,8 @@ import { aName, bad, copyOf, Registrations } from '../plan/registration.ts';
 import type { Amendment } from './amendment.ts';
 import { amendment } from './amendment.ts';
 import { WorkflowRunner } from './workflow-runner.ts';
-import type { Described } from './describe.ts';
-import { checkAgreement, checkRecord, describe } from './describe.ts';
+import type { Described, DescriptionCache } from './describe.ts';
+import { cacheOf, checkAgreement, checkRecord, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Facts, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
@@ -41,7 +41,7 @@ import { jobsEndAfter, thisProcess, waiting } from './presence.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
-import type { ListedRun, Command, ResourceOptions, Resources } from './records.ts';
+import type { ListedRun, Command, ResourceOptions, Resources, RunEvent } from './records.ts';
 
 export interface EngineOptions extends RunOptions {
   /** The command line with which `muster runs resume` continues the run. Default: none. */
@@ -102,6 +102,13 @@ interface HostJob {
 }
 
 type Survey = Planning & Described & { readonly changes: Changes };
+
+/** The beginning of a new run. */
+interface Opening {
+  readonly survey: Survey;
+  readonly listed: ListedRun;
+  readonly event: RunEvent;
+}
 
 /**
  * A run of checkpoints over a document. Stop it, look at it, and continue where it was, in this process or another one.
@@ -287,15 +294,18 @@ export class Engine extends Run {
     const { signal } = commands.cancel;
     const common = { run: this.run, cluster: this.#cluster, clock: this.clock, isDryRun };
     if (options.backTo !== undefined) await this.#checkKnown();
+    const opening = await this.#opening(options, signal);
     const lost = new AbortController();
     const { owner, taken } = await Ownership.take({
       ...{ ...common, isForced: takeOver && !isDryRun, signal },
+      opening: opening?.event,
       onCommand: (command) => pass(command, commands),
       onWait: (message) => tell(handle, message),
       onLoss: (error) => (lost.abort(error), commands.runner?.abandon(error)),
     });
     try {
-      const survey = await this.#survey(taken, signal);
+      const opened = taken.isOpened === true ? opening : undefined;
+      const survey = opened?.survey ?? (await this.#survey(taken, signal));
       const plan = await this.#plan(survey, options, signal);
       const runner = new WorkflowRunner({
         ...{
@@ -323,13 +333,14 @@ export class Engine extends Run {
       // Going back comes no nearer to an earlier pause.
       const isBack = options.backTo !== undefined && !isDryRun;
       const ahead = isBack ? await this.#pauseAhead(taken) : options.pauseBefore;
-      signal.throwIfAborted();
+      if (opened === undefined) signal.throwIfAborted();
+      else if (signal.aborted) runner.command({ is: 'cancel' });
       // The owner would still take its messages, but would give the run to the next process that asks.
       lost.signal.throwIfAborted();
       if (options.changed === undefined) tellOfKept(handle, plan, survey.changes);
       commands.runner = runner;
       for (const command of commands.early) runner.command(command);
-      const running = this.#entry('running', ahead);
+      const running = opened?.listed ?? this.#entry('running', ahead);
       await runner.begin(running);
       if (!isDryRun && jobsEndAfter(taken) > 0) tell(handle, waiting(jobsEndAfter(taken)));
       const listed = (isDryRun ? Promise.resolve() : this.#list(running)).then(accept);
@@ -345,6 +356,23 @@ export class Engine extends Run {
     } finally {
       await owner.close();
     }
+  }
+
+  /**
+   * Prepares the execution as if the run were new, so that its owner can record the beginning together with the lock.
+   * Undefined: the options need the run's record, or this process has described nothing yet, as one that only resumes.
+   */
+  async #opening(options: ExecuteOptions, signal: AbortSignal): Promise<Opening | undefined> {
+    const { dryRun, from, backTo, pauseBefore } = options;
+    if (dryRun === true || (from ?? backTo ?? pauseBefore) !== undefined || !this.#cache?.size) return undefined;
+    const survey = await this.#survey({ completed: [] }, signal);
+    const listed = this.#entry('running', undefined);
+    const resources = this.registered;
+    return { survey, listed, event: { is: 'status', status: 'running', mayRun: false, resources, listed } };
+  }
+
+  get #cache(): DescriptionCache | undefined {
+    return cacheOf(this.#cluster, this.#job !== undefined);
   }
 
   /** Undefined: the cluster handle is not that of a job. */
@@ -370,7 +398,7 @@ export class Engine extends Run {
   }
 
   /** @throws EngineError `bad_options` with what is wrong with a checkpoint; then nothing runs */
-  async #survey(facts: Facts, signal?: AbortSignal): Promise<Survey> {
+  async #survey(facts: Omit<Facts, 'node'>, signal?: AbortSignal): Promise<Survey> {
     if (facts.isRemoved === true) throw bad(`the run "${this.run}" is partly removed; remove it again`);
     const checkpoints = this.#registrations.checkpoints();
     const described = await describe({
@@ -378,6 +406,7 @@ export class Engine extends Run {
       checkpoints,
       resources: this.#resources,
       facts,
+      cache: this.#cache,
       signal,
     });
     const { begun, undone } = facts.leftovers ?? {};

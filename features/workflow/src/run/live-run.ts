@@ -67,6 +67,8 @@ export interface Taken extends Facts {
   readonly leftovers: Leftovers;
   /** Milliseconds for which an earlier process may still hang, and so not kill its jobs. */
   readonly silentMs?: number;
+  /** The run is new, and the owner has recorded the `opening` of the request. */
+  readonly isOpened?: boolean;
   /** Snapshots of earlier releases: after the last completed checkpoint, and before any. */
   readonly tokens: Tokens;
   readonly first: Tokens;

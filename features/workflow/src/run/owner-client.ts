@@ -29,7 +29,7 @@ export interface ActorLike {
 /** A handle with which the owner of a run can be addressed: a cluster, or a job's handle on it. */
 export interface WithActors {
   actor(kind: string, key: string): ActorLike;
-  nodes?(): readonly Pick<NodeInfo, 'name' | 'state' | 'trouble'>[];
+  nodes?(): readonly Pick<NodeInfo, 'name' | 'state' | 'trouble' | 'release'>[];
 }
 
 /** The kind of the owners of runs, as users export it. */
@@ -54,13 +54,18 @@ const lists: ReadonlySet<Question['is']> = new Set(['get', 'children', 'descenda
  */
 export class OwnerClient implements DocumentPort {
   readonly #cluster: WithActors;
-  readonly #actor: ActorLike;
+  readonly #run: string;
   readonly #clock: Clock;
+  #handle: ActorLike | undefined;
 
   constructor(cluster: WithActors, run: string, clock: Clock = systemClock) {
     this.#cluster = cluster;
-    this.#actor = untracedActor(cluster.actor(runsKind, run));
+    this.#run = run;
     this.#clock = clock;
+  }
+
+  get #actor(): ActorLike {
+    return (this.#handle ??= untracedActor(this.#cluster.actor(runsKind, this.#run)));
   }
 
   /** @throws EngineError, ClusterError */

@@ -35,6 +35,8 @@ export interface OwnershipOptions extends WaitOptions {
   readonly clock: Clock;
   readonly isForced?: boolean;
   readonly isDryRun?: boolean;
+  /** The event with which the execution begins, if the run turns out to be new. */
+  readonly opening?: RunEvent | undefined;
   readonly onCommand?: (command: Command) => void;
   /** Another process has the run. */
   readonly onLoss?: (error: unknown) => void;
@@ -51,6 +53,12 @@ const noticeMs = 5_000;
 
 /** Milliseconds between an answer of the owner and the next question whether it still answers. */
 const askMs = 2_000;
+
+/**
+ * Milliseconds for which a cancel waits for the answer to an `opening`. The run may be recorded as running, and only
+ * the process that has it can record its end.
+ */
+const openingMs = 1_000;
 
 export class Ownership {
   readonly #options: OwnershipOptions;
@@ -76,17 +84,25 @@ export class Ownership {
   /** @throws EngineError `busy`, `cancelled` */
   static async take(options: OwnershipOptions): Promise<{ readonly owner: Ownership; readonly taken: Taken }> {
     const owner = new Ownership(options);
-    const { signal } = options;
+    const { signal, opening, clock } = options;
     const todo = 'That has ended only this wait for it, and nothing was changed.';
     if (signal?.aborted === true) throw new EngineError('cancelled', { todo });
     let forget: (() => void) | undefined;
+    let timer: Timer | undefined;
     const taken = await new Promise<Taken>((resolve, reject) => {
-      forget = signal && onAbort(signal, () => (owner.#end.abort(), reject(new EngineError('cancelled', { todo }))));
+      const giveUp = (): void => {
+        owner.#end.abort();
+        reject(new EngineError('cancelled', { todo }));
+      };
+      forget = signal && onAbort(signal, () => (opening ? (timer = clock.after(openingMs, giveUp)) : giveUp()));
       owner.#holding = owner.#hold(resolve).catch((error: unknown) => {
         reject(error);
         if (owner.fence !== 0 && !owner.#end.signal.aborted) options.onLoss?.(error);
       });
-    }).finally(() => forget?.());
+    }).finally(() => {
+      forget?.();
+      timer?.cancel();
+    });
     if (options.isDryRun !== true) void owner.#keepAsking();
     return { owner, taken };
   }
@@ -229,7 +245,7 @@ export class Ownership {
    * run.
    */
   async #hold(taken: (taken: Taken) => void): Promise<void> {
-    const { isForced, isDryRun = false, onCommand, onWait, clock } = this.#options;
+    const { isForced, isDryRun = false, opening, onCommand, onWait, clock } = this.#options;
     const by = thisProcess();
     const { signal } = this.#end;
     let doubts = 0;
@@ -237,7 +253,7 @@ export class Ownership {
     while (!signal.aborted) {
       // A process whose owner keeps taking the log back does not hang: it ends its jobs when it has lost the run.
       const waits = isForced !== true || doubts < maxDoubts - 1;
-      const known = this.fence === 0 ? { isForced, waits } : this.#token;
+      const known = this.fence === 0 ? { isForced, waits, opening } : this.#token;
       try {
         let isFirst = true;
         // A process that takes the run may wait long for that. It records something before it starts a job.

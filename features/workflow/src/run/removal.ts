@@ -53,7 +53,7 @@ export async function remove(removal: Removal): Promise<void> {
       cluster,
       checkpoints: [],
       resources: new Map(needed),
-      facts: { completed: [], node: taken.node },
+      facts: { completed: [] },
     });
     // They may be restoring a snapshot, and a new run of this name would not know of them.
     await owner.outlive(taken, signal);

@@ -38,6 +38,8 @@ export interface Holding {
   /** Although it is forced, the owner first waits for the process that had the run. */
   readonly waits?: boolean | undefined;
   readonly isDryRun: boolean;
+  /** The first event of the execution if the run is new, so that one append does for both. An owner of 0.6 ignores it. */
+  readonly opening?: RunEvent | undefined;
   /** An owner of 0.6 answers in rows only if it is asked to. */
   readonly inRows: true;
 }
@@ -177,13 +179,15 @@ export const runs: Actor = ownActor({
         return events.flatMap((event) => state.noted(event));
       }),
 
-    async *hold(run: LiveRun, { by, fence, id, isForced = false, waits = !isForced, isDryRun }: Holding, ctx: Context) {
+    async *hold(run: LiveRun, holding: Holding, ctx: Context) {
+      const { by, fence, id, isForced = false, waits = !isForced, isDryRun, opening } = holding;
       const isBack = fence !== undefined && fence === run.state.fence;
       const allowed = reply(() => {
         if (fence !== undefined) run.state.check(fence, id);
       });
       if (allowed.is !== 'value') return void (yield await ctx.saved().then(() => allowed));
       let forget: (() => void) | undefined;
+      let isOpened = false;
       const noteSilence = (): void => {
         if (hasFallenSilent(ctx.signal)) run.silentUntil = systemClock.now() + returnMs;
       };
@@ -198,12 +202,15 @@ export const runs: Actor = ownActor({
           if (!isDryRun) forget = onAbort(ctx.signal, noteSilence);
           if (isBack) return;
           const first = run.state.id === undefined && { id: Buffer.from(systemEntropy.bytes(9)).toString('base64url') };
-          ctx.record({ is: 'owned', by: isDryRun ? run.state.by : by, ...first });
+          const more = run.state.fence === 0 && opening !== undefined ? [opening] : [];
+          ctx.record({ is: 'owned', by: isDryRun ? run.state.by : by, ...first }, ...more);
+          isOpened = more.length > 0;
         });
         for await (const row of rows) {
           if (row.is !== 'value' || !('fence' in row.value)) yield row;
           else {
-            const taken: Taken = { ...row.value, silentMs: Math.max(0, run.silentUntil - systemClock.now()) };
+            const silentMs = Math.max(0, run.silentUntil - systemClock.now());
+            const taken: Taken = { ...row.value, silentMs, isOpened };
             yield* rowsOf(taken);
           }
         }

@@ -127,12 +127,12 @@ export class WorkflowRunner {
 
   /** Records that the execution has begun. */
   async begin(listed: ListedRun): Promise<void> {
-    const { owner, isDryRun, plan, renewed, resources, onStep } = this.#options;
+    const { owner, taken, isDryRun, plan, renewed, resources, onStep } = this.#options;
     for (const step of this.#steps.values()) this.#notify(step.name, () => onStep(step, this.#progress.percent));
+    if (taken.isOpened === true) return;
     const mayRun = this.#mayRun;
-    if (!isDryRun)
-      await owner.note([{ is: 'status', status: 'running', mayRun, renewed, resources: [...resources], listed }]);
-    else if (this.#options.isDryRun) await owner.rehearse(plan.kept);
+    if (isDryRun) await owner.rehearse(plan.kept);
+    else await owner.note([{ is: 'status', status: 'running', mayRun, renewed, resources: [...resources], listed }]);
   }
 
   /**
@@ -163,10 +163,9 @@ export class WorkflowRunner {
     const { owner, isDryRun } = this.#options;
     shared.counter('muster_runs_ended_total').of(status).add();
     await this.#log.flush();
-    await this.#report();
-    if (isDryRun) return;
+    if (isDryRun) return this.#report();
     const listed = listing.entry(status);
-    await owner.note([{ is: 'status', status, mayRun: this.#mayRun, listed }]);
+    await Promise.all([this.#report(), owner.note([{ is: 'status', status, mayRun: this.#mayRun, listed }])]);
     await listing.send(listed);
   }
 

@@ -1,0 +1,88 @@
+import { suiteFolder } from '@muster/rigs/cleanup';
+import { expect, it } from 'vitest';
+import { clusterHere } from '../../test/cluster-here.ts';
+import { checkpoint, describerOf, type CheckpointSettings } from './checkpoint.ts';
+import { Engine } from './engine.ts';
+import type { EngineCluster } from './job-calls.ts';
+import type { RunEvent } from './records.ts';
+import type { Holding } from './runs.ts';
+
+const dir = suiteFolder('muster-engine-');
+
+/** A service that has executed one run. `seen` has the later descriptions, and each status that was sent by itself. */
+async function warm(settings: CheckpointSettings = {}) {
+  const here = clusterHere({ one: checkpoint(() => undefined, settings) }, dir);
+  const world = { here, seen: [] as string[], releases: ['a'], onHold: (holding: Holding): Holding => holding };
+  const cluster: EngineCluster = {
+    nodes: () => world.releases.map((release) => ({ name: 'here', state: 'up', trouble: undefined, release })),
+    async call(job, args, options) {
+      const answer = await here.call(job, args, options);
+      if (job !== describerOf('one')) return answer;
+      world.seen.push('describe');
+      return { ...(answer as object), parsed: 'code' };
+    },
+    actor: (kind, key) => ({
+      stream: (handler, args, options) => here.actor(kind, key).stream(handler, world.onHold(args as Holding), options),
+      call(handler, args, options) {
+        const { events = [] } = (args ?? {}) as { events?: RunEvent[] };
+        for (const event of events) if (event.is === 'status') world.seen.push(event.status);
+        return here.actor(kind, key).call(handler, args, options);
+      },
+    }),
+  };
+  const engineOf = (run: string, args = 1): Engine => new Engine(cluster, { run }).register('one', { args });
+  await engineOf('first').execute().done;
+  expect(world.seen.splice(0)).toEqual(['describe', 'running', 'completed']);
+  return Object.assign(world, { engineOf });
+}
+
+it('A new run describes no code again, and is recorded as running together with its lock', async () => {
+  const { engineOf, seen } = await warm();
+  const engine = engineOf('second');
+  const handle = engine.execute();
+  const early = new Promise((resolve) => handle.once('progress', () => resolve(engine.overview())));
+  await handle.done;
+  expect(seen).toEqual(['completed']);
+  expect(await early).toMatchObject({ listed: { name: 'second', status: 'running' } });
+});
+
+it('Code is described again after a reload, and each time while releases differ', async () => {
+  const world = await warm();
+  world.here.load({ one: checkpoint(() => undefined, { check: () => 'not so' }) });
+  for (const releases of [['a', 'b'], ['b']]) {
+    world.releases = releases;
+    await expect(world.engineOf('second').execute().done).rejects.toThrow('not so');
+  }
+});
+
+it('The arguments of each run are checked before anything is recorded', async () => {
+  const { engineOf } = await warm({ check: (args: number) => (args === 2 ? 'not two' : undefined) });
+  await expect(engineOf('second', 2).execute().done).rejects.toThrow('not two');
+  expect(await engineOf('second').overview()).toMatchObject({ status: 'unknown' });
+});
+
+it('A run that exists is compared with the latest code, and keeps its status if that is refused', async () => {
+  const { engineOf, here } = await warm({ version: 1 });
+  here.load({ one: checkpoint(() => undefined, { version: 2 }) });
+  await expect(engineOf('first').execute({ changed: 'refuse' }).done).rejects.toMatchObject({ code: 'changed' });
+  expect(await engineOf('first').overview()).toMatchObject({ status: 'completed' });
+});
+
+it('An owner of 0.6 gets the beginning in a message of its own', async () => {
+  const world = await warm();
+  world.onHold = (holding) => ({ ...holding, opening: undefined });
+  await world.engineOf('second').execute().done;
+  expect(world.seen).toEqual(['running', 'completed']);
+});
+
+it('A run that is cancelled while it opens does not stay running', async () => {
+  const world = await warm();
+  const engine = world.engineOf('second');
+  const handle = engine.execute();
+  world.onHold = (holding) => {
+    void handle.cancel();
+    return holding;
+  };
+  await expect(handle.done).rejects.toMatchObject({ code: 'cancelled' });
+  expect(await engine.overview()).toMatchObject({ status: 'cancelled', completed: [] });
+});
