@@ -57,6 +57,8 @@ export interface JobEntry {
    * without a part may request others. Default: no.
    */
   readonly isFinite?: boolean | undefined;
+  /** A generator that declares no isolation. It shares only within its request while the node has room. Default: no. */
+  readonly spreads?: boolean | undefined;
 }
 
 /** Limits that can only be set at the start of an executor. Absent: no limit. */
@@ -267,6 +269,8 @@ export interface SharedRequest extends JobRequest {
   readonly prefersInline?: boolean;
   /** Whether the incarnation's shared executors must be fewer than the maximum of all, so that exclusive jobs get one. Default: no. */
   readonly leavesOneFree?: boolean;
+  /** For a job that `spreads`: identifies its request within the incarnation. Default: it shares with any other such job. */
+  readonly group?: number | undefined;
 }
 
 interface AnyActorRequest {
@@ -303,6 +307,8 @@ export interface PendingJob {
   readonly spawnLimits: SpawnLimits | undefined;
   /** Whether its process is measured for it. Then it is not prefetched, and no job waits behind it. */
   readonly isMetered: boolean;
+  /** Whether its source limits how many run at once, as a queue does. Then `maxWaitingPerProcessor` does not. Default: no. */
+  readonly isRationed?: boolean | undefined;
   /**
    * Whether it will wait for a permission once it has its executor. Then it is not prefetched, and no job waits behind
    * it.

@@ -43,6 +43,8 @@ export interface Breach {
   readonly limit: LimitName;
   readonly used: number;
   readonly most: number;
+  /** `most` is the memory of the container, which was nearly full. Default: it is a limit of the job. */
+  readonly isOfContainer?: boolean;
 }
 
 interface LimitKind {
@@ -115,8 +117,10 @@ export function strictest(all: readonly (JobLimits | undefined)[]): JobLimits {
  * Describes an exceeded limit: `612 MiB of memory were used, and 512 MiB are allowed`, or `more than 512 MiB …` if the
  * job was stopped at the limit.
  */
-export function describeBreach({ limit, used, most }: Breach): string {
+export function describeBreach({ limit, used, most, isOfContainer }: Breach): string {
   const { unit, of } = limitKinds[limit];
+  if (isOfContainer === true)
+    return `the container ran out of memory (${withUnit(most, unit)}), and this process was the largest with ${withUnit(used, unit)}; give the container more, or let jobs use less`;
   return `${used === most ? 'more than ' : ''}${withUnit(used, unit)} ${unit === '' ? '' : 'of '}${of} were used, and ${withUnit(most, unit)} are allowed`;
 }
 

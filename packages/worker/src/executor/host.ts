@@ -122,6 +122,8 @@ export interface Host {
   ask(task: HostedTask, operation: string, payload: Uint8Array): Promise<Uint8Array>;
   /** Sends pending messages now, because this tick may never end. */
   flush(): void;
+  /** Whether a notice would leave the process at once, for an agent that needs no pause between them. Absent: never. */
+  readonly takesEarlyNotices?: (() => boolean) | undefined;
   /** Runs code of the job in its own async context, so that uncaught errors can be assigned to it. */
   inside<T>(task: HostedTask, run: () => T): T;
   /** Whether this process is to be replaced. */

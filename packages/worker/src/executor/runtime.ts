@@ -73,6 +73,7 @@ export interface RuntimeOptions {
   send(message: FromExecutor): void;
   /** Sends pending messages now. Default: they are sent automatically. */
   flush?(): void;
+  readonly takesEarlyNotices?: Host['takesEarlyNotices'];
   congested(again: () => void): boolean;
 }
 
@@ -117,6 +118,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
   readonly #wears: RuntimeOptions['wears'];
   readonly transmit: (message: FromExecutor) => void;
   readonly flush: () => void;
+  readonly takesEarlyNotices: Host['takesEarlyNotices'];
   readonly cpuMs: () => number;
   readonly congested: (again: () => void) => boolean;
   /** Set before the store is created, which needs the codec for references. */
@@ -155,6 +157,7 @@ export class Runtime implements Host, Tasks, Tenants, Crowd {
     this.#wears = options.wears;
     this.transmit = send;
     this.flush = flush;
+    this.takesEarlyNotices = options.takesEarlyNotices;
     this.cpuMs = cpuMs;
     this.congested = congested;
     this.#metricsReporter = new MetricsReporter(clock, (growth) => send({ type: 'counted', growth }));

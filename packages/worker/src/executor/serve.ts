@@ -231,6 +231,7 @@ async function load(init: Init, watching: Promise<void>, loadModule: LoadModule,
       cpuMs,
       send: (message) => backlog.send(message),
       flush: () => outbox.flush(),
+      takesEarlyNotices: () => socket.writableLength === 0 && codecs.understands('early-notices'),
       congested,
     });
     onJobWaits(outsideWaits(runtime, () => runtime?.running));
@@ -256,9 +257,9 @@ async function keep(options: Omit<TakeOptions, 'since'>): Promise<Pick<Loaded, '
 const patience = Symbol.for('muster.debugged') in globalThis && { startMs: 86_400_000 };
 
 function entryOf(job: LoadedJob): object {
-  const { name, stream, isolation, lane, limits, idempotent, resumable, ranged, writes, isFinite } = job;
+  const { name, stream, isolation, lane, limits, idempotent, resumable, ranged, writes, isFinite, spreads } = job;
   const actor = job.actor && { ...job.actor, rules: { ...job.actor.rules, ...patience } };
-  return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged, writes, isFinite };
+  return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged, writes, isFinite, spreads };
 }
 
 /** The stack frame of a module that is being loaded, which is outside any function. A source map makes a path of its URL. */

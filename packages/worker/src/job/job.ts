@@ -35,8 +35,9 @@ export type RefArgs = 'refs' | 'lazy' | 'values';
 
 interface JobRunOptions {
   /**
-   * Which jobs share a process. `exclusive`, the default for functions, has one to itself. `shared`, the default for generators, shares it with
-   * other jobs. `inline` runs in the node's own process if the node allows it: only for tiny, trusted jobs, since nothing can kill them.
+   * Which jobs share a process. `exclusive`, the default for functions, has one to itself. `shared` shares it with other jobs. By default,
+   * a generator shares only with the parts of its request, as long as the node has room.
+   * `inline` runs in the node's own process if the node allows it: only for tiny, trusted jobs, since nothing can kill them.
    */
   readonly isolation?: Isolation;
   /** The queue in which the job waits. `muster-worker --lane images=4` runs four of a lane at a time. Default `default`. */

@@ -134,6 +134,7 @@ export function entry(name: string, described: Partial<Job> & Pick<Job, 'run'>):
     name,
     stream,
     isolation: isolation ?? (alone ? 'exclusive' : defaultIsolation(stream)),
+    ...(stream && isolation === undefined && !alone && { spreads: true }),
     lane: lane ?? 'default',
     limits,
     idempotent: idempotent === true,

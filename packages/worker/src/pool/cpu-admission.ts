@@ -113,10 +113,10 @@ export class CpuAdmission {
       const own = this.#cpuUse(flow);
       for (const waiter of waiters) {
         if (this.#delays(waiter, all, own)) break;
-        const { request, name, job } = waiter;
+        const { request, name } = waiter;
         requests.push(request);
         if (name === undefined) continue;
-        for (const use of [all, own]) add(use, this.#statsOf(name).share, job !== undefined);
+        for (const use of [all, own]) add(use, this.#statsOf(name).share, isCapped(waiter));
       }
     }
     return requests;
@@ -175,10 +175,11 @@ export class CpuAdmission {
     this.#usages.delete(entry);
   }
 
-  #delays({ name, job }: Waiter, all: CpuUse, own: CpuUse): boolean {
+  #delays(waiter: Waiter, all: CpuUse, own: CpuUse): boolean {
+    const { name } = waiter;
     if (name === undefined) return false;
     if (own.processors >= slack && all.processors >= this.processors - slack) return true;
-    if (job === undefined || own.functions === 0 || all.functions < this.#maxFunctions) return false;
+    if (!isCapped(waiter) || own.functions === 0 || all.functions < this.#maxFunctions) return false;
     this.#hint(name);
     return true;
   }
@@ -187,7 +188,8 @@ export class CpuAdmission {
   #cpuUse(flow?: string): CpuUse {
     const use = { processors: 0, functions: 0 };
     for (const usage of this.#usages.values())
-      if (flow === undefined || usage.waiter.flow === flow) add(use, usage.need, usage.endsAlone && !usage.isOverdue);
+      if (flow === undefined || usage.waiter.flow === flow)
+        add(use, usage.need, usage.endsAlone && !usage.isOverdue && usage.waiter.job?.isRationed !== true);
     return use;
   }
 
@@ -263,6 +265,11 @@ export class CpuAdmission {
     const long = usages.filter(({ stats, isLong }) => isLong && stats === usage.stats);
     usage.poll(now, { isStalled: long.some(({ isStalled }) => isStalled), areFewLong: long.length < this.processors });
   }
+}
+
+/** Whether `maxWaitingPerProcessor` may hold it back. */
+function isCapped({ job }: Waiter): boolean {
+  return job !== undefined && job.isRationed !== true;
 }
 
 function add(use: CpuUse, processors: number, isFunction: boolean): void {

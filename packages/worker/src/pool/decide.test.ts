@@ -17,6 +17,7 @@ const generator = {
 const finite = { ...generator, isRead: true, isFinite: true };
 const shared = { ...owner, kind: 'shared' } as const;
 const stranger = { ...shared, incarnation: 'b' };
+const download = { ...shared, group: 1 };
 const actor = { ...owner, kind: 'actor', incarnation: 'actor', willOffer: () => false } as const;
 const builtin = { ...actor, kind: 'builtin', incarnation: 'runs' } as const;
 const patient = { ...actor, waitsForOffers: true };
@@ -28,6 +29,10 @@ function entry(state: EntryState, more: Partial<Entry> = {}): Entry {
 
 function sharing(incarnation: string, tasks: number, more?: Partial<Entry>): Entry {
   return entry({ is: 'shared', incarnation, tasks, retired: false }, more);
+}
+
+function streaming(group: number, tasks: number, incarnation = 'a'): Entry {
+  return entry({ is: 'shared', incarnation, tasks, group, retired: false });
 }
 
 const spare = entry({ is: 'spare' });
@@ -42,6 +47,9 @@ const idle = sharing('a', 0);
 const light = sharing('a', 1);
 const heavy = sharing('a', 5);
 const otherIdle = sharing('b', 0);
+const sibling = streaming(1, 3);
+const feed = streaming(2, 1);
+const crowd = streaming(3, 9);
 const aborting = sharing('a', 1, { aborted: 1 });
 const withActor = sharing('cart', 1, { willOffer: () => false });
 const soonOffered = sharing('cart', 1, { willOffer: () => true });
@@ -69,6 +77,7 @@ interface Facts {
   readonly promised?: true;
   readonly overQuota?: true;
   readonly broken?: true;
+  readonly tight?: true;
 }
 
 type Case = [name: string, request: PoolRequest, entries: readonly Entry[], facts: Facts, expected: Decision<Entry>];
@@ -138,6 +147,26 @@ const cases: Record<string, Case[]> = {
     ['joins no retired executor', shared, [entry({ is: 'shared', incarnation: 'a', tasks: 1, retired: true })], {}, wait],
     ['needs no further executor beside waiting jobs of its incarnation', shared, three, { waiting: [shared, shared] }, wait],
   ],
+  'A new generator without an isolation': [
+    ['takes a spare beside another request', download, [feed, spare], {}, take(spare)],
+    ['takes an idle executor beside another request', download, [feed, idle, spare], {}, take(idle)],
+    ['waits for a new process beside another request', download, [feed], {}, wait],
+    ['waits for one beside shared jobs too', download, [light], {}, wait],
+    ['is not joined by a shared job while there is capacity', shared, [feed], {}, wait],
+    ['is joined by one on a full node', shared, [...three, feed], {}, take(feed)],
+    ['joins a part of its request', download, [feed, sibling], { limits: { executors: 8, shared: 2 } }, take(sibling)],
+    ['adds a spare for the parts of its request', download, [sibling, spare], {}, take(spare)],
+    ['leaves half of the executors to calls', download, [crowd, feed, idle, spare], {}, take(feed)],
+    ['leaves half of what actors leave', download, [withActor, feed, spare], {}, take(feed)],
+    ['counts the generators of other clients', download, [feed, streaming(2, 1, 'b'), spare], {}, take(feed)],
+    ['gets the first executor of its client in any case', { ...download, incarnation: 'b' }, [feed, crowd, spare], {}, take(spare)],
+    ['has eight processes for each processor at most', download, [...Array<Entry>(8).fill(feed), spare], { limits: { executors: 64, shared: 1 } }, take(feed)],
+    ['shares while calls have all other executors', download, [running, running, running, feed], {}, take(feed)],
+    ['shares if calls may need the memory', download, [feed, spare], { tight: true }, take(feed)],
+    ['shares with generators rather than other jobs', download, [light, crowd], { tight: true }, take(crowd)],
+    ['shares if no executor can start', download, [feed], { broken: true }, take(feed)],
+    ['leaves calls their extra executor beside actors', fn, [withActor, feed, crowd, sibling], {}, wait],
+  ],
   'A new actor': [
     ['takes only a spare that has run no job', actor, [used, spare], {}, take(spare)],
     ['gets no spare once actors have the maximum', actor, [...allActors, spare], { waiting: [fn] }, full],
@@ -167,6 +196,8 @@ const cases: Record<string, Case[]> = {
     ['of an actor is unblocked in the same way', actor, [...three, used], { occasion: 'unblock' }, { ...wait, evict: used }],
     ['evicts no spare while there is capacity', actor, [used], { occasion: 'unblock' }, wait],
     ['evicts no spare while an executor ends', actor, [parked, parked, entry({ is: 'ending' }), used], { occasion: 'unblock' }, wait],
+    ['of a stream evicts a spare with other spawn limits', { ...generator, spawnKey: 'small' }, [...three, used], { occasion: 'serve' }, { ...wait, evict: used }],
+    ['passes a review while a stream takes its turn', fn, [...three, { ...feed, isTakingTurn: true }], { occasion: 'review' }, wait],
     ['of a call evicts no spare', fn, [...three, used], { occasion: 'unblock' }, wait],
     ['is refused in a review if no executor will be free', fn, [...three, parked], { occasion: 'review', busy: true }, full],
     ['passes a review if one will', fn, [...three, running], { occasion: 'review' }, wait],
@@ -186,6 +217,7 @@ describe.each(Object.entries(cases))('%s', (_situation, table) => {
       areProcessorsTaken: () => facts.busy === true,
       entriesWithMemory: () => withMemory,
       freeCapacity: () => limits.executors - entries.length,
+      hasMemoryForGenerators: () => facts.tight !== true,
       exceedsQuota: () => facts.overQuota === true,
       cannotStart: () => facts.broken === true,
     });

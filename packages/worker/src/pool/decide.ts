@@ -5,7 +5,7 @@
 import type { PoolRequest } from './requests.ts';
 import { executorsFor, isExclusive, isForActor, isThrottled } from './requests.ts';
 import type { Entry, Limits } from './entries.ts';
-import { hasActors, isIdle, isSuspended, isWorking, mayResume, tasksOf, willBeFree } from './entries.ts';
+import { hasActors, hasGenerators, isIdle, isSuspended, isWorking, mayResume, tasksOf, willBeFree } from './entries.ts';
 
 /**
  * Why the pool asks.
@@ -37,6 +37,8 @@ export interface Snapshot<E extends Entry> {
   entriesWithMemory(): Iterable<E>;
   /** Number of executors that may be started. */
   freeCapacity(): number;
+  /** Whether a further process for generators would leave calls their memory. */
+  hasMemoryForGenerators(): boolean;
   /** Whether a built-in actor of the request's owner would exceed `BuiltinActorQuota`. */
   exceedsQuota(): boolean;
   /** Whether executors fail to start repeatedly. */
@@ -72,6 +74,9 @@ export interface Refusal<E> {
   readonly because: 'full' | 'quota' | 'cannotStart';
   readonly evict?: E;
 }
+
+/** The generators of a client spread over at most this many processes for each processor. More would cost much memory, and most of them only wait. */
+const generatorsPerProcessor = 8;
 
 const waitForExecutor = { do: 'wait', for: 'executor' } as const;
 const waitForResources = { do: 'wait', for: 'resources' } as const;
@@ -128,16 +133,21 @@ function serve<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): De
   const usable = usableEntries(request, snapshot);
   if (usable === undefined) return waitForResources;
   const { limits } = snapshot;
-  const entry = findEntry(request, request.kind === 'actor' ? openToActor(request, usable, limits) : usable, limits);
+  const entry = findEntry(request, request.kind === 'actor' ? openToActor(request, usable, limits) : usable, snapshot);
   return entry === undefined ? unblock(request, snapshot) : { do: 'take', entry };
 }
 
-/** An actor takes no spare that has run jobs. So on a full node, such a spare ends and a new one starts. */
+/**
+ * An actor takes no spare that has run jobs, and a stream none with other spawn limits. So on a full node, such a spare ends and a new one
+ * starts. Otherwise a steady load of calls would keep them all.
+ */
 function unblock<E extends Entry>(request: PoolRequest, snapshot: Snapshot<E>): Wait<E> {
-  if (!isForActor(request) || snapshot.freeCapacity() > 0) return waitForExecutor;
+  if (request.kind === 'function' || snapshot.freeCapacity() > 0) return waitForExecutor;
   const entries = [...snapshot.entries];
   if (entries.some(({ state }) => state.is === 'starting' || state.is === 'ending')) return waitForExecutor;
-  const evict = entries.find((entry) => entry.hasRunJobs === true && isSpare(entry));
+  const isUnfit = (entry: E): boolean =>
+    isForActor(request) ? entry.hasRunJobs === true : entry.spawnKey !== request.spawnKey;
+  const evict = entries.find((entry) => isSpare(entry) && isUnfit(entry));
   return evict === undefined ? waitForExecutor : { ...waitForExecutor, evict };
 }
 
@@ -158,7 +168,7 @@ function usableEntries<E extends Entry>(request: PoolRequest, snapshot: Snapshot
 function choose<E extends Entry>(request: PoolRequest, entries: readonly E[], snapshot: Snapshot<E>): Decision<E> {
   const { limits } = snapshot;
   const open = request.kind === 'actor' ? openToActor(request, entries, limits) : entries;
-  const entry = findEntry(request, open, limits);
+  const entry = findEntry(request, open, snapshot);
   if (entry !== undefined) return { do: 'take', entry };
   const idle = open.find(isIdle);
   // This is the common case under load, and the other checks get slower with each waiting job.
@@ -177,6 +187,7 @@ function choose<E extends Entry>(request: PoolRequest, entries: readonly E[], sn
 
 /** Whether the request may wait for an executor whose release is likely, but not certain. Such a wait is limited in time. */
 function mayBeFreedFor(request: PoolRequest, entries: readonly Entry[], waiting: readonly PoolRequest[]): boolean {
+  if (!isForActor(request) && entries.some(isTakingTurn)) return true;
   if (request.kind === 'generator')
     return entries.some(hasNewGenerator) || waiting.some(({ kind }) => kind === 'generator');
   if (!isForActor(request) || request.waitsForOffers !== true) return false;
@@ -190,7 +201,7 @@ function mayBeFreedFor(request: PoolRequest, entries: readonly Entry[], waiting:
 function getsExtraCapacity(entries: readonly Entry[], requests: readonly PoolRequest[], limits: Limits): boolean {
   const calls = requests.filter(({ kind }) => kind !== 'actor');
   if (!entries.some(hasActors) && calls.length === requests.length) return false;
-  const others = entries.filter((entry) => isWorking(entry) && !hasActors(entry));
+  const others = entries.filter((entry) => isWorking(entry) && !hasActors(entry) && !hasGenerators(entry));
   return others.every(({ state }) => state.is === 'shared') && others.length + executorsFor(calls) <= limits.shared + 1;
 }
 
@@ -201,30 +212,66 @@ function openToActor<E extends Entry>(request: PoolRequest, entries: readonly E[
 }
 
 /**
- * The executor to use now, if any. A shared executor of the same incarnation is used at once, the least loaded one first. If all of them
- * are busy and more are allowed, a spare is added. No request waits for a new process if a shared one exists, because one more task there
- * costs less than the start. No job is added next to an aborted one, because both would be killed if that does not end.
+ * The executor to use now, if any. A shared executor of the same incarnation and group is used at once, the least loaded one first. If all of
+ * them are busy and more are allowed, a spare is added. A request waits for a new process only if its group has none, because one more task
+ * costs less than the start. If none can start, it joins another group. No job is added next to an aborted one, because both would be killed if that does not end.
  *
  * Because of aborted jobs, there may be more shared executors than allowed. The additional ones stay idle; otherwise the next mass abort
  * would affect them all.
  */
-function findEntry<E extends Entry>(request: PoolRequest, entries: readonly E[], limits: Limits): E | undefined {
+function findEntry<E extends Entry>(request: PoolRequest, entries: readonly E[], snapshot: Snapshot<E>): E | undefined {
   if (request.kind === 'function' || request.kind === 'generator') return findSpare(request, entries);
+  const { limits } = snapshot;
+  const group = request.kind === 'shared' ? request.group : undefined;
   let idle: E | undefined;
   let leastLoaded: E | undefined;
+  let ofOthers: E | undefined;
   let busy = 0;
   for (const entry of entries) {
     if (!canShare(entry, request) || entry.aborted > 0 || (isSuspended(entry) && !mayResume(entries, limits))) continue;
-    const tasks = tasksOf(entry);
-    if (tasks === 0) idle ??= entry;
-    else busy += 1;
-    if (tasks > 0 && (leastLoaded === undefined || tasks < tasksOf(leastLoaded))) leastLoaded = entry;
+    if (tasksOf(entry) === 0) idle ??= entry;
+    else if (entry.state.is === 'shared' && entry.state.group !== group) ofOthers = betterToJoin(ofOthers, entry);
+    else {
+      busy += 1;
+      leastLoaded = betterToJoin(leastLoaded, entry);
+    }
   }
   if (busy >= maxShared(request, limits)) return leastLoaded;
-  const spare = idle ?? findSpare(request, entries);
+  const joined = leastLoaded ?? ofOthers;
+  if (joined === undefined) return idle ?? findSpare(request, entries);
+  if (group !== undefined && !hasRoomForGenerators(entries, limits, request.incarnation)) return joined;
+  if (idle !== undefined) return idle;
   // A spare beyond the maximum is for requests that have no other executor.
-  const isExtra = spare !== idle && leastLoaded !== undefined && entries.filter(isWorking).length >= limits.executors;
-  return isExtra ? leastLoaded : (spare ?? leastLoaded);
+  if (entries.filter(isWorking).length >= limits.executors) return joined;
+  if (group !== undefined && !snapshot.hasMemoryForGenerators()) return joined;
+  return findSpare(request, entries) ?? leastLoaded ?? (mayStart(entries, snapshot) ? undefined : joined);
+}
+
+/** The one with fewer tasks. Generators that must share do so among themselves if they can. */
+function betterToJoin<E extends Entry>(best: E | undefined, entry: E): E {
+  if (best === undefined) return entry;
+  if (hasGenerators(best) !== hasGenerators(entry)) return hasGenerators(best) ? best : entry;
+  return tasksOf(entry) < tasksOf(best) ? entry : best;
+}
+
+/**
+ * Whether generators that spread may have another executor. They may never end, so they get half of those that other such tasks leave.
+ */
+function hasRoomForGenerators(entries: readonly Entry[], { executors, shared }: Limits, incarnation: string): boolean {
+  const kept = entries.filter((entry) => hasGenerators(entry) || (isWorking(entry) && !willBeFree(entry)));
+  const taken = kept.filter(hasGenerators);
+  if (taken.length + 1 > (executors - (kept.length - taken.length)) / 2) return false;
+  return (
+    taken.filter(({ state }) => state.is === 'shared' && state.incarnation === incarnation).length <
+    generatorsPerProcessor * shared
+  );
+}
+
+/** Whether a new executor is on its way, or can be. */
+function mayStart(entries: readonly Entry[], snapshot: Snapshot<Entry>): boolean {
+  return (
+    !snapshot.cannotStart() && (snapshot.freeCapacity() > 0 || entries.some(({ state }) => state.is === 'starting'))
+  );
 }
 
 /** The oldest spare that fits, if possible one with the normal priority, and one that this finite generator has warmed up. */
@@ -260,6 +307,10 @@ function willRelease(request: PoolRequest): boolean {
 
 function hasNewGenerator({ state, suspended }: Entry): boolean {
   return state.is === 'exclusive' && state.isNew === true && suspended === 0;
+}
+
+function isTakingTurn(entry: Entry): boolean {
+  return entry.isTakingTurn === true && isWorking(entry);
 }
 
 function isSpare({ state }: Entry): boolean {

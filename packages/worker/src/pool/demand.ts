@@ -57,6 +57,11 @@ export class Demand {
     return this.#budget !== undefined && this.#budget.freeCapacity([], false) <= 0;
   }
 
+  /** See `Snapshot`. */
+  get hasMemoryForGenerators(): boolean {
+    return this.#budget?.hasRoomForGenerators ?? true;
+  }
+
   /** The requests that would get an executor if there were more processors. */
   waitingForProcessor(): PoolRequest[] {
     const { unserved, delayed } = this.#cpu;
@@ -82,12 +87,12 @@ export class Demand {
     return Math.max(0, spares - brief, brief > 0 ? this.#cpu.lacking : 0);
   }
 
-  /** Number of executors per spawn key, beginning with those that jobs wait for. */
+  /** Number of executors per spawn key, beginning with the one that a job has waited for longest. */
   wanted(): ReadonlyMap<string, number> {
     const requests = this.#cpu.unserved;
-    const spawnKeys = [
-      ...new Set([...requests.map(({ spawnKey }) => spawnKey), this.defaultSpawnKey, ...this.#spawnKeys]),
-    ];
+    const oldest = this.#spawnKeys.size === 0 ? [] : this.#waiters.requests.slice(0, 1);
+    const waited = [...oldest, ...requests].map(({ spawnKey }) => spawnKey);
+    const spawnKeys = [...new Set([...waited, this.defaultSpawnKey, ...this.#spawnKeys])];
     const count = (spawnKey: string): number => {
       const own = requests.filter((request) => request.spawnKey === spawnKey);
       const used = own.some(isForActor) ? [...this.#entries].filter(isUsedSpare).length : 0;

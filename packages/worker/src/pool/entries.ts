@@ -22,8 +22,14 @@ export type EntryState =
     }
   /** Its job has ended. It is not known yet whether it can be reused. */
   | { readonly is: 'settling' }
-  /** `tasks` changes in place with each job. */
-  | { readonly is: 'shared'; readonly incarnation: string; tasks: number; readonly retired: boolean }
+  /** `tasks` changes in place with each job. `group`: that of the request which has found it without tasks. */
+  | {
+      readonly is: 'shared';
+      readonly incarnation: string;
+      tasks: number;
+      group?: number | undefined;
+      readonly retired: boolean;
+    }
   | { readonly is: 'ending' };
 
 /** The facts about one executor on which the pool's rules depend. */
@@ -43,6 +49,8 @@ export interface Entry {
   warmFor?: string | undefined;
   /** It has a lower priority, which only root could raise again. Default: no. */
   readonly isLowered?: boolean;
+  /** Its task may never end, but has only just got its turn among waiting requests, which go on waiting. Default: no. */
+  readonly isTakingTurn?: boolean;
   /** Number of aborted jobs that still run. If one does not end, the whole executor is killed. */
   readonly aborted: number;
   /** All jobs in it were asked to end. */
@@ -79,7 +87,8 @@ export function extraCapacity(entries: Iterable<Entry>, waiting: readonly PoolRe
   const all = [...entries];
   const kept = all.filter((entry) => tasksOf(entry) > 0 && !isBeyondLimit(entry) && !willBeFree(entry));
   const ofActors = kept.filter(hasActors).length;
-  const ofJobs = Math.min(kept.length - ofActors, limits.shared);
+  const ofGenerators = kept.filter(hasGenerators).length;
+  const ofJobs = ofGenerators + Math.min(kept.length - ofActors - ofGenerators, limits.shared);
   const forCalls = ofActors === 0 ? 0 : Math.max(0, ofActors + ofJobs + 1 - limits.executors);
   return waiting.some(({ kind }) => kind === 'builtin') && !all.some(willBeFree) ? forCalls + 1 : forCalls;
 }
@@ -87,6 +96,11 @@ export function extraCapacity(entries: Iterable<Entry>, waiting: readonly PoolRe
 /** Whether it runs actors, and counts towards the maximum. */
 export function hasActors(entry: Entry): boolean {
   return entry.willOffer !== undefined && tasksOf(entry) > 0 && !isBeyondLimit(entry);
+}
+
+/** Whether it was given to generators that spread. */
+export function hasGenerators({ state }: Entry): boolean {
+  return state.is === 'shared' && state.tasks > 0 && state.group !== undefined;
 }
 
 /** Executors that can end: spares and idle shared executors beyond their limits. Of equal ones, the longest idle come first. */

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { SerialMap } from '@muster/base';
+import { orUndefined, SerialMap } from '@muster/base';
 import type { Clock, Reader } from '@muster/rexi';
 import { largeMemory, writeAtOnce } from '@muster/rexi';
 import { isKillStaged } from '../contract/chaos.ts';
@@ -16,6 +16,7 @@ import type { Sink } from '../wire/outbox.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { heapBreach } from '../contract/heap-report.ts';
 import type { ExecutorListener, PooledExecutor } from './pool-entry.ts';
+import { NoticeRelay } from './notice-relay.ts';
 import { PrefetchedTasks } from './prefetched-tasks.ts';
 import type { Waiter } from './waiters.ts';
 import type { Spawned } from './spawn.ts';
@@ -112,6 +113,10 @@ export class ExecutorProcess implements PooledExecutor {
   /** Before the executor has sent its capabilities, only messages that need none are used. */
   #codecs: MessageCodecs = codecsFor();
   readonly #events: SerialMap<ExecutorEvents> = new SerialMap();
+  readonly #notices: NoticeRelay = new NoticeRelay({
+    send: (task, notice) => this.#events.get(task)?.notice(task, notice),
+    noted: (task, taken) => this.#send({ type: 'noted', task, taken }),
+  });
   /** The reasons of aborted tasks. */
   readonly #aborted: Map<number, string> = new Map();
   readonly #gone: Promise<void>;
@@ -254,7 +259,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   noted(task: number, taken: boolean): void {
-    this.#send({ type: 'noted', task, taken });
+    this.#notices.confirm(task, taken);
   }
 
   count(): void {
@@ -283,6 +288,13 @@ export class ExecutorProcess implements PooledExecutor {
       this.#killing = this.#treeKiller.kill(this.#tree);
       if (!this.#isExiting) this.#listener.ending(why, true);
     }
+    return this.#gone;
+  }
+
+  killFor(breach: Breach): Promise<void> {
+    if (this.ending) return this.kill(this.#why);
+    void this.kill(describeBreach(breach));
+    this.#fault = breach;
     return this.#gone;
   }
 
@@ -401,6 +413,8 @@ export class ExecutorProcess implements PooledExecutor {
       if (this.#drain()) this.#listener.returned(this.prefetched.clear());
       else this.#listener.lost(this.prefetched.clear(), cause);
     }
+    // An executor that has broken the rules for notices is gone already.
+    for (const task of this.#events.keys()) orUndefined(() => this.#notices.close(task));
     const listeners = [...this.#events.values()];
     this.#events.clear();
     // With several jobs, the one that has exceeded the limit is unknown.
@@ -524,7 +538,10 @@ export class ExecutorProcess implements PooledExecutor {
 
   /** If the end of a job is invalid, the job is reported as lost with its executor instead. */
   #dispatch(events: ExecutorEvents, message: TaskMessage): void {
+    if (message.type === 'notice' && this.#notices.add(message)) return;
     const ends = isEnd(message);
+    if (ends || message.type === 'answered' || (message.type === 'report' && message.is === 'lines'))
+      this.#notices.close(message.task);
     if (ends) this.#events.delete(message.task);
     try {
       dispatch(events, message);

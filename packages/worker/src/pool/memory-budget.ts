@@ -16,9 +16,9 @@ export interface Memory {
 
 /**
  * The parts of the limit that the pool may fill. `normal` leaves space for running jobs to grow; `full` is for requests
- * that cannot wait for long.
+ * that cannot wait for long. Generators could share instead, and leave the rest to calls.
  */
-const marks = { normal: 0.75, full: 0.9 };
+const marks = { generators: 0.5, normal: 0.75, full: 0.9 };
 
 /** A job's size decays by this factor with the next measurement, which may fall between its peaks. */
 const fading = 0.9;
@@ -67,6 +67,16 @@ export class MemoryBudget {
     if (known === undefined || age >= (this.#capacityBy(known, names, isUrgent) > 0 ? holdsMs.allows : holdsMs.forbids))
       this.#reading = this.#read() ?? known;
     return this.#reading === undefined ? Infinity : this.#capacityBy(this.#reading, names, isUrgent);
+  }
+
+  /** Whether generators may have a further executor, beside the largest job of a call. */
+  get hasRoomForGenerators(): boolean {
+    if (this.#clock.now() - (this.#reading?.at ?? -Infinity) >= holdsMs.allows)
+      this.#reading = this.#read() ?? this.#reading;
+    if (this.#reading === undefined) return true;
+    const { used, growth, largest } = this.#reading;
+    const { limit } = this.#memory;
+    return used + this.#smallest <= Math.min(marks.generators * limit, marks.normal * limit - growth - largest);
   }
 
   /** Whether any job may be too large for the memory that was last found free. */

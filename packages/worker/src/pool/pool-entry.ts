@@ -2,12 +2,13 @@
 // them and hears their events.
 
 import type { Executor, Isolation, JobEntry, SpawnLimits, ExecutorProcess } from '../contract/executor.ts';
+import type { Breach } from '../contract/limits.ts';
 import type { ProcessorTimes } from '../reaper/processes.ts';
 import type { Entry } from './entries.ts';
 import type { PrefetchedTasks } from './prefetched-tasks.ts';
 import type { Waiter } from './waiters.ts';
 import type { ReuseReport, Verdict } from '../wire/messages.ts';
-import type { ExecutorState } from '@muster/rexi';
+import type { ExecutorState, Timer } from '@muster/rexi';
 import { tasksOf } from './entries.ts';
 
 /** An executor of the pool. */
@@ -29,6 +30,8 @@ export interface PooledExecutor extends Executor {
   lend(isolation: Isolation): void;
   /** Like `kill`, but if it is idle, it first gets `ms` for its exit hooks. Absent: it has none. */
   retire?(why: string, ms: number): Promise<void>;
+  /** Like `kill`, but its only job fails with `limit`. Absent: it has no process. */
+  killFor?(breach: Breach): Promise<void>;
   /** Undefined: the system does not tell. */
   times?(): ProcessorTimes | undefined;
   /** Lowers its priority for good. Undefined: all executors keep theirs. */
@@ -97,6 +100,8 @@ export class PoolEntry implements Entry {
   /** The clients whose jobs may have left something that stays. */
   readonly clients: Set<string> = new Set();
   isLowered = false;
+  /** Runs while it `isTakingTurn`. */
+  turn: Timer | undefined;
   /** Whether it computed when `Priorities` last polled it. */
   wasComputing = false;
   /** The name of the exclusive job that it was last lent to. */
@@ -138,6 +143,10 @@ export class PoolEntry implements Entry {
   get offered(): boolean {
     // Ending one that does not count would free no capacity.
     return !this.isBuiltin && this.rests;
+  }
+
+  get isTakingTurn(): boolean {
+    return this.turn !== undefined;
   }
 
   get aborted(): number {

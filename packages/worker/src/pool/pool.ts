@@ -245,8 +245,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     const spawnKey = spawnLimits === undefined ? this.#demand.defaultSpawnKey : keyOf(spawnLimits);
     if (request.kind === 'shared') {
       // Each shared call comes here, and a spread is slow.
-      const { kind, incarnation, priority, leavesOneFree = false } = request;
-      return { kind, incarnation, priority, leavesOneFree, spawnKey };
+      const { kind, incarnation, priority, leavesOneFree = false, group } = request;
+      return { kind, incarnation, priority, leavesOneFree, group, spawnKey };
     }
     if (request.kind !== 'generator') return { spawnKey, ...request };
     const { name, isRead } = request;
@@ -286,6 +286,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       areProcessorsTaken: () => waiter !== undefined && this.#cpu.areProcessorsTaken(waiter),
       entriesWithMemory: () => this.#demand.usableBy(request),
       freeCapacity: () => this.#demand.freeCapacity,
+      hasMemoryForGenerators: () => this.#demand.hasMemoryForGenerators,
       exceedsQuota: () => !this.#builtins.admits(request.incarnation, this.#waiters.requests, limits),
       cannotStart: () => this.#spawner.hopeless,
     });
@@ -472,8 +473,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       if (request.isFinite) entry.warmFor = request.name;
       if (request.isRead) entry.state = { is: 'exclusive', parks: true, isRead: true };
       else this.#markAsNewStream(entry);
-    } else if (state.is === 'shared') state.tasks += 1;
-    else entry.state = { is: 'shared', incarnation, tasks: 1, retired: false };
+    } else {
+      const group = kind === 'shared' ? request.group : undefined;
+      if (state.is !== 'shared') entry.state = { is: 'shared', incarnation, tasks: 1, group, retired: false };
+      else if ((state.tasks += 1) === 1) state.group = group;
+    }
     if (kind === 'builtin') this.#builtins.add(entry);
     this.#priorities.lent(entry);
     return executor;
@@ -484,6 +488,16 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#settings.clock.after(feedMs, () => {
       if (entry.state !== state) return;
       entry.state = { is: 'exclusive', parks: true };
+      this.#refuseHopeless();
+    });
+  }
+
+  /** A stream has got its turn. Those that wait behind it are not refused at once, since it will probably end soon. */
+  #markTurn(entry: PoolEntry, { kind }: PoolRequest): void {
+    if (kind !== 'shared' && kind !== 'generator') return;
+    entry.turn?.cancel();
+    entry.turn = this.#settings.clock.after(feedMs, () => {
+      entry.turn = undefined;
       this.#refuseHopeless();
     });
   }
@@ -535,7 +549,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #attempt(waiter: Waiter, occasion: Occasion): Executor | 'held' | undefined {
     const decision = this.#decide(waiter.request, occasion, waiter);
     if (decision.do === 'take') {
+      const wasSpare = decision.entry.state.is === 'spare';
       const executor = this.#take(decision.entry, waiter.request);
+      if (wasSpare && this.#waiters.size > 1) this.#markTurn(decision.entry, waiter.request);
       this.#began(decision.entry, waiter);
       return executor;
     }

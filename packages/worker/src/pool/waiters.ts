@@ -131,9 +131,18 @@ export class Waiters {
         if (waiter === first) queue.dequeue();
         else queue.served(waiter.request.incarnation);
         this.remove(waiter);
+        this.#moveToEnd(waiter.request);
         waiter.receiver.granted(executor, false);
       }
     }
+  }
+
+  /** Executors often become free one at a time, so the rotation goes on from one call of `serve` to the next. */
+  #moveToEnd(request: PoolRequest): void {
+    if (this.#groups.size < 2) return;
+    const group = groupOf(request);
+    const queue = this.#groups.get(group);
+    if (queue !== undefined && this.#groups.delete(group)) this.#groups.set(group, queue);
   }
 
   /** The request of the same group that may pass this one: of the highest priority, and then the oldest. */

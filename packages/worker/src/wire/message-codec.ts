@@ -103,7 +103,10 @@ export const fromExecutor: Layouts<FromExecutor> = {
   last: { fields: { task: u48, keys: texts }, payload: 'value' },
   failed: { fields: { task: u48, code: text, detail: text, message: text }, payload: 'error' },
   stopped: { fields: { task: u48 } },
-  notice: { fields: { task: u48, ping: flag, lines }, payload: 'value' },
+  notice: {
+    fields: { task: u48, ping: flag, lines, early: since('early-notices', flag), dropped: since('early-notices', u32) },
+    payload: 'value',
+  },
   request: { fields: { task: u48, request: u32, operation: text }, payload: 'payload' },
   printed: { fields: { task: u48, lines: u32 } },
   fit: {

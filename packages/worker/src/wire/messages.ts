@@ -22,6 +22,7 @@ const capabilities: Readonly<
     | 'heard'
     | 'counts'
     | 'busy'
+    | 'early-notices'
     | 'escaped-keys'
     | 'finish'
     | 'idempotency-keys'
@@ -48,6 +49,7 @@ const capabilities: Readonly<
   counts:
     'The agent asks with `count` what libraries have counted in the executor, which answers with `counted` when it likes.',
   busy: 'An executor with several jobs says `busy` from time to time while their code takes steps, even within one turn.',
+  'early-notices': 'The agent accepts any number of notices that are `early`, and does not confirm them.',
   'escaped-keys': 'The agent accepts packed values with escaped keys.',
   finish: 'The agent honours `finishMs` in the rules of actors.',
   'idempotency-keys': 'The executor reads an idempotency key in the `shard` of a message to an actor.',
@@ -322,6 +324,10 @@ export interface Printed {
 export interface Noticed extends Notice {
   readonly type: 'notice';
   readonly task: number;
+  /** It needs no confirmation. It is only sent while no other one waits for that. */
+  readonly early?: boolean | undefined;
+  /** The number of dropped lines that its last one stands for. */
+  readonly dropped?: number | undefined;
 }
 
 export interface Request {

@@ -1,5 +1,7 @@
+import { virtualClock } from '@muster/base/testing';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
+import { NoticeRelay } from '../../pool/notice-relay.ts';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { Notice } from '../../wire/notice.ts';
 import {
@@ -135,6 +137,56 @@ describe('Notices of a job', () => {
     rig.notices.confirm(true);
     rig.endTurn();
     expect(rig.sent).toHaveLength(2);
+  });
+});
+
+describe('Notices of a job that does not yield', () => {
+  /** The executor's side and the agent's, and a receiver that confirms when the test says so. */
+  function relayed() {
+    const clock = virtualClock(0);
+    const heard: Notice[] = [];
+    const relay = new NoticeRelay({
+      send: (_task, notice) => heard.push(notice),
+      noted: (_task, taken) => notices.confirm(taken),
+    });
+    const send = (notice: Notice, more?: object): void => {
+      if (!relay.add({ type: 'notice', task: 1, ...notice, ...more })) heard.push(notice);
+    };
+    const notices = new Notices({
+      codec,
+      send: (notice, dropped) => send(notice, { dropped }),
+      atEnd: () => undefined,
+      early: { clock, isOpen: () => true, send: (notice, dropped) => send(notice, { early: true, dropped }) },
+    });
+    return { clock, heard, relay, notices };
+  }
+
+  it('leave when they are made, and wait for confirmations in the agent', () => {
+    const { heard, relay, notices } = relayed();
+    for (const step of [1, 2, 3]) {
+      notices.log(line(`step ${step}`));
+      notices.progress(codec.pack(step));
+    }
+    expect(heard).toHaveLength(1);
+    relay.confirm(1, true);
+    expect(heard.flatMap(messages)).toEqual(['step 1', 'step 2', 'step 3']);
+    expect(heard.at(-1)?.value).toEqual(codec.pack(3));
+  });
+
+  it('keep their order in a flood, and every line arrives or is counted', () => {
+    const { clock, heard, relay, notices } = relayed();
+    for (let n = 0; n < 100_000; n += 1) {
+      notices.log(line(String(n)));
+      if (n % 20 === 0) clock.advance(1);
+    }
+    notices.close();
+    relay.close(1);
+    const all = heard.flatMap(messages);
+    const numbers = all.map(Number).filter(Number.isInteger);
+    const dropped = all.filter((text) => text.endsWith('dropped')).map((text) => Number.parseInt(text));
+    expect(numbers).toEqual(numbers.toSorted((a, b) => a - b));
+    expect(numbers.length).toBeLessThan(5 * maxLines);
+    expect(dropped.reduce((sum, count) => sum + count, numbers.length)).toBe(100_000);
   });
 });
 

@@ -141,8 +141,16 @@ export abstract class RunningTask implements HostedTask {
     const { host, id } = this;
     return (this.#notices ??= new Notices({
       codec: host.codec,
-      send: (notice) => host.send({ type: 'notice', task: id, ...notice }),
+      send: (notice, dropped) => host.send({ type: 'notice', task: id, ...notice, dropped }),
       atEnd: (run) => host.tick.atEnd(run),
+      early: {
+        clock: host.clock,
+        isOpen: () => host.takesEarlyNotices?.() === true,
+        send: (notice, dropped) => {
+          host.send({ type: 'notice', task: id, ...notice, early: true, dropped });
+          host.flush();
+        },
+      },
     }));
   }
 

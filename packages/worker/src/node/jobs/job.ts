@@ -123,6 +123,8 @@ export interface Job extends JobView {
   isPinned: boolean;
   /** The key of the map against whose concurrency it counts. */
   map: string | undefined;
+  /** See `SharedRequest`. The parts of a request come in one cast, so this is the first counter of that. */
+  group: number | undefined;
   /** Since when it waits for credit. */
   parkedSince: number | undefined;
   /** Runs while a stream that takes turns waits for its reader. */
@@ -196,6 +198,7 @@ export function newJob(base: Admitted): Job {
     release: undefined,
     isPinned: false,
     map: undefined,
+    group: undefined,
     parkedSince: undefined,
     stall: undefined,
     parkedMs: 0,

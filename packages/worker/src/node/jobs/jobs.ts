@@ -181,6 +181,7 @@ export class Jobs implements JobsContext {
   #begin(arrival: Arrival, part: Cast['parts'][number]): void {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
+    if (job.entry.spreads === true) job.group = arrival.cast.parts[0]?.counter;
     const holdsArgs = arrival.cast.following !== undefined && largeMemory.hold(job.task.args);
     if (holdsArgs) job.exitListeners.push(() => spill.release(job.task));
     if (!job.kind.isBackground) this.#startTimeout(job);
@@ -244,6 +245,7 @@ export class Jobs implements JobsContext {
       map: job.map,
       spawnLimits: this.limiter.spawnLimitsFor(job),
       isMetered: isSampled(job.limits),
+      isRationed: job.kind.isBackground,
       isHeld: job.kind.gate && (() => job.kind.gate?.holds(job) === true),
       waitsForProcessor: () => this.#ping(job),
       task: (executor) =>
@@ -260,7 +262,7 @@ export class Jobs implements JobsContext {
     if (isolation !== 'exclusive') {
       const prefersInline = isolation === 'inline';
       const leavesOneFree = job.kind.leavesOneFree === true;
-      return { kind: 'shared', incarnation, priority, spawnLimits, prefersInline, leavesOneFree };
+      return { kind: 'shared', incarnation, priority, spawnLimits, prefersInline, leavesOneFree, group: job.group };
     }
     if (!entry.stream) return { kind: 'function', incarnation, priority, spawnLimits };
     return {

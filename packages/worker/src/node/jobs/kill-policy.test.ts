@@ -30,7 +30,9 @@ async function beside(job: keyof typeof scripts, neighbour: keyof typeof scripts
 /** Cancels like a coordinator whose request was abandoned. */
 const leave = (b: JobsBench, grace = 250): Promise<unknown> =>
   b.jobs.termination.kill(b.session, { type: 'kill', confirm: 0, grace, counters: [1] });
-const exits = (b: JobsBench): Message[] => b.sent.filter(({ type }) => type === 'exit');
+const expire = (b: JobsBench): void =>
+  b.jobs.termination.end(b.jobs.all[0] as never, { code: 'deadline', detail: '', message: '' });
+const exits = (b: JobsBench): Message[] => b.sent.filter((message) => message.type === 'exit' && message.counter > 1);
 
 /** Time passes, while the executor reports steps of its jobs every 100 ms. */
 async function passWith(b: JobsBench, counter: 'steps' | 'progress', ms: number): Promise<void> {
@@ -42,7 +44,7 @@ async function passWith(b: JobsBench, counter: 'steps' | 'progress', ms: number)
 
 it('An executor that has not read an abort lives while its jobs take steps, and ends soon after the last one', async () => {
   const b = await beside('spins', 'long');
-  await leave(b);
+  expire(b);
   await passWith(b, 'steps', 3_000);
   expect(exits(b)).toEqual([]);
   await b.clock.pass(500);
@@ -58,10 +60,19 @@ it.each([
   Object.assign(b.executors.executors[0] ?? {}, {
     usage: () => ({ ...used(b.clock.now() - start), isRunnable: true }),
   });
-  await leave(b);
+  expire(b);
   await b.clock.pass(750);
   expect(exits(b)).toEqual([]);
   await b.clock.pass(500);
+  expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
+});
+
+it('A blocked executor with other jobs gets 5 s after a caller has cancelled', async () => {
+  const b = await beside('spins', 'long');
+  await leave(b);
+  await b.clock.pass(4_990);
+  expect(exits(b)).toEqual([]);
+  await b.clock.pass(10);
   expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
 });
 
@@ -150,9 +161,18 @@ describe('Cancelling a job that is idle and shares its executor', () => {
 });
 
 describe('The executor of a cancelled job ends within the grace, even with other jobs,', () => {
-  it('if its event loop is blocked', async () => {
+  it('if its event loop is blocked, and its time is over', async () => {
+    const b = await beside('spins', 'long');
+    expire(b);
+    await b.clock.pass(250);
+    expect(b.jobs.all).toEqual([]);
+  });
+
+  it('if its event loop is blocked, and the guardian kills it after its caller', async () => {
     const b = await beside('spins', 'long');
     await leave(b);
+    await b.clock.pass(1_000);
+    void b.jobs.termination.kill(b.session, { type: 'kill', confirm: 0, grace: 250, counters: [1] }, 'guardian');
     await b.clock.pass(250);
     expect(b.jobs.all).toEqual([]);
   });

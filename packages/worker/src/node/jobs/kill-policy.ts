@@ -41,6 +41,8 @@ export interface StopOptions {
    * exceeded a limit.
    */
   readonly surely: boolean;
+  /** Whether a living caller has cancelled it. Then a blocked executor with other jobs gets `lingerTime`. Default: no. */
+  readonly isCancelled?: boolean;
 }
 
 /**
@@ -55,19 +57,27 @@ export class KillPolicy {
   readonly #lingering: Map<Executor, Set<Job>> = new Map();
   /** Jobs that must end even if their neighbours do. */
   readonly #mustEnd: WeakSet<Job> = new WeakSet();
+  /** Jobs that end for no other reason than their caller's wish. */
+  readonly #cancelled: WeakSet<Job> = new WeakSet();
 
   constructor(jobs: JobsContext) {
     this.#jobs = jobs;
   }
 
   /** Asks the job in `executor` to end. `hasBegun`: whether its code may have run. */
-  ask(job: Job, executor: Executor, { grace, reason, surely }: StopOptions, hasBegun: boolean): void {
+  ask(job: Job, executor: Executor, { grace, reason, surely, isCancelled }: StopOptions, hasBegun: boolean): void {
     const { clock, constants, table } = this.#jobs;
     const { killGrace } = constants;
     const asked = clock.now();
     const isBlocked = blockWatch(executor, killGrace);
     let { steps } = executor;
     if (surely) this.#mustEnd.add(job);
+    if (isCancelled === true) this.#cancelled.add(job);
+    // A long step may be a neighbour's, or end soon.
+    const mayBlock = (): boolean =>
+      this.#cancelled.has(job) &&
+      clock.now() - asked < lingerTime &&
+      table.in(executor).some(({ state }) => state !== 'dying');
     const check = (): void => {
       if (!table.hasNeighbours(job)) return this.#kill(job, 'grace');
       // Without a step it may yet turn out to be blocked, however long a busy machine takes to show that.
@@ -77,7 +87,7 @@ export class KillPolicy {
       if (!hasBegun) job.wait = clock.after(killGrace, check);
       else if (this.#mustEnd.has(job)) this.#kill(job, 'grace');
       else if (job.isAborting) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
-      else if (isBlocked()) this.#kill(job, blockedLoop);
+      else if (isBlocked() && !mayBlock()) this.#kill(job, blockedLoop);
       else if (mayLinger) this.#linger(job, executor, clock.now() + lingerTime);
       else job.wait = clock.after(killGrace, check);
     };
@@ -89,9 +99,10 @@ export class KillPolicy {
     executor.abort(job.task.id, reason);
   }
 
-  /** A job that was asked before is ended again, perhaps more strictly. */
-  askAgain(job: Job, grace: number, surely: boolean): void {
+  /** A job that was asked before is ended again, perhaps more strictly. `isCancelled`: by its caller again. */
+  askAgain(job: Job, grace: number, surely: boolean, isCancelled: boolean = false): void {
     if (job.hasReturned) return;
+    if (!isCancelled) this.#cancelled.delete(job);
     // A hosted job must still have its time, since others use its process.
     if (grace === 0 && job.kind.host !== undefined) return this.askAgain(job, this.#jobs.constants.killGrace, true);
     if (grace === 0) return killExecutor(job, 'kill');

@@ -333,7 +333,7 @@ describe('A job whose executors die', () => {
     expect(s.ends(7)).toEqual(['exit poisoned']);
   });
 
-  it('is not refused if it was only waiting there for its start', async () => {
+  it('is not refused if other jobs were there, whether it had started or not', async () => {
     const s = new Scene();
     for (const counter of [1, 3, 5, 7]) {
       await s.cast('waits', counter);
@@ -347,7 +347,8 @@ describe('A job whose executors die', () => {
       await s.cast('crashes', counter + 1, { args: new Uint8Array([counter]) });
       await s.clock.pass(10);
     }
-    expect(s.ends(15)).toEqual(['exit poisoned']);
+    expect(s.ends(15)).toEqual(['exit executor_lost it died']);
+    expect(s.notes).not.toContain('poisoned');
   });
 });
 

@@ -17,8 +17,8 @@ export class Limiter {
   readonly #end: EndJob;
   readonly #sampler: Sampler;
   #poison: Poison = new Poison();
-  /** Executors that were killed because one of several jobs exceeded a limit. */
-  readonly #blamed: WeakSet<Executor> = new WeakSet();
+  /** Executors that have died with several jobs. The guilty one is unknown, so none counts as poison. */
+  readonly #crowded: WeakSet<Executor> = new WeakSet();
 
   constructor(jobs: JobsContext, end: EndJob) {
     const { clock } = jobs;
@@ -99,8 +99,12 @@ export class Limiter {
 
   /** Why the job ended after its executor died. */
   lost(job: Job, cause: string, fault: Fault): Reason {
-    const blamed = job.executor !== undefined && this.#blamed.has(job.executor);
-    if ((fault !== 'killed' || blamed) && hasBegun(job)) this.#died(job, cause);
+    const { executor } = job;
+    if (executor !== undefined && this.#jobs.table.in(executor).length > 1) this.#crowded.add(executor);
+    const isAlone = executor === undefined || !this.#crowded.has(executor);
+    // Others may have filled the container.
+    const isOwnFault = typeof fault === 'object' ? fault.isOfContainer !== true : fault === 'died';
+    if (isAlone && isOwnFault && hasBegun(job)) this.#died(job, cause);
     if (typeof fault === 'object') return reasonOf(fault);
     return { code: 'executor_lost', detail: cause, message: `The job's executor died: ${cause}.` };
   }
@@ -120,7 +124,6 @@ export class Limiter {
       return;
     }
     if (this.#jobs.table.hasNeighbours(job)) {
-      this.#blamed.add(executor);
       void executor.kill(`${why}, by several jobs together`);
       return;
     }

@@ -171,7 +171,7 @@ export class Termination {
     const jobs = this.#jobs;
     const recalled = this.#recalled.get(job);
     if (recalled !== undefined) return void (recalled.grace = Math.min(recalled.grace, grace));
-    if (job.state === 'dying') return this.#killPolicy.askAgain(job, grace, surely);
+    if (job.state === 'dying') return this.#killPolicy.askAgain(job, grace, surely, reason === undefined);
     if (job.executor === undefined) job.kind.host?.follow(job, reason, surely);
     if (reason !== undefined && !job.isAnswered) jobs.exits.send(job.session, job.counter, reason);
     const cause = reason ?? job.story?.overdue ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
@@ -195,7 +195,7 @@ export class Termination {
     if (job.kind.host?.end(job, job.executor, reason, surely) === true) return;
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
-    this.#killPolicy.ask(job, job.executor, options, begun);
+    this.#killPolicy.ask(job, job.executor, { ...options, isCancelled: cause === undefined }, begun);
   }
 
   /** Ends a job whose session or node is over. Neither its neighbours nor an earlier grace period extend `grace`. */
